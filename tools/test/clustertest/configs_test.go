@@ -1,8 +1,10 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"runtime/debug"
@@ -16,14 +18,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
+	"millrace/broker/base/config"
 	"millrace/broker/base/preflight"
 	"millrace/broker/brokertest"
 	"millrace/broker/cluster/controller"
-	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
+	"millrace/broker/node/replica"
+	"millrace/net/certs/certstest"
 	"millrace/net/runtest"
 	"millrace/net/server"
-	"millrace/segment/compact"
 )
 
 // described returns the configs of a resource that have a value.
@@ -39,67 +42,169 @@ func described(c *brokertest.Conn, kind kmsg.ConfigResourceType, name string) ma
 	return values
 }
 
-// fieldAt follows a path of fields, which need not be exported. Of a slice, it takes the first element.
-func fieldAt(root any, path string) any {
-	v := reflect.ValueOf(root)
-	for name := range strings.SplitSeq(path, ".") {
-		if v.Kind() == reflect.Slice {
-			v = v.Index(0)
+// asConfig prints a value as DescribeConfigs does, but with sorted lists.
+func asConfig(value any) string {
+	var items []string
+	switch v := reflect.ValueOf(value); {
+	case value == nil, v.Kind() == reflect.Pointer && v.IsNil():
+	case v.Type() == reflect.TypeFor[time.Duration]():
+		return fmt.Sprint(value.(time.Duration).Milliseconds())
+	case v.Type() == reflect.TypeFor[chosen]():
+		set := value.(chosen)
+		items = slices.DeleteFunc(slices.Collect(maps.Keys(set)), func(item string) bool { return !set[item] })
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			items = append(items, fmt.Sprint(v.Index(i).Interface()))
 		}
-		v = reflect.Indirect(v).FieldByName(name)
-		if !v.IsValid() {
-			return "missing"
-		}
+	default:
+		return config.Format(value)
 	}
-	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem().Interface()
+	slices.Sort(items)
+	return strings.Join(items, ",")
 }
 
-// copiedConfigs says where the running components keep their own copies of broker configs. They read the others from the image.
-var copiedConfigs = map[string]map[string]string{
-	"server.o.": {
-		"MaxFrameBytes": "socket.request.max.bytes", "MaxLoginBytes": "sasl.server.max.receive.size", "MaxIdle": "connections.max.idle.ms",
-	},
-	"dirs.Opened.": {"pool.budget": "log.slab.bytes"},
-	"dirs.Opened.opts.": {
-		"CacheBytes": "log.cache.bytes", "JournalBytes": "log.journal.file.bytes",
-		"Engine": "log.engine", "IO": "log.io", "Commit": "log.commit",
-		"RetentionCheckInterval": "log.retention.check.interval.ms", "RecoveryThreads": "num.recovery.threads.per.data.dir",
-		"ScrubBytesPerSecond": "log.scrub.bytes.per.second", "ScrubInterval": "log.scrub.interval.ms", "StallTimeout": "log.stall.timeout.ms",
-		"HighWatermarkCheckpointInterval": "replica.high.watermark.checkpoint.interval.ms",
-	},
-	"groups.": {"bytes.Size": "group.coordinator.max.bytes", "groups.Size": "group.max.groups"},
-	"groups.opts.Config.": {
-		"MinSessionTimeoutMs": "group.min.session.timeout.ms", "MaxSessionTimeoutMs": "group.max.session.timeout.ms",
-		"MaxSize":                 "group.max.size",
-		"InitialRebalanceDelayMs": "group.initial.rebalance.delay.ms", "OffsetsRetentionMinutes": "offsets.retention.minutes",
-		"RetentionCheckMs": "offsets.retention.check.interval.ms", "MetadataMaxBytes": "offset.metadata.max.bytes",
-		"CommitTimeoutMs": "offsets.commit.timeout.ms",
-	},
-	"transactions.":       {"idBytes.Size": "transactional.ids.max.bytes"},
-	"shareCoordinator.":   {"bytes.Size": "share.coordinator.state.max.bytes"},
-	"replicas.node.opts.": {"Timeouts.MaxLag": "replica.lag.time.max.ms", "Compression": "replica.fetch.compression"},
-	"config.Cluster.":     {"HeartbeatInterval": "broker.heartbeat.interval.ms"},
-	"client.lease.":       {"session": "broker.session.timeout.ms"},
+// untrue names each config of a resource that is described with another value than the one in effect, or that inEffect lacks.
+func untrue(resource string, rows config.Rows, values map[string]string, inEffect applied) (problems []string) {
+	for _, o := range rows.Options {
+		text, shown := values[o.Name]
+		if !shown && o.Unlisted {
+			text = o.Default
+		}
+		if parsed, err := o.Parse(text); err == nil {
+			text = asConfig(parsed)
+		}
+		v, known := inEffect[o.Name]
+		allowed, several := v.(spellings)
+		if !several {
+			allowed = spellings{v}
+		}
+		switch _, unused := v.(notInUse); {
+		case o.Sensitive() && shown:
+			problems = append(problems, fmt.Sprintf("%s: the secret %s is described", resource, o.Name))
+		case o.Sensitive(), o.Unused, unused:
+		case !known:
+			problems = append(problems, fmt.Sprintf("%s: %s needs a row in ineffect_test.go", resource, o.Name))
+		case !shown && o.Unlisted && len(o.Synonyms) > 0: // the broker describes what is inherited
+		case !slices.ContainsFunc(allowed, func(v any) bool { return asConfig(v) == text }):
+			actual := asConfig(allowed[0])
+			problems = append(problems, fmt.Sprintf("%s: %s is described as %q, but %q is in effect", resource, o.Name, text, actual))
+		}
+	}
+	return problems
+}
+
+func imageOf(b *broker.Broker) *meta.Image { return fieldAt(b, "meta").(*meta.Store).Image() }
+
+// untrueOnNode compares the configs of node 1, of the group "g", and of each topic whose first partition the node has.
+func untrueOnNode(b *broker.Broker, c *brokertest.Conn) (problems []string) {
+	im, table := imageOf(b), b.Config().Table()
+	node := appliedByNode(b, im)
+	node.addDefaults(im.Config, table.Group, appliedByGroup(im.GroupConfig("without overrides")))
+	node.addGroupLimits(im.Config)
+	for _, t := range im.Topics() {
+		if !slices.Contains(t.Partitions[0].Replicas, 1) {
+			continue
+		}
+		p := fieldAt(b, "replicas").(*replica.Manager).Partition(t.Name, 0)
+		if p == nil {
+			return []string{t.Name + " is not open"}
+		}
+		topic := appliedByReplica(b, im, t, p)
+		problems = append(problems, untrue("topic "+t.Name, table.Topic, described(c, kmsg.ConfigResourceTypeTopic, t.Name), topic)...)
+		if t.Name == "defaults" {
+			node.addDefaults(im.Config, table.Topic, topic)
+			node["producer.id.expiration.ms"] = topic["producer.id.expiration.ms"]
+		}
+	}
+	return slices.Concat(problems, untrue("broker", table.Broker, described(c, kmsg.ConfigResourceTypeBroker, "1"), node),
+		untrue("group", table.Group, described(c, kmsg.ConfigResourceTypeGroupConfig, "g"), appliedByGroup(im.GroupConfig("g"))))
+}
+
+// awaitTrueDescriptions waits, because the components get an image after DescribeConfigs does.
+func awaitTrueDescriptions(t *testing.T, when string, b *broker.Broker, c *brokertest.Conn) {
+	t.Helper()
+	var problems []string
+	defer func() {
+		if len(problems) > 0 {
+			t.Log(strings.Join(problems, "\n"))
+		}
+	}()
+	runtest.Until(t, 10*time.Second, "the descriptions are true "+when, func() bool {
+		problems = untrueOnNode(b, c)
+		return len(problems) == 0
+	})
+}
+
+// parseConfigs reads a list of NAME=VALUE.
+func parseConfigs(text string) map[string]string {
+	values := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(pair, "=")
+		values[name] = value
+	}
+	return values
+}
+
+// addOtherNumbers gives each numeric config that changes lacks a value near the current one, as far as check allows. Neighbors get
+// different values, so that a swap is noticed. Small numbers often have special meanings, and stay.
+func addOtherNumbers(changes, current map[string]string, rows config.Rows, check func(map[string]string) error) {
+	for i, o := range rows.Options {
+		n, _ := strconv.Atoi(cmp.Or(current[o.Name], o.Default))
+		if _, set := changes[o.Name]; set || o.Unused || o.Type == config.Double || n < 8 {
+			continue
+		}
+		for _, other := range []int{n - 1 - i%7, n + 1 + i%7} {
+			if changes[o.Name] = strconv.Itoa(other); check(changes) == nil {
+				break
+			}
+			delete(changes, o.Name)
+		}
+	}
+}
+
+// changeAtRunTime alters the cluster's defaults, the topic "changed" and the group "g".
+func changeAtRunTime(t *testing.T, b *broker.Broker, c *brokertest.Conn) {
+	cfg := b.Config()
+	alter := func(kind kmsg.ConfigResourceType, name string, rows config.Rows, check func(map[string]string) error, text string) {
+		changes, r := parseConfigs(text), kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+		addOtherNumbers(changes, described(c, kind, cmp.Or(name, "1")), rows, check)
+		for key, value := range changes {
+			r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+		}
+		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+		if answer := c.Do(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]; answer.ErrorCode != 0 {
+			t.Fatalf("alter %v %q: error %d: %s", kind, name, answer.ErrorCode, *cmp.Or(answer.ErrorMessage, new("")))
+		}
+		runtest.Until(t, 30*time.Second, "the node has the change", func() bool {
+			return len(imageOf(b).Overrides(meta.Resource{Type: meta.ResourceType(kind), Name: name})) >= len(changes)
+		})
+	}
+	alter(kmsg.ConfigResourceTypeBroker, "", cfg.Table().Broker, func(m map[string]string) error { return cfg.ValidateDynamic(m, false) }, `
+		log.roll.ms=7000000 log.roll.jitter.ms=11 log.retention.ms=8000000 log.retention.bytes=9000000000 log.cleaner.threads=2
+		log.local.retention.ms=6000000 log.local.retention.bytes=8000000000 log.remote.copy.lag.ms=400000 log.remote.copy.lag.bytes=50000000
+		log.cleaner.min.compaction.lag.ms=12 log.cleaner.min.cleanable.ratio=0.25 log.cleaner.io.max.bytes.per.second=1.0E9
+		log.cleaner.backoff.ms=9223372036854775807 compression.gzip.level=2 compression.zstd.level=4 log.durability=replicated
+		log.message.timestamp.type=LogAppendTime max.connections.per.ip.overrides=192.0.2.1:5 config.providers=file
+		transaction.partition.verification.enable=false errors.deadletterqueue.auto.create.topics.enable=true
+		errors.deadletterqueue.topic.name.prefix=dead.`)
+	validateTopic := func(m map[string]string) error { return config.ValidateTopic(cfg, m) }
+	alter(kmsg.ConfigResourceTypeTopic, "changed", cfg.Table().Topic, validateTopic, `
+		retention.ms=3600000 local.retention.ms=7200000 remote.copy.lag.ms=1 remote.copy.lag.bytes=1 remote.log.delete.on.disable=true
+		compression.type=zstd compression.gzip.level=3 compression.zstd.level=5 durability=async unclean.leader.election.enable=true
+		min.cleanable.dirty.ratio=0.75 preallocate=true segment.bytes=16000000 read.only=true errors.deadletterqueue.group.enable=true
+		leader.replication.throttled.replicas=0:1 follower.replication.throttled.replicas=0:2
+		queue.features=delay,ttl,index queue.index.header=h queue.max.bytes=1000000 message.ttl.ms=50000`)
+	alter(kmsg.ConfigResourceTypeGroupConfig, "g", cfg.Table().Group, cfg.ValidateGroup, `
+		exclusive=true share.auto.offset.reset=earliest share.isolation.level=read_committed share.renew.acknowledge.enable=false
+		share.filter=a=1 share.ordered=key share.retry.backoff.ms=13 share.retry.backoff.multiplier=1.5 share.delivery.count.limit=3
+		errors.deadletterqueue.topic.name=dead.g errors.deadletterqueue.copy.record.enable=true errors.deadletterqueue.expired.enable=true
+		errors.deadletterqueue.copy.headers.enable=true streams.num.standby.replicas=2 streams.rack.aware.assignment.tags=zone`)
 }
 
 func wantDescribed(t *testing.T, values map[string]string, name string, inEffect any) {
 	t.Helper()
-	if d, ok := inEffect.(time.Duration); ok {
-		inEffect = d.Milliseconds()
-	}
-	if values[name] != fmt.Sprint(inEffect) {
+	if values[name] != asConfig(inEffect) {
 		t.Errorf("%s is described as %s, but %v is in effect", name, values[name], inEffect)
-	}
-}
-
-// wantSameFields compares the exported fields of two structs.
-func wantSameFields(t *testing.T, what string, fromDescription, inEffect any, except ...string) {
-	t.Helper()
-	for f, got := range reflect.Indirect(reflect.ValueOf(fromDescription)).Fields() {
-		want := reflect.Indirect(reflect.ValueOf(inEffect)).FieldByIndex(f.Index)
-		if f.IsExported() && !slices.Contains(except, f.Name) && !reflect.DeepEqual(got.Interface(), want.Interface()) {
-			t.Errorf("%s: the description gives %s=%+v, but %+v is in effect", what, f.Name, got, want)
-		}
 	}
 }
 
@@ -115,74 +220,43 @@ func wantNewTopicAsDescribed(t *testing.T, c *brokertest.Conn, node string) {
 	wantDescribed(t, values, "delete.topic.enable", deletion.Topics[0].ErrorCode != kerr.TopicDeletionDisabled.Code)
 }
 
-// wantConfigsAsDescribed compares the responses of node 1 with what it does, and with what its components hold. To cover all configs,
-// it also loads each description as a configuration of its own, which knows nothing of the cluster or the memory.
+// createOnFirst creates a topic whose only replica is on node 1.
+func createOnFirst(t *testing.T, c *brokertest.Conn, name, configs string) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}
+	for key, value := range parseConfigs(configs) {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	resp := c.Do(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
+	WantCode(t, "create "+name, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
+}
+
+// wantConfigsAsDescribed compares the responses of node 1 with what it does and with what its components hold, after its start and
+// again after changes at run time.
 func wantConfigsAsDescribed(t *testing.T, b *broker.Broker, c *brokertest.Conn) {
 	wantNewTopicAsDescribed(t, c, "1")
-	c.CreateTopic("queue", 1, "retention.consumed.groups", "g", "queue.features", "ttl")
-	c.CreateTopic("table", 1, "cleanup.policy", "compact")
-	values, image := described(c, kmsg.ConfigResourceTypeBroker, "1"), fieldAt(b, "meta").(*meta.Store).Image
-	for component, fields := range copiedConfigs {
-		for field, name := range fields {
-			wantDescribed(t, values, name, fieldAt(b, component+field))
-		}
+	createOnFirst(t, c, "queue", "retention.consumed.groups=workers queue.features=ttl")
+	createOnFirst(t, c, "table", "cleanup.policy=compact")
+	createOnFirst(t, c, "changed", "")
+	if b.Config().IsSet("schema.registry.listener") {
+		createOnFirst(t, c, "validated", "schema.validation.key=id schema.validation.value=full")
 	}
-	cleaner := fieldAt(b, "cleaner.opts.Config").(func() compact.Config)()
-	wantDescribed(t, values, "log.cleaner.dedupe.buffer.size", cleaner.DedupeBufferBytes)
-	wantDescribed(t, values, "log.cleaner.io.buffer.load.factor", fmt.Sprintf("%.1f", cleaner.LoadFactor))
-	for kind, x := range []struct{ topic, prefix string }{
-		{meta.ConsumerOffsets, "offsets.topic."}, {meta.TransactionState, "transaction.state.log."},
-		{meta.ShareGroupState, "share.coordinator.state.topic."},
-	} {
-		runtest.Until(t, 30*time.Second, x.topic+" exists", func() bool {
+	for kind, x := range stateTopics {
+		runtest.Until(t, 30*time.Second, x.name+" exists", func() bool {
 			keys := []string{"g:AAAAAAAAAAAAAAAAAAAABw:0"}
 			c.Do(&kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: int8(kind), CoordinatorKeys: keys})
-			return image().Topic(x.topic) != nil
+			return imageOf(b).Topic(x.name) != nil
 		})
-		topic := image().Topic(x.topic)
-		wantDescribed(t, values, x.prefix+"num.partitions", len(topic.Partitions))
-		wantDescribed(t, values, x.prefix+"replication.factor", len(topic.Partitions[0].Replicas))
-		wantDescribed(t, values, x.prefix+"segment.bytes", topic.Config.SegmentBytes)
-		if x.topic != meta.ConsumerOffsets {
-			state := topic.PartitionState(0)
-			wantDescribed(t, values, x.prefix+"min.isr", state.EffectiveMinISR())
-		}
 	}
+	awaitTrueDescriptions(t, "after the start", b, c)
 
-	im := image()
-	loaded, _, err := broker.Configs().Load(values)
-	Must(t, err)
-	wantSameFields(t, "broker", loaded, im.Config, "MaxConnections")
-	wantSameFields(t, "store", tierconfig.StoreOf(loaded), tierconfig.StoreOf(im.Config))
-	wantSameFields(t, "tokens", loaded.DelegationTokens(), im.Config.DelegationTokens())
-	wantSameFields(t, "transactions", loaded.Transactions, fieldAt(b, "transactions.opts.Config"))
-	wantSameFields(t, "share state", loaded.ShareState, fieldAt(b, "shareCoordinator.opts.Config"))
-	connections, decompressed := int(im.Config.MaxConnections), 2147483639
-	if fieldAt(b, "memory.Connections") != int64(0) {
-		o := fieldAt(b, "server.o").(server.Options)
-		connections = min(o.MaxClients, int(o.MaxConnMemory/server.PlainConnBytes))
-		decompressed = fieldAt(b, "data.opts.Checker.MaxDecompressedBytes").(int)
-	}
-	wantDescribed(t, values, "max.connections", connections)
-	wantDescribed(t, values, "max.decompressed.message.bytes", decompressed)
-
-	blank, _, _ := broker.Configs().Load(nil)
-	wantSameFields(t, "group", blank.ResolveGroup(described(c, kmsg.ConfigResourceTypeGroupConfig, "g")), im.GroupConfig("g"))
-	for _, topic := range im.Topics() {
-		own, state := described(c, kmsg.ConfigResourceTypeTopic, topic.Name), topic.PartitionState(0)
-		resolved, err := blank.ResolveTopic(own)
-		Must(t, err)
-		wantSameFields(t, topic.Name, resolved, topic.Config,
-			"MinISRIsDefault", "MinInSyncReplicas", "MaxMessageBytes", "MaxDecompressedBytes")
-		wantDescribed(t, own, "min.insync.replicas", state.EffectiveMinISR())
-		wantDescribed(t, own, "max.decompressed.message.bytes", decompressed)
-		wantDescribed(t, own, "max.message.bytes", values["message.max.bytes"])
-	}
-
-	partition := int32(slices.IndexFunc(im.Topic("defaults").Partitions, func(p meta.Partition) bool { return p.Leader == 1 }))
-	most, _ := strconv.Atoi(values["message.max.bytes"])
+	partition := int32(slices.IndexFunc(imageOf(b).Topic("defaults").Partitions, func(p meta.Partition) bool { return p.Leader == 1 }))
+	most, _ := strconv.Atoi(described(c, kmsg.ConfigResourceTypeBroker, "1")["message.max.bytes"])
 	wantProduced(t, c, partition, []int{most + 1}, kerr.MessageTooLarge)
 	wantProduced(t, c, partition, []int{most}, nil)
+
+	changeAtRunTime(t, b, c)
+	awaitTrueDescriptions(t, "after changes at run time", b, c)
 }
 
 // wantProduced sends one request with batches of exactly the given sizes to the topic "defaults", from the given partition on.
@@ -208,7 +282,55 @@ func unusualProps(t *testing.T) map[string]string {
 		"offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "2", "offsets.topic.segment.bytes": "1000",
 		"broker.heartbeat.interval.ms": "20000", "log.cleaner.io.buffer.load.factor": "7", "cluster.maintenance.brokers": "1",
 		"remote.storage.url": "file://" + t.TempDir(), "log.remote.storage.enable": "true", "log.retention.hours": "5",
-		"group.share.delivery.count.limit": "7",
+		"group.share.delivery.count.limit": "7", "replica.selector.class": "com.example.Selector", "http.oidc.scopes": "email",
+		"log.scrub.interval.ms": "9223372036854775807", "replica.high.watermark.checkpoint.interval.ms": "0",
+		"offset.metadata.max.bytes": "100000", "inter.broker.listener.name": "ABSENT",
+	}
+}
+
+// changeFiles gives most of the configs that the nodes do not set yet other values than their defaults.
+func (c *Cluster) changeFiles() {
+	changes := parseConfigs(`broker.rack=a net.event.loops=2 log.engine=pwritev2 log.commit=direct replica.fetch.compression=none
+		log.retention.minutes=400 log.roll.jitter.hours=1 auto.create.topics.enable=false auto.leader.rebalance.enable=false
+		controlled.shutdown.enable=false quota.window.size.seconds=2 controller.quota.window.size.seconds=3 logger.format=json
+		group.coordinator.rebalance.protocols=classic,consumer group.consumer.migration.policy=upgrade group.consumer.assignors=range
+		group.streams.num.standby.replicas=1 group.streams.max.standby.replicas=3 group.streams.rack.aware.assignment.tags=rack
+		group.share.min.delivery.count.limit=3 group.share.max.delivery.count.limit=11 schema.registry.listener=127.0.0.1:0
+		http.api.enable=false http.public.url=https://example.com/kafka http.trusted.proxies=192.0.2.0/24 http.oidc.client.id=console`)
+	blank, _, err := broker.Configs().Load(nil)
+	Must(c.t, err)
+	addOtherNumbers(changes, nil, blank.Table().Broker, func(m map[string]string) error {
+		_, err := blank.WithDynamic(m, nil)
+		return err
+	})
+	for _, n := range c.Nodes {
+		for name, value := range changes {
+			n.Props[name] = cmp.Or(n.Props[name], value)
+		}
+	}
+}
+
+// secureWithOAuth gives the nodes an authorizer, and the listener INTERNAL with TLS, passwords and tokens.
+func (c *Cluster) secureWithOAuth(ca *certstest.Authority) {
+	for _, n := range c.Nodes {
+		c.secure(n, ca, config.SASLSSL, "PLAIN")
+		maps.Copy(n.Props, parseConfigs(`super.users=User:ANONYMOUS;User:node sasl.enabled.mechanisms=PLAIN,OAUTHBEARER
+			listener.name.internal.ssl.client.auth=required ssl.enabled.protocols=TLSv1.3 connections.max.reauth.ms=3600000
+			sasl.oauthbearer.jwks.endpoint.url=https://127.0.0.1:1/keys
+			sasl.oauthbearer.expected.issuer=i sasl.oauthbearer.expected.audience=a
+			sasl.oauthbearer.sub.claim.name=user sasl.oauthbearer.roles.claim.name=roles delegation.token.secret.key=secret
+			allow.everyone.if.no.acl.found=true authorizer.class.name=`+config.StandardAuthorizer))
+	}
+}
+
+func TestNodesWithDefaultsDescribeTheConfigsInEffect(t *testing.T) {
+	t.Parallel()
+	for name, single := range map[string]bool{"one": true, "three": false} {
+		t.Run(name, func(t *testing.T) {
+			props := parseConfigs("num.partitions=3 transaction.state.log.num.partitions=1 share.coordinator.state.topic.num.partitions=1")
+			n := Start(t, Options{Single: single, Props: props}).Node(1)
+			wantConfigsAsDescribed(t, n.Broker, n.Dial())
+		})
 	}
 }
 
@@ -220,6 +342,8 @@ func TestASoleVoterStartsAtOnceAndDescribesTheConfigsInEffect(t *testing.T) {
 	n.Props["controller.listener.names"], n.Props["controller.quorum.voters"] = "CONTROLLER", "1@"+c.addr(n, controllerPorts)
 	n.Props["listeners"] += ",CONTROLLER://" + c.addr(n, controllerPorts)
 	n.Props["broker.heartbeat.interval.ms"], n.ClaimWait = "100", time.Millisecond
+	c.changeFiles()
+	c.secureWithOAuth(certstest.New(t))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	Must(t, n.TryStart(ctx))
@@ -231,6 +355,8 @@ func TestThreeNodesDescribeTheConfigsInEffect(t *testing.T) {
 	c := New(t, Options{Props: unusualProps(t)})
 	c.Node(1).Props["message.max.bytes"], c.Node(3).Props["log.slab.bytes"] = "20MiB", "8MiB"
 	c.Node(1).Props["num.partitions"], c.Node(2).Props["delete.topic.enable"] = "1", "false"
+	c.changeFiles()
+	c.secureWithOAuth(certstest.New(t))
 	c.Start(c.Nodes...)
 	Must(t, c.Node(1).setBrokerConfig("", "num.recovery.threads.per.data.dir", "4"))
 	wantConfigsAsDescribed(t, c.Node(1).Broker, c.Node(1).Dial())
