@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"errors"
+	"io/fs"
 	"strings"
 	"testing"
 
@@ -25,5 +27,12 @@ func TestATrustStoreOfAnyFormatIsEmbeddedWithoutItsPassword(t *testing.T) {
 		if loaded, err := c.tls.Load(); err != nil || len(loaded.Authorities()) != 1 {
 			t.Errorf("%s: the authority is missing: %v", file, err)
 		}
+	}
+}
+
+func TestAProfileOfAnotherNodeReadsTheKeysAsTheNodesUser(t *testing.T) {
+	c := connection{node: &OwnNode{AsUser: func(func() error) error { return fs.ErrPermission }}}
+	if _, err := c.reachNode(t.Context(), "127.0.0.1:1", ""); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -105,7 +105,7 @@ func (c connection) reachNode(ctx context.Context, address, serverName string) (
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := c.tls.Load()
+	loaded, err := readCredentials(c, c.tls.Load)
 	if err != nil {
 		return nil, err
 	}
