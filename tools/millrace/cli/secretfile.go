@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -55,20 +58,36 @@ func existsError(path string) error {
 
 // replaceSecret replaces a file at once, so that a reader sees either version in full. The file keeps its owner and its
 // permissions, since a broker may run as another user.
-func replaceSecret(path string, content []byte) error {
+//
+// The directory's owner can change where path leads at any time. So all steps use one open directory, whose file must hold expected.
+func replaceSecret(path string, expected, content []byte) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".millrace-*")
+	dir, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
-	if err := cmp.Or(platform.CopyAccess(f, path), writeAndClose(f, content)); err != nil {
+	defer dir.Close()
+	old, err := dir.Open(filepath.Base(path))
+	if err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	defer old.Close()
+	if found, err := io.ReadAll(old); err != nil || !bytes.Equal(found, expected) {
+		return cmp.Or(err, errors.New("the file has changed since it was read"))
+	}
+	temporary := ".millrace-" + rand.Text()
+	f, err := dir.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, secretFile)
+	if err != nil {
+		return err
+	}
+	defer dir.Remove(temporary)
+	if err := cmp.Or(platform.CopyAccess(f, old), old.Close(), writeAndClose(f, content)); err != nil { // Windows replaces no open file
+		return err
+	}
+	return dir.Rename(temporary, filepath.Base(path))
 }
 
 func writeAndClose(f *os.File, content []byte) error {

@@ -28,8 +28,15 @@ func (i *issuer) renew(s *session, paths []string) error {
 		return err
 	}
 	var files []issuedFile
+	old := map[string][]byte{}
 	for _, path := range paths {
-		pair, err := i.successor(path)
+		var pair certs.Pair
+		err := AsOwner(path, func() (err error) {
+			if old[path], err = os.ReadFile(path); err == nil {
+				pair, err = i.successor(old[path])
+			}
+			return err
+		})
 		if errors.Is(err, fs.ErrNotExist) && isPattern(path) { // the shell passes on a pattern that matches nothing
 			s.notef("No file matches %s.", path)
 			continue
@@ -47,7 +54,7 @@ func (i *issuer) renew(s *session, paths []string) error {
 		return i.archiveFiles(s, files, next)
 	}
 	for _, f := range files {
-		if err := AsOwner(f.Path, func() error { return replaceSecret(f.Path, f.content) }); err != nil {
+		if err := replaceSecret(f.Path, old[f.Path], f.content); err != nil {
 			return fmt.Errorf("renew %s: %w", f.Path, err)
 		}
 	}
@@ -55,15 +62,7 @@ func (i *issuer) renew(s *session, paths []string) error {
 }
 
 // successor refuses a foreign certificate, whose names the authority has never approved.
-func (i *issuer) successor(path string) (certs.Pair, error) {
-	var bundle []byte
-	err := AsOwner(path, func() (err error) {
-		bundle, err = os.ReadFile(path)
-		return err
-	})
-	if err != nil {
-		return certs.Pair{}, err
-	}
+func (i *issuer) successor(bundle []byte) (certs.Pair, error) {
 	old, err := certs.ParsePair(bundle, bundle)
 	if err != nil || old.TLS.Leaf.IsCA {
 		return certs.Pair{}, errors.New("the file does not hold the key and the certificate of a node or a client")

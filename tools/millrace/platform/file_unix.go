@@ -19,9 +19,9 @@ func CreateNew(path string, mode fs.FileMode) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 }
 
-// CopyAccess gives f the owner and the permissions of the file at path.
-func CopyAccess(f *os.File, path string) error {
-	old, err := os.Stat(path)
+// CopyAccess gives f the owner and the permissions of from.
+func CopyAccess(f, from *os.File) error {
+	old, err := from.Stat()
 	if err != nil {
 		return err
 	}

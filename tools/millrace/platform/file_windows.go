@@ -45,15 +45,15 @@ func CreateNew(path string, mode fs.FileMode) (*os.File, error) {
 	return os.NewFile(uintptr(file), path), nil
 }
 
-// CopyAccess gives f the access list of the file at path.
-func CopyAccess(f *os.File, path string) error {
-	old, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
+// CopyAccess gives f the access list of from.
+func CopyAccess(f, from *os.File) error {
+	old, err := windows.GetNamedSecurityInfo(from.Name(), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
-		return &fs.PathError{Op: "read the access list of", Path: path, Err: err}
+		return &fs.PathError{Op: "read the access list of", Path: from.Name(), Err: err}
 	}
 	list, _, err := old.DACL()
 	if err != nil {
-		return &fs.PathError{Op: "read the access list of", Path: path, Err: err}
+		return &fs.PathError{Op: "read the access list of", Path: from.Name(), Err: err}
 	}
 	what := windows.SECURITY_INFORMATION(windows.DACL_SECURITY_INFORMATION)
 	if control, _, _ := old.Control(); control&windows.SE_DACL_PROTECTED != 0 {
