@@ -32,6 +32,7 @@ import (
 
 const (
 	maxRequests   = 16 // concurrent requests for one of the paths outside the console and the API; further ones get 503
+	maxScrapes    = 4  // the same for /metrics; one host cannot take all of them
 	maxHeader     = 16 << 10
 	readTimeout   = 5 * time.Second
 	writeTimeout  = 30 * time.Second
@@ -239,7 +240,8 @@ func handler(o Options) (*router, error) {
 		return o.port.router(&o, newRequestMetrics(reg)), nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4}))
+	scrape := promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	mux.Handle("GET /metrics", guard(scrape, o.Remote, maxScrapes))
 	mux.Handle("GET /metrics/partitions", promhttp.HandlerFor(partitions, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 1}))
 	mux.HandleFunc("GET /healthz", probeHandler(o.Live))
 	mux.HandleFunc("GET /readyz", probeHandler(o.Ready))
@@ -248,10 +250,10 @@ func handler(o Options) (*router, error) {
 	root := http.NewServeMux()
 	// Each path has a limit of its own, so that slow readers of one cannot fail the health checks.
 	for _, path := range Paths["node"] {
-		root.Handle(path, notPublic(guard(keepingOpen(mux), o.Remote)))
+		root.Handle(path, notPublic(guard(keepingOpen(mux), o.Remote, maxRequests)))
 	}
 	for _, path := range Paths["health"] {
-		root.Handle(path, guard(keepingOpen(mux), o.Remote))
+		root.Handle(path, guard(keepingOpen(mux), o.Remote, maxRequests))
 	}
 	return &router{o.Proxy.Handler(root), mountApplications(root, &o, newRequestMetrics(reg))}, nil
 }
@@ -290,8 +292,8 @@ func probeHandler(check func() error) http.HandlerFunc {
 
 // guard limits the number and duration of requests, and refuses those of other sites. Unless remote is set, it also rejects
 // Host headers that are DNS names, to keep a browser from reaching the loopback port through DNS rebinding.
-func guard(next http.Handler, remote bool) http.Handler {
-	slots := fair.NewSemaphoreWithReserve(maxRequests)
+func guard(next http.Handler, remote bool, limit int64) http.Handler {
+	slots := fair.NewSemaphoreWithReserve(limit)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !remote && !addressedDirectly(r.Host) {
 			http.Error(w, "forbidden host name: use localhost or an IP address", http.StatusForbidden)

@@ -187,7 +187,7 @@ func TestEveryProfileHasTimeToBeSent(t *testing.T) {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		r := httptest.NewRequest("GET", "/debug/pprof/profile"+query, nil)
 		r.Host = "127.0.0.1"
-		guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false).ServeHTTP(w, r)
+		guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false, maxRequests).ServeHTTP(w, r)
 		if got := time.Until(w.write); got < least+writeTimeout/2 {
 			t.Errorf("%q: %v for the profile and its answer", query, got)
 		}
@@ -217,5 +217,33 @@ func TestARunningProfileDoesNotDelayShutdown(t *testing.T) {
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {
 		t.Error(err)
+	}
+}
+
+// stalledReader reports its first write, and blocks it until the test ends.
+type stalledReader struct {
+	http.ResponseWriter
+	t       *testing.T
+	writing chan struct{}
+}
+
+func (s stalledReader) Write([]byte) (int, error) {
+	if s.t.Context().Err() == nil {
+		s.writing <- struct{}{}
+	}
+	<-s.t.Context().Done()
+	return 0, io.ErrClosedPipe
+}
+
+func TestAHostThatStopsReadingDoesNotBlockTheScrapesOfAnother(t *testing.T) {
+	s := start(t, Options{})
+	for range maxScrapes {
+		w, r := stalledReader{httptest.NewRecorder(), t, make(chan struct{})}, httptest.NewRequest("GET", "http://localhost/metrics", nil)
+		r.RemoteAddr = "127.0.0.2:1"
+		go s.router.Load().ServeHTTP(w, r)
+		<-w.writing
+	}
+	if code, body := get(t, s, "GET", "/metrics", "localhost", ""); code != http.StatusOK {
+		t.Errorf("got %d: %s", code, body)
 	}
 }
