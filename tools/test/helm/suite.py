@@ -284,6 +284,7 @@ def secured():
     with (WORK / "hosts").open("a") as hosts:
         print(ADDRESSES["machine1"], f"millrace.{domain}", *(f"millrace-{n}.{domain}" for n in range(4)), file=hosts)
     install(security={"secret": "millrace"}, external={"type": "NodePort", "domain": domain}, monitoring=MONITORING)
+    check("an upgrade that forgets the values keeps security on", "turn off TLS" in error_of(lambda: helm("upgrade", **VALUES)))
     brokers = f"--brokers=millrace.{domain}:30010"
     operate(Load([brokers, f"--profile={keys}/admin.properties"]))
 

@@ -15,6 +15,7 @@ voters: 3
 drainedDownTo: 0
 
 # Broker configs, such as `log.retention.hours: 24`. A change restarts the nodes one by one.
+# They go into a ConfigMap, so write a password as ${file:PATH:KEY}, with a file of a Secret.
 config: {}
 
 security:

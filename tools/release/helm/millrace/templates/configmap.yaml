@@ -1,3 +1,7 @@
+{{- $installed := dig "data" "millrace.properties" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "millrace.name" .)) }}
+{{- if and (contains "CLIENT:SASL_SSL" $installed) (not .Values.security.secret) }}
+  {{- fail "this would turn off TLS, logins and ACLs; keep security.secret, for example with --reset-then-reuse-values" }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
