@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 
-	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/inspect"
 
 	"github.com/spf13/cobra"
@@ -26,10 +25,8 @@ func dumpCommand() *cobra.Command {
 			w := bufio.NewWriter(cmd.OutOrStdout())
 			defer w.Flush()
 			for _, path := range paths {
-				if err := cli.AsOwner(path, func() error {
-					warnIfUnclean(cmd.ErrOrStderr(), path)
-					return inspect.Dump(w, path, records)
-				}); err != nil {
+				warnIfUnclean(cmd.ErrOrStderr(), path)
+				if err := inspect.Dump(w, path, records); err != nil {
 					return err
 				}
 			}

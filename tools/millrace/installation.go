@@ -152,10 +152,3 @@ func (s *settings) becomeOwnNode(cmd *cobra.Command) error {
 	cmd.PrintErrf("Using the configuration of the service millrace, in %s.\n", i.Dir)
 	return suggestSudo(cmp.Or(enter(i.Unit), i.BecomeUser(syscall.Setuid)))
 }
-
-func init() {
-	cli.AsOwner = func(path string, do func() error) error {
-		i, _ := findInstallation(settings{})
-		return i.AsOwner(path, do)
-	}
-}

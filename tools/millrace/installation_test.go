@@ -134,7 +134,7 @@ func TestACommandThatMayMeanAnotherNodeLeavesTheServiceAlone(t *testing.T) {
 }
 
 // Only root can read the link's target, so the commands must fail whoever runs this test.
-func TestRootFollowsNoLinkOfTheServicesUser(t *testing.T) {
+func TestRootReadsTheConfigAndKeysAsTheServicesUser(t *testing.T) {
 	t.Parallel()
 	c := &secureCluster{shell: newShell(t)}
 	c.env = append(c.env, "XDG_CONFIG_HOME="+t.TempDir())
@@ -144,11 +144,8 @@ func TestRootFollowsNoLinkOfTheServicesUser(t *testing.T) {
 	c.install(service.Unit{Command: serve, Dir: c.dir + "/node", User: "nobody"})
 	c.run("millrace security renew node/node.pem; cp node/node.pem secret; chmod 0 secret")
 
-	c.run("ln -sf $PWD/secret node/node.pem; ln -s $PWD/secret node/data/meta.properties")
+	c.run("ln -sf $PWD/secret node/node.pem")
 	c.expectRefusal("millrace topic list", "node.pem: permission denied")
-	c.expectRefusal("millrace security renew node/node.pem", "node.pem: permission denied")
-	c.expectRefusal("millrace dump node/data/meta.properties", "permission denied")
-	c.expectRefusal("millrace verify node/data/meta.properties", "permission denied")
 	c.run("ln -sf $PWD/secret node/server.properties")
 	c.expectRefusal("millrace doctor", "server.properties: permission denied")
 }

@@ -31,11 +31,9 @@ func verifyCommand() *cobra.Command {
 			unclean := false
 			r := inspect.Report{Found: func(d inspect.Problem) { display.Fprintf(cmd.OutOrStdout(), "%v\n", d) }}
 			for _, path := range paths {
+				unclean = warnIfUnclean(cmd.ErrOrStderr(), path) || unclean
 				before := r.Files
-				if err := cli.AsOwner(path, func() error {
-					unclean = warnIfUnclean(cmd.ErrOrStderr(), path) || unclean
-					return inspect.Verify(path, &r)
-				}); err != nil {
+				if err := inspect.Verify(path, &r); err != nil {
 					return err
 				}
 				if r.Files == before {

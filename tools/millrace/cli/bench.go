@@ -21,6 +21,8 @@ const (
 	usualReplicas = 3
 	// diskShare limits a run to a quarter of the free space of the fullest log dir.
 	diskShare = 4
+	// recordOverheadBytes is about the size of a record without its value, which is all that --max-bytes counts.
+	recordOverheadBytes = 32
 	// cautiousBytes replaces the default of --max-bytes if a cluster does not tell its free space.
 	cautiousBytes = 4 << 30
 	// lineInterval is the time between lines of progress when there is no terminal.
@@ -181,7 +183,7 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 		if c.FreeBytes == 0 && !v.cmd.Flags().Changed("max-bytes") {
 			v.plan.MaxBytes = min(v.plan.MaxBytes, cautiousBytes)
 		}
-		room := c.FreeBytes / diskShare
+		room := c.FreeBytes / diskShare / int64(1+recordOverheadBytes/max(v.plan.RecordBytes, 1))
 		if c.Local {
 			room /= int64(v.plan.Replicas) // the replicas probably share a disk
 		}

@@ -79,8 +79,10 @@ func saveResults(name string, results []suite.Result) error {
 	return writeReport(name+".json", append(text, '\n'))
 }
 
+// writeReport replaces a link instead of following it, because root may work in a directory of the service.
 func writeReport(path string, content []byte) error {
-	return AsOwner(path, func() error { return os.WriteFile(path, content, publicFile) })
+	_ = os.Remove(path) // createFile reports a file that remains
+	return createFile(path, content, publicFile)
 }
 
 // report prints the summary and writes the HTML file. With the name "-", standard output gets only the HTML, or with --json the results.

@@ -31,9 +31,6 @@ type OwnNode struct {
 	AsUser func(do func() error) error // calls do, which reads the node's files, with no more rights than the node has
 }
 
-// AsOwner calls do, which uses path. A program with a service replaces it, so that root follows no link of the service's user.
-var AsOwner = func(path string, do func() error) error { return do() }
-
 // readCredentials calls read, which opens files that c names, as the node's user if they are the node's.
 func readCredentials[T any](c connection, read func() (T, error)) (result T, err error) {
 	if !c.actsAsNode() {

@@ -31,12 +31,10 @@ func (i *issuer) renew(s *session, paths []string) error {
 	old := map[string][]byte{}
 	for _, path := range paths {
 		var pair certs.Pair
-		err := AsOwner(path, func() (err error) {
-			if old[path], err = os.ReadFile(path); err == nil {
-				pair, err = i.successor(old[path])
-			}
-			return err
-		})
+		var err error
+		if old[path], err = os.ReadFile(path); err == nil {
+			pair, err = i.successor(old[path])
+		}
 		if errors.Is(err, fs.ErrNotExist) && isPattern(path) { // the shell passes on a pattern that matches nothing
 			s.notef("No file matches %s.", path)
 			continue

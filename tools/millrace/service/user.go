@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -69,16 +68,4 @@ func (u Unit) AsUser(do func() error) (err error) {
 		return fmt.Errorf("as user %s: %w", u.User, err)
 	}
 	return nil
-}
-
-// AsOwner is AsUser if the service's user owns path or a directory above it. Otherwise it only calls do.
-func (u Unit) AsOwner(path string, do func() error) error {
-	uid, _, _ := u.ids(getent) // an unknown user owns nothing
-	for path, _ = filepath.Abs(path); u.User != "" && path != filepath.Dir(path); path = filepath.Dir(path) {
-		var stat syscall.Stat_t
-		if syscall.Stat(path, &stat) == nil && int(stat.Uid) == uid {
-			return u.AsUser(do)
-		}
-	}
-	return do()
 }
