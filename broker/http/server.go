@@ -32,7 +32,6 @@ import (
 
 const (
 	maxRequests   = 16 // concurrent requests for one of the paths outside the console and the API; further ones get 503
-	maxScrapes    = 4  // the same for /metrics; one host cannot take all of them
 	maxHeader     = 16 << 10
 	readTimeout   = 5 * time.Second
 	writeTimeout  = 30 * time.Second
@@ -240,9 +239,8 @@ func handler(o Options) (*router, error) {
 		return o.port.router(&o, newRequestMetrics(reg)), nil
 	}
 	mux := http.NewServeMux()
-	scrape := promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
-	mux.Handle("GET /metrics", guard(scrape, o.Remote, maxScrapes))
-	mux.Handle("GET /metrics/partitions", promhttp.HandlerFor(partitions, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 1}))
+	mux.Handle("GET /metrics", scrapeHandler(reg, 4))
+	mux.Handle("GET /metrics/partitions", scrapeHandler(partitions, 1))
 	mux.HandleFunc("GET /healthz", probeHandler(o.Live))
 	mux.HandleFunc("GET /readyz", probeHandler(o.Ready))
 	mux.HandleFunc("GET /readyz/in-sync", probeHandler(o.InSync))
@@ -250,10 +248,10 @@ func handler(o Options) (*router, error) {
 	root := http.NewServeMux()
 	// Each path has a limit of its own, so that slow readers of one cannot fail the health checks.
 	for _, path := range Paths["node"] {
-		root.Handle(path, notPublic(guard(keepingOpen(mux), o.Remote, maxRequests)))
+		root.Handle(path, notPublic(guard(keepingOpen(mux), o.Remote)))
 	}
 	for _, path := range Paths["health"] {
-		root.Handle(path, guard(keepingOpen(mux), o.Remote, maxRequests))
+		root.Handle(path, guard(keepingOpen(mux), o.Remote))
 	}
 	return &router{o.Proxy.Handler(root), mountApplications(root, &o, newRequestMetrics(reg))}, nil
 }
@@ -290,10 +288,30 @@ func probeHandler(check func() error) http.HandlerFunc {
 	}
 }
 
+// scrapeHandler gathers for at most n requests at once. The text is buffered, so a client that stops reading holds only one of
+// its host's n buffers, and two such hosts cannot keep out a third.
+func scrapeHandler(from prometheus.Gatherer, n int) http.Handler {
+	gather := promhttp.HandlerFor(from, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: n})
+	return limitHosts(fair.NewSemaphore(int64(2*n+1), int64(n)), http.TimeoutHandler(gather, writeTimeout, "the scrape timed out"))
+}
+
+// limitHosts lets each request hold one of its host's slots.
+func limitHosts(slots *fair.Semaphore, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		if !slots.TryAcquire(fair.User{Name: host}, 1) {
+			http.Error(w, "too many concurrent requests", http.StatusServiceUnavailable)
+			return
+		}
+		defer slots.Release(fair.User{Name: host}, 1)
+		next.ServeHTTP(w, r)
+	})
+}
+
 // guard limits the number and duration of requests, and refuses those of other sites. Unless remote is set, it also rejects
 // Host headers that are DNS names, to keep a browser from reaching the loopback port through DNS rebinding.
-func guard(next http.Handler, remote bool, limit int64) http.Handler {
-	slots := fair.NewSemaphoreWithReserve(limit)
+func guard(next http.Handler, remote bool) http.Handler {
+	next = limitHosts(fair.NewSemaphoreWithReserve(maxRequests), next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !remote && !addressedDirectly(r.Host) {
 			http.Error(w, "forbidden host name: use localhost or an IP address", http.StatusForbidden)
@@ -308,12 +326,6 @@ func guard(next http.Handler, remote bool, limit int64) http.Handler {
 			http.Error(w, "request bodies are not accepted", http.StatusRequestEntityTooLarge)
 			return
 		}
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		if !slots.TryAcquire(fair.User{Name: host}, 1) {
-			http.Error(w, "too many concurrent requests", http.StatusServiceUnavailable)
-			return
-		}
-		defer slots.Release(fair.User{Name: host}, 1)
 		seconds := profileSec
 		if text := r.URL.Query().Get("seconds"); text != "" {
 			n, err := strconv.Atoi(text)

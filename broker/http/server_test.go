@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -187,7 +188,7 @@ func TestEveryProfileHasTimeToBeSent(t *testing.T) {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		r := httptest.NewRequest("GET", "/debug/pprof/profile"+query, nil)
 		r.Host = "127.0.0.1"
-		guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false, maxRequests).ServeHTTP(w, r)
+		guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), false).ServeHTTP(w, r)
 		if got := time.Until(w.write); got < least+writeTimeout/2 {
 			t.Errorf("%q: %v for the profile and its answer", query, got)
 		}
@@ -235,15 +236,17 @@ func (s stalledReader) Write([]byte) (int, error) {
 	return 0, io.ErrClosedPipe
 }
 
-func TestAHostThatStopsReadingDoesNotBlockTheScrapesOfAnother(t *testing.T) {
+func TestTwoHostsThatStopReadingDoNotBlockTheScrapesOfAnother(t *testing.T) {
 	s := start(t, Options{})
-	for range maxScrapes {
-		w, r := stalledReader{httptest.NewRecorder(), t, make(chan struct{})}, httptest.NewRequest("GET", "http://localhost/metrics", nil)
-		r.RemoteAddr = "127.0.0.2:1"
-		go s.router.Load().ServeHTTP(w, r)
-		<-w.writing
-	}
-	if code, body := get(t, s, "GET", "/metrics", "localhost", ""); code != http.StatusOK {
-		t.Errorf("got %d: %s", code, body)
+	for _, path := range []string{"/metrics", "/metrics/partitions"} {
+		for _, from := range slices.Repeat([]string{"127.0.0.2:1", "127.0.0.3:1"}, 5) {
+			w, r := stalledReader{httptest.NewRecorder(), t, make(chan struct{})}, httptest.NewRequest("GET", "http://localhost"+path, nil)
+			r.RemoteAddr = from
+			go s.router.Load().ServeHTTP(w, r)
+			<-w.writing
+		}
+		if code, body := get(t, s, "GET", path, "localhost", ""); code != http.StatusOK {
+			t.Errorf("%s gives %d: %s", path, code, body)
+		}
 	}
 }

@@ -27,7 +27,7 @@ var startingPage = template.Must(template.New("").Parse(`<!doctype html>
 // /metrics fails too, so that Prometheus counts a node whose start never ends as down.
 func startingRouter(o Options) *router {
 	root := http.NewServeMux()
-	root.Handle("GET /healthz", guard(keepingOpen(probeHandler(nil)), o.Remote, maxRequests))
+	root.Handle("GET /healthz", guard(keepingOpen(probeHandler(nil)), o.Remote))
 	root.Handle("/", guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range securityHeaders {
 			w.Header().Set(name, value)
@@ -41,7 +41,7 @@ func startingRouter(o Options) *router {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = startingPage.Execute(w, text) // the client has gone
-	}), o.Remote, maxRequests))
+	}), o.Remote))
 	root.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) { // guard would refuse a request with a body as too large
 		w.Header().Set("Connection", "close")
 		refuseAsJSON(w, r, errStarting)
