@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"syscall"
 
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/tools/millrace/cli"
@@ -24,8 +25,8 @@ func doctorCommand() *cobra.Command {
 		Example: "  sudo millrace doctor\n  millrace doctor /srv/disk1 /srv/disk2\n  millrace doctor --cluster",
 		RunE: func(cmd *cobra.Command, dirs []string) (err error) {
 			hasStore, installed := false, false
+			var i installation
 			if len(dirs) == 0 {
-				var i installation
 				if i, installed = findInstallation(settings{file: file}); !installed {
 					i.dev = file == ""
 				}
@@ -34,6 +35,9 @@ func doctorCommand() *cobra.Command {
 					return err
 				}
 				dirs, hasStore = node.LogDirs(), tierconfig.StoreOf(node.Config).URL != ""
+			}
+			if err := i.BecomeUser(syscall.Setuid); err != nil { // root could write where the service cannot
+				return err
 			}
 			findings := doctor.Run(cmd.Context(), doctor.Options{LogDirs: dirs, MustExist: installed, Measure: true})
 			if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
