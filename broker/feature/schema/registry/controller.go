@@ -13,7 +13,7 @@ import (
 // AddRules makes the controller protect the registry's topic, and check the configs of validation.
 func AddRules(r *controller.Rules) {
 	r.Permit = append(r.Permit, checkHasRegistry)
-	r.Validate = append(r.Validate, checkMayValidate)
+	r.NotInternal = append(r.NotInternal, schemaconfig.KeyValidation, schemaconfig.ValueValidation)
 	r.Delete = append(r.Delete, checkDeletion)
 	r.Topics = append(r.Topics, controller.OwnedTopic{
 		Name: meta.Schemas, Owner: "the schema registry", InUse: IsServed,
@@ -28,15 +28,6 @@ func checkHasRegistry(c *controller.ConfigChange) error {
 		if turnsOn && c.Cause != controller.Copied && !IsServed(c.Image) && !isExternal(c.Image) {
 			return controller.InvalidConfig("%s needs a schema registry. Set %s or %s on the brokers.",
 				key, schemaconfig.RegistryListener, schemaconfig.RegistryURL)
-		}
-	}
-	return nil
-}
-
-func checkMayValidate(c *controller.ConfigChange) error {
-	for _, key := range []string{schemaconfig.KeyValidation, schemaconfig.ValueValidation} {
-		if _, set := c.Next[key]; set && meta.IsInternal(c.Name) {
-			return controller.InvalidConfig("%s cannot be set on the internal topic %s.", key, c.Name)
 		}
 	}
 	return nil
