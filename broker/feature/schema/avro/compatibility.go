@@ -17,10 +17,7 @@ const (
 
 // CanRead names the rules as Avro's Java library does.
 func (s *parsed) CanRead(writer schema.Schema) []schema.Incompatibility {
-	w, ok := writer.(*parsed)
-	if !ok {
-		return []schema.Incompatibility{{Rule: "TYPE_MISMATCH", Description: "the writer is not an Avro schema"}}
-	}
+	w := writer.(*parsed)
 	c := comparison{budget: schema.Budget{Steps: comparisonSteps}, seen: map[[2]*node]bool{}}
 	c.compare(s.root, w.root, nil)
 	for i := 0; i < len(c.records) && !c.stopped(); i++ {

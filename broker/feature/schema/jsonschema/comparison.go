@@ -54,10 +54,7 @@ type attempt struct {
 var unproved = reasons{{}}
 
 func (p *parsed) CanRead(other schema.Schema) []schema.Incompatibility {
-	w, ok := other.(*parsed)
-	if !ok {
-		return reasons{{Rule: "SCHEMA_TYPE_CHANGED", Description: "the writer is not a JSON Schema"}}
-	}
+	w := other.(*parsed)
 	c := comparison{
 		validator: validator{budget: schema.Budget{Steps: maxCompareSteps}, detached: true},
 		attempts:  map[goal]*attempt{}, nodeIDs: map[*node]uint32{}, writers: map[string]*writer{}, lowered: map[*node]lowering{},

@@ -30,10 +30,7 @@ type messagePair struct {
 // Messages may change their order. A record names its message by index, but it also names the writer's schema, in which a
 // deserializer looks the index up.
 func (p *parsed) CanRead(writer schema.Schema) []schema.Incompatibility {
-	w, ok := writer.(*parsed)
-	if !ok {
-		return []schema.Incompatibility{{Rule: "SCHEMA_TYPE_CHANGED", Description: "the writer is not a Protobuf schema"}}
-	}
+	w := writer.(*parsed)
 	c := comparison{reader: p, writer: w, queued: map[[2]*message]bool{}, budget: schema.Budget{Steps: compareSteps}}
 	if p.packageName != w.packageName {
 		c.add("PACKAGE_CHANGED", "", "the reader has the package %q, and the writer %q", p.packageName, w.packageName)
