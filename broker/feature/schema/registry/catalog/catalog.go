@@ -185,7 +185,7 @@ func (c *Catalog) HighestID() int32 { return c.highestID }
 // Schema returns the schema with an ID, or nil.
 func (c *Catalog) Schema(id schema.ID) *Schema {
 	if id.Number == 0 {
-		return first(c.byGUID[id.GUID])
+		return cmp.Or(c.byGUID[id.GUID]...)
 	}
 	return c.byID[id.Number]
 }
@@ -197,14 +197,7 @@ func (c *Catalog) WasOther(id int32, forms ...schema.Definition) bool {
 }
 
 // SchemaWith returns a schema with the given content, or nil.
-func (c *Catalog) SchemaWith(d Digest) *Schema { return first(c.byDigest[d]) }
-
-func first(schemas []*Schema) *Schema {
-	if len(schemas) == 0 {
-		return nil
-	}
-	return schemas[0]
-}
+func (c *Catalog) SchemaWith(d Digest) *Schema { return cmp.Or(c.byDigest[d]...) }
 
 // Subjects returns the subjects that have versions or settings, in no particular order.
 func (c *Catalog) Subjects() iter.Seq[string] { return maps.Keys(c.subjects) }
