@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -72,20 +73,23 @@ func externalError(err error) error {
 
 // listExternal answers with subjects, or with objects that have one. The offset and the limit count only those that the caller may see.
 func (r *request) listExternal() (any, error) {
-	p := r.newPage()
-	for _, name := range []string{"offset", "limit", schemas.After} {
-		r.query.Del(name)
-	}
-	for item, err := range schemas.List[json.RawMessage](r.ctx, r.external, r.externalTarget(r.route.path)) {
-		if err != nil {
-			return nil, externalError(err)
+	var failure error
+	answer, err := page(r, func(yield func(json.RawMessage) bool) {
+		for _, name := range []string{"offset", "limit", schemas.After} { // page has read them by now
+			r.query.Del(name)
 		}
-		var named subjectVersion
-		if (json.Unmarshal(item, &named.Subject) == nil || json.Unmarshal(item, &named) == nil) && r.maySee(named.Subject) && !p.add(item) {
-			break
+		for item, err := range schemas.List[json.RawMessage](r.ctx, r.external, r.externalTarget(r.route.path)) {
+			if failure = externalError(err); failure != nil {
+				return
+			}
+			var named subjectVersion
+			hasSubject := json.Unmarshal(item, &named.Subject) == nil || json.Unmarshal(item, &named) == nil
+			if hasSubject && r.maySee(named.Subject) && !yield(item) {
+				return
+			}
 		}
-	}
-	return p.answer()
+	})
+	return answer, cmp.Or(failure, err)
 }
 
 type externalRelations struct{ *request }

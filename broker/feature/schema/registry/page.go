@@ -2,6 +2,7 @@ package registry
 
 import (
 	"bytes"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -12,50 +13,34 @@ import (
 // maxListedSchemas is the most versions with their texts in one response, as in Confluent's registry.
 const maxListedSchemas = 1000
 
-// pageWriter applies the parameters offset and limit to a list. It encodes each item at once, so that it stops at the size of a response.
-type pageWriter struct {
-	offset, limit int // what is left of them
-	text          []byte
-	err           error
-}
-
-func (r *request) newPage() *pageWriter {
-	p := &pageWriter{}
-	p.offset, _ = strconv.Atoi(r.query.Get("offset"))
-	if p.limit, _ = strconv.Atoi(r.query.Get("limit")); p.limit <= 0 {
-		p.limit = math.MaxInt
+// page answers with the part of a list that the parameters offset and limit ask for. It encodes each item at once, so that it stops at
+// the size of a response.
+func page[T any](r *request, items iter.Seq[T]) (any, error) {
+	offset, _ := strconv.Atoi(r.query.Get("offset"))
+	limit, _ := strconv.Atoi(r.query.Get("limit"))
+	if limit <= 0 {
+		limit = math.MaxInt
 	}
 	if slices.Equal(r.route.path, []string{"schemas"}) {
-		p.limit = min(p.limit, maxListedSchemas)
+		limit = min(limit, maxListedSchemas)
 	}
-	return p
-}
-
-// add reports whether the page takes more items.
-func (p *pageWriter) add(item any) bool {
-	if p.offset > 0 {
-		p.offset--
-		return true
-	}
-	text, err := schemas.Marshal(item)
-	if len(p.text)+len(text)+len("[]") > schemas.MaxResponseBytes {
-		err = schemas.ErrResponseTooLarge
-	}
-	p.text, p.limit, p.err = append(append(p.text, text...), ','), p.limit-1, err
-	return err == nil && p.limit > 0
-}
-
-func (p *pageWriter) answer() (any, error) {
-	return plainText("[" + string(bytes.TrimSuffix(p.text, []byte(","))) + "]"), p.err
-}
-
-// page answers with the requested part of a list.
-func page[T any](r *request, all []T) (any, error) {
-	p := r.newPage()
-	for _, item := range all {
-		if !p.add(item) {
+	var list []byte
+	for item := range items {
+		if offset > 0 {
+			offset--
+			continue
+		}
+		text, err := schemas.Marshal(item)
+		if err != nil {
+			return nil, err
+		}
+		if len(list)+len(text)+len("[]") > schemas.MaxResponseBytes {
+			return nil, schemas.ErrResponseTooLarge
+		}
+		list = append(append(list, text...), ',')
+		if limit--; limit == 0 {
 			break
 		}
 	}
-	return p.answer()
+	return plainText("[" + string(bytes.TrimSuffix(list, []byte(","))) + "]"), nil
 }

@@ -148,7 +148,7 @@ func (r *request) getVersionsOfSchema() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return page(r, uses)
+	return page(r, slices.Values(uses))
 }
 
 func (r *request) getSubjectsOfSchema() (any, error) {
@@ -160,7 +160,7 @@ func (r *request) getSubjectsOfSchema() (any, error) {
 	for _, u := range uses {
 		names = append(names, u.Subject)
 	}
-	return page(r, slices.Compact(names))
+	return page(r, slices.Values(slices.Compact(names)))
 }
 
 func (r *request) getIDsOfSchema() (any, error) {
@@ -196,7 +196,7 @@ func filter(versions []*catalog.Version, fits func(*catalog.Version) bool) []*ca
 }
 
 func (r *request) listSubjects() (any, error) {
-	return inSlot(r, func() (any, error) { return page(r, r.subjects()) })
+	return inSlot(r, func() (any, error) { return page(r, slices.Values(r.subjects())) })
 }
 
 func (r *request) listSchemas() (any, error) {
@@ -216,13 +216,13 @@ func (r *request) listSchemas() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := r.newPage()
-	for _, v := range all {
-		if !p.add(describeVersion(v)) {
-			break
+	return page(r, func(yield func(schemas.Version) bool) {
+		for _, v := range all {
+			if !yield(describeVersion(v)) {
+				return
+			}
 		}
-	}
-	return p.answer()
+	})
 }
 
 func (r *request) subjectNotFound() error {
@@ -257,7 +257,7 @@ func (r *request) listVersions() (any, error) {
 			numbers[i] = -v.Number
 		}
 	}
-	return page(r, numbers)
+	return page(r, slices.Values(numbers))
 }
 
 // versionName returns the version that the path names. Its number may be latest.
@@ -342,7 +342,7 @@ func (r *request) listReferrers() (any, error) {
 		return nil, err
 	}
 	slices.Sort(ids)
-	return page(r, slices.Compact(ids))
+	return page(r, slices.Values(slices.Compact(ids)))
 }
 
 // getByMetadata returns the latest version whose metadata has the properties in the parameters key and value.

@@ -105,7 +105,7 @@ var routes = []route{
 
 	on("GET /", unchecked, "", constant(struct{}{})),
 	on("POST /", unchecked, "", constant(struct{}{})),
-	on("GET /contexts", unchecked, "", func(r *request) (any, error) { return page(r, []string{"."}) }),
+	on("GET /contexts", unchecked, "", func(r *request) (any, error) { return page(r, slices.Values([]string{"."})) }),
 	on("GET /v1/metadata/id", unchecked, "", func(r *request) (any, error) {
 		return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": map[string]string{"kafka-cluster": r.opts.ClusterID}}}, nil
 	}),
