@@ -26,22 +26,22 @@ func newAdmission() admission {
 	return admission{fair.NewSemaphore(smallRequests, smallRequestsOfUser), fair.NewSemaphore(largeRequests, largeRequestsOfUser)}
 }
 
-// run calls f when it is the caller's turn, or passes it a refusal if that does not come in time.
-func (a admission) run(ctx context.Context, from *caller, q schemas.Request, f func(refusal error)) {
-	if from == nil { // the cache bounds the requests of brokers
-		f(nil)
-		return
+// run calls f when it is the caller's turn, or reports false if that does not come in time. The wait and f share one requestTimeout.
+func (a admission) run(ctx context.Context, from *caller, q schemas.Request, f func(context.Context)) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if from != nil { // the cache bounds the requests of brokers
+		slots := a.small
+		if len(q.Body) > smallBodyBytes || isListing(q) {
+			slots = a.large
+		}
+		if slots.Acquire(ctx, from.user(), 1) != nil {
+			return false
+		}
+		defer slots.Release(from.user(), 1)
 	}
-	slots := a.small
-	if len(q.Body) > smallBodyBytes || isListing(q) {
-		slots = a.large
-	}
-	if slots.Acquire(ctx, from.user(), 1) != nil {
-		f(errBusy)
-		return
-	}
-	defer slots.Release(from.user(), 1)
-	f(nil)
+	f(ctx)
+	return true
 }
 
 // isListing reports whether the size of the response grows with the number of subjects.

@@ -80,26 +80,16 @@ func (s *Service) answerClient(req *extension.Request, q schemas.Request, reply 
 
 // serve answers a client. The request counts as in progress until encode has returned, which must not wait for the client.
 func (s *Service) serve(ctx context.Context, from *caller, q schemas.Request, encode func(schemas.Response)) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	s.received.run(ctx, from, q, func(refusal error) {
-		if refusal != nil {
-			encode(respond(nil, refusal))
-		} else {
-			encode(s.answer(ctx, from, q))
-		}
-	})
+	if !s.received.run(ctx, from, q, func(ctx context.Context) { encode(s.answer(ctx, from, q)) }) {
+		encode(errBusy.Response())
+	}
 }
 
 // answerNode handles a request that another broker has passed on.
 func (s *Service) answerNode(req *extension.Request, q forwarded, reply func(schemas.Response, error)) {
-	ctx, cancel := context.WithTimeout(req.Context(), requestTimeout)
-	defer cancel()
-	s.passedOn.run(ctx, q.Caller, q.Request, func(refusal error) {
+	admitted := s.passedOn.run(req.Context(), q.Caller, q.Request, func(ctx context.Context) {
 		r, err := schemas.Response{}, errNotLeader
-		if refusal != nil {
-			r, err = respond(nil, refusal), nil
-		} else if IsServed(s.opts.Image()) {
+		if IsServed(s.opts.Image()) {
 			r, err = s.answerAsLeader(ctx, q.Caller, q.Request)
 		}
 		if err != nil {
@@ -107,6 +97,9 @@ func (s *Service) answerNode(req *extension.Request, q forwarded, reply func(sch
 		}
 		reply(r, err)
 	})
+	if !admitted {
+		reply(errBusy.Response(), nil)
+	}
 }
 
 // answer tries until ctx ends, which must have a deadline.
