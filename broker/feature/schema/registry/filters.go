@@ -105,9 +105,9 @@ func (r *request) brokenFilters(old, next schema.Schema) (messages []string, _ e
 			messages = append(messages, fmt.Sprintf("FILTER_FIELD_REMOVED at /: the %s of %s %s", key, owner, how))
 		}
 	}
-	for _, t := range im.Topics() {
+	for _, t := range im.Views() {
 		text := strings.TrimSpace(t.Overrides[config.ViewFilter])
-		if t.IsView() && t.Config.ViewSource == topic.Name && r.ctx.Err() == nil && len(r.opts.FilterFields(text)) > 0 {
+		if t.Config.ViewSource == topic.Name && r.ctx.Err() == nil && len(r.opts.FilterFields(text)) > 0 {
 			report(config.ViewFilter, "view", kmsg.ACLResourceTypeTopic, t.Name, breaks(text))
 		}
 	}

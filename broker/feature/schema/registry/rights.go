@@ -69,10 +69,8 @@ func (s *Service) viewsOf(topic string) []string {
 	im, x := s.opts.Image(), s.views.Load()
 	if x == nil || time.Since(x.at) > time.Second {
 		x = &viewIndex{time.Now(), map[string][]string{}}
-		for _, t := range im.Topics() {
-			if t.IsView() {
-				x.bySource[t.Config.ViewSource] = append(x.bySource[t.Config.ViewSource], t.Name)
-			}
+		for _, t := range im.Views() {
+			x.bySource[t.Config.ViewSource] = append(x.bySource[t.Config.ViewSource], t.Name)
 		}
 		s.views.Store(x)
 	}
