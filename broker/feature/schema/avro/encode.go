@@ -196,8 +196,8 @@ func (e *encoder) bytesOf(n *node, v *value) ([]byte, bool) {
 	case n.meaning == decimal && len(v.text) <= maxDecimalBytes && rawjson.IsNumber([]byte(v.text)):
 		return nil, e.fail("%s could be digits or bytes; write the decimal as a number, without quotes", v)
 	case n.meaning == uuid:
-		if id, ok := parseUUID(v.text); ok {
-			return id, true
+		if id, ok := schema.ParseGUID(v.text); ok && strings.EqualFold(id.String(), v.text) { // the hyphens are in their places
+			return id.GUID[:], true
 		}
 	}
 	b := make([]byte, 0, len(v.text))

@@ -160,11 +160,3 @@ func appendUUID(dst, id []byte) []byte {
 	}
 	return append(dst, '"')
 }
-
-func parseUUID(text string) ([]byte, bool) {
-	if len(text) != 36 || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
-		return nil, false
-	}
-	id, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
-	return id, err == nil && len(id) == 16
-}
