@@ -119,7 +119,7 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 		return never, err
 	}
 	if s.mustSave() || s.saving != nil && s.index.Unsaved() >= maxUnsavedEntries {
-		return s.awaitSave(), nil
+		return s.saveIfDue(true), nil
 	}
 	nextMs = s.reread(w)
 	x, nowMs := s.index, s.service.opts.NowMs()
@@ -134,18 +134,13 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 		}
 	}
 	large := s.mustSave() || x.Unsaved() >= saveEntries
-	if s.saving == nil && (nowMs >= s.saveMs || large && !s.saveFailed) {
-		s.beginSave()
-	}
-	if s.saving == nil {
-		nextMs = min(nextMs, s.saveMs)
-	}
-	return nextMs, nil
+	return min(nextMs, s.saveIfDue(large)), nil
 }
 
-// awaitSave starts a save unless one is in progress or has just failed, and returns when to check again.
-func (s *store) awaitSave() (nextMs int64) {
-	if s.saving == nil && (!s.saveFailed || s.service.opts.NowMs() >= s.saveMs) {
+// saveIfDue starts a save if none is in progress and its time has come, and returns when to check again. A large index does not wait
+// for that time unless the last save has failed.
+func (s *store) saveIfDue(large bool) (nextMs int64) {
+	if s.saving == nil && (s.service.opts.NowMs() >= s.saveMs || large && !s.saveFailed) {
 		s.beginSave()
 	}
 	if s.saving != nil {
