@@ -87,15 +87,15 @@ func Read(b batch.Batch, r *batch.Record) Mark {
 				m.Kind = Cancelled
 			}
 		case OriginalHeader:
-			m.Original = number(value)
+			m.Original, _ = strconv.ParseInt(string(value), 10, 64)
 		case DueHeader:
-			m.DueMs = number(value)
+			m.DueMs, _ = strconv.ParseInt(string(value), 10, 64)
 		case SourceHeader:
-			m.Source = number(value)
+			m.Source, _ = strconv.ParseInt(string(value), 10, 64)
 		case CronHeader:
 			m.Cron = value
 		case NextHeader:
-			m.NextMs = number(value)
+			m.NextMs, _ = strconv.ParseInt(string(value), 10, 64)
 		}
 	}
 	if m.Original < 0 {
@@ -110,13 +110,6 @@ func Read(b batch.Batch, r *batch.Record) Mark {
 // HasNoContent reports whether record r of batch b only ends waits, and holds no message.
 func HasNoContent(b batch.Batch, r *batch.Record) bool {
 	return IsPurge(b) || Read(b, r).Kind == Cancelled
-}
-
-func number(text []byte) (n int64) {
-	for _, c := range text {
-		n = n*10 + int64(c-'0')
-	}
-	return n
 }
 
 // Waiting returns the message whose wait begins with the mark, if there is one.
