@@ -87,8 +87,9 @@ func scanToken(s string) (tokenKind, int) {
 		return tokenString, scanQuoted(s)
 	case s[0] == '"':
 		return tokenQuotedName, scanQuoted(s)
-	case scanDigits(strings.TrimPrefix(s, ".")) > 0:
-		return tokenNumber, scanNumber(s)
+	case beginsNumber(s):
+		size, _ := scanNumber(s)
+		return tokenNumber, size
 	}
 	for _, symbol := range symbols {
 		if strings.HasPrefix(s, symbol) {
@@ -114,24 +115,31 @@ func scanQuoted(s string) (size int) {
 	return size
 }
 
-func scanDigits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+func scanDigits(s string) (n int) {
+	for n < len(s) && s[n]-'0' <= 9 {
+		n++
+	}
+	return n
+}
 
-func scanNumber(s string) int {
-	size := scanDigits(s)
+func beginsNumber(s string) bool { return scanDigits(strings.TrimPrefix(s, ".")) > 0 }
+
+func scanNumber(s string) (size, exponentDigits int) {
+	size = scanDigits(s)
 	if strings.HasPrefix(s[size:], ".") {
 		size += 1 + scanDigits(s[size+1:])
 	}
 	if size == len(s) || s[size]|0x20 != 'e' {
-		return size
+		return size, 0
 	}
 	exponent := size + 1
 	if exponent < len(s) && (s[exponent] == '-' || s[exponent] == '+') {
 		exponent++
 	}
 	if n := scanDigits(s[exponent:]); n > 0 {
-		return exponent + n
+		return exponent + n, n
 	}
-	return size
+	return size, 0
 }
 
 func invalidToken(text string, offset int) *Error {

@@ -61,19 +61,8 @@ func parseNumber(text []byte) number {
 
 // parseFloat checks the syntax itself, because strconv also accepts Inf, NaN, hexadecimal and underscores.
 func parseFloat(text []byte) number {
-	rest, digits := trimDigits(trimSign(text))
-	if len(rest) > 0 && rest[0] == '.' {
-		var fraction int
-		rest, fraction = trimDigits(rest[1:])
-		digits += fraction
-	}
-	if len(rest) > 0 && rest[0]|0x20 == 'e' {
-		var exponent int
-		if rest, exponent = trimDigits(trimSign(rest[1:])); exponent == 0 || exponent > 2 {
-			return number{}
-		}
-	}
-	if digits == 0 || len(rest) > 0 {
+	unsigned := string(trimSign(text))
+	if size, exponentDigits := scanNumber(unsigned); !beginsNumber(unsigned) || size < len(unsigned) || exponentDigits > 2 {
 		return number{}
 	}
 	f, _ := strconv.ParseFloat(string(text), 64) // cannot fail after the checks above
@@ -93,13 +82,6 @@ func trimSign(text []byte) []byte {
 		return text[1:]
 	}
 	return text
-}
-
-func trimDigits(text []byte) (rest []byte, count int) {
-	for count < len(text) && text[count]-'0' <= 9 {
-		count++
-	}
-	return text[count:], count
 }
 
 // compare compares two numbers that are not NULL.
