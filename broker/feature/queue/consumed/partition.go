@@ -171,8 +171,8 @@ func (p *partition) endTerm() {
 }
 
 // observe passes a coordinator's answer to the group's cursor.
-func (p *partition) observe(r *reader, a answer) {
-	at, ok := a.positions[p.ID()]
+func (p *partition) observe(r *reader, found positions) {
+	at, ok := found[p.ID()]
 	if !ok {
 		at = noPosition
 	}

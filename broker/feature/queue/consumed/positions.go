@@ -19,12 +19,6 @@ var errMalformed = errors.New("the response does not describe one group")
 // positions has a group's position in each partition in which it has one.
 type positions map[election.PartitionID]position
 
-// answer is the result of a query.
-type answer struct {
-	positions positions
-	err       error
-}
-
 // coordinatorOf returns the broker that coordinates a group. It is negative if there is none.
 func coordinatorOf(im *meta.Image, group string) int32 {
 	offsets := im.Topic(meta.ConsumerOffsets)
@@ -44,14 +38,14 @@ type query struct {
 
 // send calls done once, on another goroutine. It asks for committed offsets first. The group may be a share group only
 // if there are none.
-func (q *query) send(done func(answer)) {
+func (q *query) send(done func(positions, error)) {
 	if q.image.Topic(meta.ConsumerOffsets) == nil { // no group exists
-		go done(answer{})
+		go done(nil, nil)
 		return
 	}
 	node := coordinatorOf(q.image, q.group)
 	if node < 0 {
-		go done(answer{err: kerr.CoordinatorNotAvailable})
+		go done(nil, kerr.CoordinatorNotAvailable)
 		return
 	}
 	q.call(node, q.offsetFetch(), func(resp kmsg.Response, err error) {
@@ -60,14 +54,14 @@ func (q *query) send(done func(answer)) {
 			found, err = committedOffsets(resp.(*kmsg.OffsetFetchResponse))
 		}
 		if err != nil || len(found) > 0 || q.image.ShareVersion() == 0 {
-			done(answer{found, err})
+			done(found, err)
 			return
 		}
 		q.call(node, q.describeShareOffsets(), func(resp kmsg.Response, err error) {
 			if err == nil {
 				found, err = shareStartOffsets(resp.(*kmsg.DescribeShareGroupOffsetsResponse))
 			}
-			done(answer{found, err})
+			done(found, err)
 		})
 	})
 }

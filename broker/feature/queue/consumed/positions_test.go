@@ -53,12 +53,13 @@ func TestAFailedQueryIsNeitherAPositionNorTheAbsenceOfOne(t *testing.T) {
 			if share {
 				want = started
 			}
-			var got answer
-			(&query{call: replies{committed, started}.Call, image: im, group: "g"}).send(func(a answer) { got = a })
-			p, found := got.positions[election.PartitionID{}]
+			var got positions
+			var err error
+			(&query{call: replies{committed, started}.Call, image: im, group: "g"}).send(func(p positions, e error) { got, err = p, e })
+			p, found := got[election.PartitionID{}]
 			exists := !want.failed() && want.offset >= 0
-			if (got.err != nil) != want.failed() || found != exists || found && (p.offset != want.offset || p.share != share) {
-				t.Errorf("%+v and %+v give %+v", committed, started, got)
+			if (err != nil) != want.failed() || found != exists || found && (p.offset != want.offset || p.share != share) {
+				t.Errorf("%+v and %+v give %+v, %v", committed, started, got, err)
 			}
 		}
 	}

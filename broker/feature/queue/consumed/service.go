@@ -304,27 +304,27 @@ func (s *Service) ask(name string, readers []readerOf) {
 	for _, r := range readers {
 		q.topics[r.check.topic] = append(q.topics[r.check.topic], r.check.Index)
 	}
-	q.send(func(a answer) {
-		s.report(func() { s.answered(name, readers, a) })
+	q.send(func(found positions, err error) {
+		s.report(func() { s.answered(name, readers, found, err) })
 	})
 }
 
-func (s *Service) answered(name string, readers []readerOf, a answer) {
-	if a.err != nil {
+func (s *Service) answered(name string, readers []readerOf, found positions, err error) {
+	if err != nil {
 		s.stats.failedQueries.Add(1)
 	}
-	if a.err == nil {
+	if err == nil {
 		delete(s.failing, name)
 	} else if !s.failing[name] {
 		s.failing[name] = true
 		s.opts.Logger.Info("failed to read the position of a group in retention.consumed.groups; will retry",
-			"group", coordinator.TruncateForLog(name), "err", a.err)
+			"group", coordinator.TruncateForLog(name), "err", err)
 	}
 	for _, r := range readers {
-		if a.err == nil {
-			r.check.observe(r.reader, a)
+		if err == nil {
+			r.check.observe(r.reader, found)
 		}
-		r.check.incomplete = r.check.incomplete || a.err != nil
+		r.check.incomplete = r.check.incomplete || err != nil
 		r.check.unanswered--
 		s.runIfAnswered(r.check)
 	}
