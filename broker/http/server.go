@@ -44,7 +44,7 @@ const (
 // Options configures a Server.
 type Options struct {
 	Addr string // HOST:PORT; port 0 lets the kernel choose
-	// Remote allows an address that other machines can reach.
+	// Remote means that other machines can reach Addr.
 	Remote bool
 	TLS    *tls.Config // nil: plaintext
 	// MaxConnections bounds the open connections. One address may have a quarter of them. 0 means no limit.
@@ -95,9 +95,6 @@ type Server struct {
 
 // Start starts the server. The listener is open when Start returns.
 func Start(o Options) (*Server, error) {
-	if err := checkAddr(o.Addr, o.Remote); err != nil {
-		return nil, err
-	}
 	l, err := net.Listen("tcp", o.Addr)
 	if err != nil && o.port != nil {
 		return nil, fmt.Errorf("failed to listen for %s (set by %s): %w", o.port.Description, o.port.Key, err)
@@ -190,23 +187,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	<-s.done
 	return err
-}
-
-// checkAddr rejects a non-loopback address unless remote is set.
-func checkAddr(addr string, remote bool) error {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return fmt.Errorf("http.listen: %w", err)
-	}
-	if !remote && !isLoopback(host) {
-		return fmt.Errorf("http.listen %s is reachable from other machines, which was not allowed", addr)
-	}
-	return nil
-}
-
-func isLoopback(host string) bool {
-	a, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && a.Unmap().IsLoopback()
 }
 
 // Paths lists all patterns of the port, by the handler that decides who may use them.

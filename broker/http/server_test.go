@@ -143,12 +143,7 @@ func TestInvalidRequestsAreRefusedWithTheRightStatus(t *testing.T) {
 	}
 }
 
-func TestNonLoopbackAddressesNeedTheRemoteOption(t *testing.T) {
-	for _, addr := range []string{":0", "0.0.0.0:0", "[::]:0", "192.0.2.1:0", "example.org:0", "nonsense"} {
-		if s, err := Start(Options{Addr: addr, Logger: slog.New(slog.DiscardHandler)}); err == nil {
-			t.Errorf("%s is served at %s", addr, s.Addr())
-		}
-	}
+func TestAnAddressForOtherMachinesIsServed(t *testing.T) {
 	s := start(t, Options{Addr: "0.0.0.0:0", Remote: true})
 	_, port, err := net.SplitHostPort(s.Addr())
 	if err != nil {
