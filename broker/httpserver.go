@@ -105,7 +105,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 		o.Console = func() nethttp.Handler { return web.Console(node) }
 	}
 	if b.http != nil {
-		return b.http.Serve(o)
+		b.http.Serve(o)
+		return nil
 	}
 	s, err := http.Start(o)
 	if errors.Is(err, syscall.EADDRINUSE) && !b.meta.Alone() && b.config.HTTPAddrIsDefault() {

@@ -41,10 +41,7 @@ func nameCaller(w http.ResponseWriter, r *http.Request) {
 type site struct{ http.Handler }
 
 func newSite(t *testing.T, o Options) site {
-	h, err := handler(withApplications(o, nameCaller))
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := handler(withApplications(o, nameCaller))
 	return site{h}
 }
 

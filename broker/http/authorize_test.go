@@ -31,10 +31,7 @@ func checkTestLogin(_ context.Context, s login.Secret) (login.Login, error) {
 }
 
 func TestProfilesNeedCredentialsFromAnotherMachine(t *testing.T) {
-	h, err := handler(Options{Remote: true, Logins: testLogins(), MayAdminister: func(id gateway.Identity) bool { return id.Principal.User() == "admin" }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := handler(Options{Remote: true, Logins: testLogins(), MayAdminister: func(id gateway.Identity) bool { return id.Principal.User() == "admin" }})
 	const remote, local = "192.0.2.1:1", "127.0.0.1:1"
 	for _, c := range []struct {
 		from, url, header, value string
@@ -84,10 +81,7 @@ func TestAProxyOffersNoDetailsOfANode(t *testing.T) {
 		{proxy.Options{URL: public}, "127.0.0.1", "X-Forwarded-For", true},
 		{proxy.Options{Trusted: trusted}, "127.0.0.1", "X-Forwarded-For", true},
 	} {
-		h, err := handler(Options{Remote: true, Proxy: c.proxy, Live: failing, Ready: failing, InSync: failing})
-		if err != nil {
-			t.Fatal(err)
-		}
+		h := handler(Options{Remote: true, Proxy: c.proxy, Live: failing, Ready: failing, InSync: failing})
 		for _, path := range []string{"/metrics", "/metrics/partitions", "/debug/pprof/", "/debug/node", "/debug/logs", "/healthz", "/readyz", "/readyz/in-sync"} {
 			r, w := httptest.NewRequest(http.MethodGet, "http://"+c.root+path, nil), httptest.NewRecorder()
 			r.RemoteAddr = "127.0.0.1:1"

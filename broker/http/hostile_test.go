@@ -32,10 +32,7 @@ func waitForever(w http.ResponseWriter, r *http.Request) {
 }
 
 func waitingSite(t *testing.T, logins login.Options) site {
-	h, err := handler(withApplications(Options{RequiresLogin: true, Logins: logins}, waitForever))
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := handler(withApplications(Options{RequiresLogin: true, Logins: logins}, waitForever))
 	return site{h}
 }
 
@@ -87,7 +84,7 @@ func TestAStreamEndsWithItsLogin(t *testing.T) {
 
 func TestABodyIsBounded(t *testing.T) {
 	var err error
-	h, _ := handler(withApplications(Options{}, func(_ http.ResponseWriter, r *http.Request) { _, err = io.Copy(io.Discard, r.Body) }))
+	h := handler(withApplications(Options{}, func(_ http.ResponseWriter, r *http.Request) { _, err = io.Copy(io.Discard, r.Body) }))
 	r := httptest.NewRequest(http.MethodPost, "http://localhost/", strings.NewReader(strings.Repeat("a", 3<<20)))
 	r.RemoteAddr, r.ContentLength = here, -1
 	h.ServeHTTP(httptest.NewRecorder(), r)

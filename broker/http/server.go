@@ -105,9 +105,8 @@ func Start(o Options) (*Server, error) {
 	s := &Server{listener: newBoundedListener(l, cmp.Or(o.MaxConnections, math.MaxInt)), done: make(chan struct{})}
 	if o.Starting != nil {
 		s.router.Store(startingRouter(o))
-	} else if err := s.Serve(o); err != nil {
-		l.Close()
-		return nil, err
+	} else {
+		s.Serve(o)
 	}
 	l = s.listener
 	if o.TLS != nil {
@@ -135,17 +134,12 @@ func Start(o Options) (*Server, error) {
 }
 
 // Serve switches a server that was started with Options.Starting to all paths. Its address, TLS and connections stay.
-func (s *Server) Serve(o Options) error {
+func (s *Server) Serve(o Options) {
 	o.Metrics = append(slices.Clip(o.Metrics),
 		metrics.Value("http_connections", "Open connections to the HTTP port.", metrics.Gauge, s.listener.open),
 		metrics.Value("http_dropped_connections_total", "HTTP connections that were closed because there were too many.", metrics.Counter, s.listener.dropped.Load))
-	handler, err := handler(o)
-	if err != nil {
-		return fmt.Errorf("http metrics: %w", err)
-	}
 	s.password = o.VisitorPassword
-	s.router.Store(handler)
-	return nil
+	s.router.Store(handler(o))
 }
 
 // Addr returns the server's address as HOST:PORT.
@@ -205,18 +199,17 @@ type router struct {
 	classes []*limits.Class // of the requests that use the gateway
 }
 
-func handler(o Options) (*router, error) {
+func handler(o Options) *router {
 	reg, partitions := prometheus.NewRegistry(), prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	if err := cmp.Or(reg.Register(newTable(o.Metrics)), partitions.Register(newTable(o.Partitions))); err != nil {
-		return nil, err
-	}
+	reg.MustRegister(newTable(o.Metrics))
+	partitions.MustRegister(newTable(o.Partitions))
 	if o.VisitorPassword != "" {
 		o.Logins = visitorLogins(o)
 	}
 	o.logins = newLogins(o.Logins)
 	if o.port != nil {
-		return o.port.router(&o, newRequestMetrics(reg)), nil
+		return o.port.router(&o, newRequestMetrics(reg))
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", scrapeHandler(reg, 4))
@@ -233,7 +226,7 @@ func handler(o Options) (*router, error) {
 	for _, path := range Paths["health"] {
 		root.Handle(path, guard(keepingOpen(mux), o.Remote))
 	}
-	return &router{o.Proxy.Handler(root), mountApplications(root, &o, newRequestMetrics(reg))}, nil
+	return &router{o.Proxy.Handler(root), mountApplications(root, &o, newRequestMetrics(reg))}
 }
 
 // runUnrecovered calls f on a new goroutine and waits for it, so that a panic in f ends the process. net/http and the

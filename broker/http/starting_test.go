@@ -28,9 +28,7 @@ func TestAStartingNodeIsAliveAndServesNothingElseUntilItHasStarted(t *testing.T)
 	}
 	want("POST", "/v1/topics/t/records", "{}", 503, `"code":"BUSY"`)
 
-	if err := s.Serve(Options{Logger: slog.New(slog.DiscardHandler), InSync: func() error { return errors.New("behind") }}); err != nil {
-		t.Fatal(err)
-	}
+	s.Serve(Options{Logger: slog.New(slog.DiscardHandler), InSync: func() error { return errors.New("behind") }})
 	want("GET", "/readyz", "", 200, "ok")
 	want("GET", "/readyz/in-sync", "", 503, "behind")
 	want("GET", "/metrics", "", 200, "http_connections")
