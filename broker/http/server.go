@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -309,22 +310,14 @@ func guard(next http.Handler, remote bool) http.Handler {
 			seconds = max(n, profileSec)
 		}
 		deadline := time.Now().Add(writeTimeout + time.Duration(seconds)*time.Second)
-		if err := http.NewResponseController(w).SetWriteDeadline(deadline); err != nil && !errors.Is(err, http.ErrNotSupported) {
-			http.Error(w, "failed to set a write deadline", http.StatusInternalServerError)
-			return
-		}
+		_ = http.NewResponseController(w).SetWriteDeadline(deadline) // fails only if the connection is closed
 		next.ServeHTTP(w, r)
 	})
 }
 
 // addressedDirectly reports whether a Host header is an IP address or localhost.
 func addressedDirectly(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	if len(host) > 2 && host[0] == '[' && host[len(host)-1] == ']' {
-		host = host[1 : len(host)-1]
-	}
+	host = (&url.URL{Host: host}).Hostname()
 	_, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil
 }
