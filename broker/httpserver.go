@@ -167,7 +167,7 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 	return []metrics.Metric{
 		metrics.Value("http_sessions", "Sessions of the console in the whole cluster.", metrics.Gauge, sessions),
 		metrics.Value("http_gateway_clients", "Pairs of a principal and an address for whose HTTP requests a Kafka client is kept.", metrics.Gauge, b.gateway.PooledClients),
-		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.httpRouter.Budget.Open),
+		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.httpRouter.Budget.Total),
 	}
 }
 

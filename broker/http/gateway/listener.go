@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"log/slog"
 	"net"
 	"sync"
 
@@ -9,37 +10,20 @@ import (
 )
 
 // Budget bounds the connections that a node has open for the HTTP requests of the whole cluster. Each caller gets a share.
-type Budget struct {
-	limit int64
-
-	mu   sync.Mutex
-	open fair.Limit
-}
+type Budget struct{ fair.Ledger }
 
 // NewBudget returns a Budget of limit connections.
-func NewBudget(limit int) *Budget { return &Budget{limit: int64(limit)} }
-
-// Open returns the number of connections that are open.
-func (b *Budget) Open() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.open.Total()
+func NewBudget(limit int) *Budget {
+	return &Budget{fair.Ledger{Size: int64(limit), Logger: slog.New(slog.DiscardHandler)}}
 }
 
 // Dial calls dial if the caller's share has room, and counts the connection until it is closed.
 func (b *Budget) Dial(caller Identity, dial func() (net.Conn, error)) (net.Conn, error) {
-	user := caller.User()
-	b.mu.Lock()
-	verdict := b.open.Take(user, 1, b.limit)
-	b.mu.Unlock()
-	if verdict != fair.Granted {
+	var held fair.Holding
+	if b.Grow(&held, caller.User(), 1, 0) != nil {
 		return nil, ErrBusy
 	}
-	release := sync.OnceFunc(func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.open.Release(user, 1)
-	})
+	release := sync.OnceFunc(func() { b.Release(&held) })
 	c, err := dial()
 	if err != nil {
 		release()

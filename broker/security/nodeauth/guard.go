@@ -160,18 +160,11 @@ func (p *Policy) step(ctx context.Context, exchange sasl.Exchange, message []byt
 	source := fair.User{Name: "node at " + tcp.AddrPort().Addr().String()}
 	ctx, cancel := context.WithCancel(sasl.FromNode(ctx, tcp.AddrPort().Addr()))
 	defer cancel()
-	p.stepsMu.Lock()
-	verdict := p.steps.Take(source, 1, peer.MaxHandshakes)
-	p.stepsMu.Unlock()
-	if verdict != fair.Granted {
+	var held fair.Holding
+	if p.steps.Grow(&held, source, 1, 0) != nil {
 		cancel()
-		return exchange.Step(ctx, message)
 	}
-	defer func() {
-		p.stepsMu.Lock()
-		defer p.stepsMu.Unlock()
-		p.steps.Release(source, 1)
-	}()
+	defer p.steps.Release(&held)
 	return exchange.Step(ctx, message)
 }
 

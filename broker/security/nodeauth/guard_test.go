@@ -2,6 +2,7 @@ package nodeauth
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +22,7 @@ func TestAFloodOfWrongPasswordsDoesNotQueueUp(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	p := &Policy{ctx: ctx, broker: &route{ownLogin: authenticator, longPassword: true}}
+	p.steps.Size, p.steps.Logger = peer.MaxHandshakes, slog.New(slog.DiscardHandler)
 	logIn := func(password string) error {
 		_, err := p.logIn(authenticator, peer.Applicant{
 			Mechanism: sasl.Plain, Challenge: func([]byte) ([]byte, error) { return []byte("\x00node\x00" + password), nil },

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"millrace/broker/base/config"
@@ -39,9 +38,7 @@ type Policy struct {
 	controller, broker *route
 	refusals           atomic.Int64
 	members            memberAddresses
-
-	stepsMu sync.Mutex
-	steps   fair.Limit // of logins, in progress
+	steps              fair.Ledger // of logins, in progress
 }
 
 // route is how this node connects to the listeners of one name.
@@ -57,7 +54,7 @@ const longPasswordBytes = 20
 
 // New returns the policy of a node. It fails if the node belongs to a cluster and lacks the credentials for it.
 func New(ctx context.Context, o Options) (p *Policy, err error) {
-	p = &Policy{opts: o, ctx: ctx}
+	p = &Policy{opts: o, ctx: ctx, steps: fair.Ledger{Size: peer.MaxHandshakes, Logger: slog.New(slog.DiscardHandler)}}
 	if names := o.Config.ControllerListenerNames(); len(names) > 0 {
 		if p.controller, err = p.newRoute(names[0], true); err != nil {
 			return nil, err
