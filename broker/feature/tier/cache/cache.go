@@ -16,6 +16,7 @@ import (
 	"millrace/broker/feature/tier/archive"
 	"millrace/broker/feature/tier/store"
 	"millrace/net/fair"
+	"millrace/net/wait"
 	"millrace/replication"
 )
 
@@ -45,14 +46,14 @@ type Cache struct {
 
 	// Hits counts the reads that have returned records, and Unreadable the loads that have failed with replication.ErrTierUnreadable.
 	Hits, Unreadable atomic.Int64
-	unreadableAt     atomic.Pointer[time.Time]
+	unreadableAt     wait.Moment
 
 	mu           sync.Mutex
 	entries      map[key]*entry
 	chunks       pool
 	indexes      pool // manifests and footers
-	held, loads  shares
-	loadingBytes shares
+	held, loads  fair.Limit
+	loadingBytes fair.Limit
 	refused      map[waker]bool // wait for a share
 	waking       bool           // a timer will wake them
 	sweeping     bool           // a timer will call sweep
@@ -111,28 +112,14 @@ type entry struct {
 	ahead   int // how many chunks are loaded in advance when a reader finishes this one
 }
 
-// shares divides an amount among users.
-type shares struct {
-	total  int64
-	byUser map[fair.User]int64
-}
-
-// allows leaves at least as much free as the user then has.
-func (s *shares) allows(u fair.User, n, size int64) bool {
-	return s.total+n <= size && (s.byUser[u] == 0 || s.byUser[u]+n <= size-s.total-n)
-}
-
-func (s *shares) add(u fair.User, n int64) {
-	s.total += n
-	if s.byUser[u] += n; s.byUser[u] == 0 {
-		delete(s.byUser, u)
-	}
+// allows reports whether u may take n more of size. It leaves at least as much free as the user then has.
+func allows(l *fair.Limit, u fair.User, n, size int64) bool {
+	return l.Total()+n <= size && (l.Held(u) == 0 || l.Held(u)+n <= size-l.Total()-n)
 }
 
 // New returns a cache of size bytes. The caller must Close it.
 func New(b archive.Bucket, size int64, logger *slog.Logger) *Cache {
 	c := &Cache{bucket: b, size: size, logger: logger, entries: map[key]*entry{}, refused: map[waker]bool{}}
-	c.held.byUser, c.loads.byUser, c.loadingBytes.byUser = map[fair.User]int64{}, map[fair.User]int64{}, map[fair.User]int64{}
 	half := int64(max(runtime.GOMAXPROCS(0)/2, 1))
 	c.processors = fair.NewSemaphore(half, half)
 	c.ctx, c.stop = context.WithCancel(context.Background())
@@ -154,14 +141,11 @@ func (c *Cache) used() int64 { return c.chunks.used + c.indexes.used }
 // NoteUnreadable raises Unreadable.
 func (c *Cache) NoteUnreadable() {
 	c.Unreadable.Add(1)
-	c.unreadableAt.Store(new(time.Now()))
+	c.unreadableAt.Mark()
 }
 
 // UnreadableWithin reports whether Unreadable has risen within the last d.
-func (c *Cache) UnreadableWithin(d time.Duration) bool {
-	at := c.unreadableAt.Load()
-	return at != nil && time.Since(*at) < d
-}
+func (c *Cache) UnreadableWithin(d time.Duration) bool { return c.unreadableAt.Age() < d }
 
 // reader is on whose behalf an entry is needed. Without a waker it is only loaded in advance.
 type reader struct {
@@ -226,12 +210,12 @@ var readAheadOwner = fair.User{Name: "read-ahead"}
 
 func (c *Cache) mayLoad(u fair.User, n, loads int64) bool {
 	switch {
-	case !c.held.allows(u, n, c.holdable()) || !c.loads.allows(u, loads, maxLoads):
+	case !allows(&c.held, u, n, c.holdable()) || !allows(&c.loads, u, loads, maxLoads):
 		return false
 	case u == readAheadOwner:
-		return c.held.total+n <= c.size/4 && c.loads.total+loads <= maxLoads*3/8
+		return c.held.Total()+n <= c.size/4 && c.loads.Total()+loads <= maxLoads*3/8
 	}
-	return c.loadingBytes.byUser[u] < c.size/loadingShare
+	return c.loadingBytes.Held(u) < c.size/loadingShare
 }
 
 func (c *Cache) startLoad(r reader, k key, expectedBytes int64, load loader) *entry {
@@ -247,9 +231,9 @@ func (c *Cache) startLoad(r reader, k key, expectedBytes int64, load loader) *en
 	}
 	e := &entry{key: k, owner: r.user, charged: n, loads: loads, waiters: map[waker]bool{}, ahead: r.ahead}
 	c.entries[k] = e
-	c.held.add(r.user, n)
-	c.loads.add(r.user, loads)
-	c.loadingBytes.add(r.user, n)
+	c.held.Add(r.user, n, c.size)
+	c.loads.Add(r.user, loads, maxLoads)
+	c.loadingBytes.Add(r.user, n, c.size)
 	c.resize(e, expectedBytes)
 	go func() {
 		value, bytes, err := load(c.ctx)
@@ -286,8 +270,8 @@ func (c *Cache) describe(r reader, err error) error {
 
 func (c *Cache) finishLoad(e *entry, value any, bytes int64, err error) {
 	c.mu.Lock()
-	c.loads.add(e.owner, -e.loads)
-	c.loadingBytes.add(e.owner, -e.charged)
+	c.loads.Release(e.owner, e.loads)
+	c.loadingBytes.Release(e.owner, e.charged)
 	c.freed()
 	e.phase, e.value, e.err = unread, value, err
 	keep := unreadTime
@@ -330,7 +314,7 @@ func (c *Cache) markRead(e *entry) {
 	if e.phase != unread {
 		return
 	}
-	c.held.add(e.owner, -e.charged)
+	c.held.Release(e.owner, e.charged)
 	e.phase = loaded
 	if e.err == nil {
 		e.waiters = nil
@@ -349,7 +333,7 @@ func (c *Cache) unpinned(e *entry) {
 // pin keeps an entry until the result is released. It returns nil if the user holds too much.
 func (c *Cache) pin(r reader, e *entry) *pin {
 	n, wasLoadedFor := c.charge(e.bytes), e.phase == unread && (e.owner == r.user || e.owner == readAheadOwner)
-	if !wasLoadedFor && c.held.byUser[r.user] > 0 && !c.held.allows(r.user, n, c.holdable()) {
+	if !wasLoadedFor && c.held.Held(r.user) > 0 && !allows(&c.held, r.user, n, c.holdable()) {
 		c.refused[r.waker] = true
 		return nil
 	}
@@ -359,7 +343,7 @@ func (c *Cache) pin(r reader, e *entry) *pin {
 		c.chunks.evictable.Remove(e.element)
 		e.element = nil
 	}
-	c.held.add(r.user, n)
+	c.held.Add(r.user, n, c.size)
 	return &pin{c, e, r.user}
 }
 
@@ -374,7 +358,7 @@ func (p *pin) Release() {
 	c := p.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held.add(p.user, -c.charge(p.entry.bytes))
+	c.held.Release(p.user, c.charge(p.entry.bytes))
 	p.entry.pins--
 	c.unpinned(p.entry)
 	c.evict()

@@ -61,8 +61,8 @@ func TestAUserWhoHoldsAllThatItCanLeavesRoomForOthers(t *testing.T) {
 				time.Sleep(2 * time.Hour)
 				c.mu.Lock()
 				defer c.mu.Unlock()
-				if c.held.total != 0 || c.loads.total != 0 || c.chunks.evictable.Len() != len(c.entries) {
-					t.Errorf("%d bytes and %d loads are still held", c.held.total, c.loads.total)
+				if c.held.Total() != 0 || c.loads.Total() != 0 || c.chunks.evictable.Len() != len(c.entries) {
+					t.Errorf("%d bytes and %d loads are still held", c.held.Total(), c.loads.Total())
 				}
 			})
 		})
