@@ -159,6 +159,7 @@ func (s *Service) Start(replicas *replica.Manager) {
 	s.started.Store(true)
 	s.running.Go(func() { s.runner.Run(s.ctx, replicas.Applied, s.woken, s.reviewAndRest) })
 	if s.opts.Config.URL != "" {
+		s.running.Go(s.cache.Sweep)
 		s.running.Go(s.freeShortDisks)
 		s.running.Go(s.watchOwner)
 		s.running.Go(s.supervise)

@@ -56,7 +56,6 @@ type Cache struct {
 	loadingBytes fair.Limit
 	refused      map[waker]bool // wait for a share
 	waking       bool           // a timer will wake them
-	sweeping     bool           // a timer will call sweep
 }
 
 // pool is the entries of one kind.
@@ -326,7 +325,6 @@ func (c *Cache) markRead(e *entry) {
 func (c *Cache) unpinned(e *entry) {
 	if e.pins == 0 && e.phase == loaded {
 		e.element, e.usedAt = c.poolOf(e).evictable.PushBack(e), time.Now()
-		c.scheduleSweep()
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 func TestOnlyChunksThatNobodyReadsAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(archive.Bucket{}, 32<<20, slog.New(slog.DiscardHandler))
+		defer c.Close()
+		go c.Sweep()
 		c.Add("manifest", new(format.Manifest))
 		indexes, r := c.Used(), reader{waker: new(counter)}
 		for _, name := range []string{"idle", "read", "unsent"} {
