@@ -180,7 +180,7 @@ func (t *term) flushTiered(v view, f *flush) (p state.Pointer, err error) {
 	}
 	result, end, lacksWaiting := p, r.HighWatermark(), t.lacksWaitingMessages(v, f, p.Start)
 	if p.Start >= f.target && !lacksWaiting { // all that it needs is deleted, and more deletions could keep a tail from being written
-		result = p.Empty(p.Start).WithSequence(p.Sequence)
+		result = p.Empty(p.Start)
 		result.Serves = true
 		t.finishFlush(f, result)
 		return p, nil
@@ -217,7 +217,7 @@ func (t *term) flushUntiered(v view, f *flush) (state.Pointer, error) {
 	compacted := v.config.Compact || log.WasCompacted()
 	switch {
 	case start >= end && p.Manifest == "":
-		t.finishFlush(f, p.Empty(start).WithSequence(p.Sequence))
+		t.finishFlush(f, p.Empty(start))
 		return p, nil
 	case start >= end || p.Sequence == 0: // the first commit makes the topic known as one with objects
 		return t.writer.Replace(t.ctx, p, p.Empty(start))
@@ -262,7 +262,7 @@ func (t *term) flushAnew(v view, f *flush, compacted bool) (state.Pointer, error
 	if t.lacksWaitingMessages(v, f, start) {
 		f.mark(t.replica)
 	}
-	v.pointer = old.Empty(start).WithSequence(old.Sequence)
+	v.pointer = old.Empty(start)
 	v.pointer.SinceMs = t.service.opts.NowMs()
 	u := t.newUpload(v, t.replica.HighWatermark())
 	if compacted {

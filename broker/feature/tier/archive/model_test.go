@@ -260,7 +260,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"begin backup": func(*rapid.T) { w.pending = append(w.pending, w.pointer) },
 		"save nothing": func(*rapid.T) { // as when the records that the backup needs were deleted during its upload
 			if w.pending != nil {
-				w.pending = append(w.pending, w.pointer.Empty(w.pointer.Start).WithSequence(w.pointer.Sequence))
+				w.pending = append(w.pending, w.pointer.Empty(w.pointer.Start))
 			}
 		},
 		"cancel backup": func(*rapid.T) { w.pending = nil },

@@ -57,7 +57,8 @@ func TestLateUploadsUndoNeitherDeletionsNorSuspicions(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"read": func(*rapid.T) { read, current = PointerOf(c.im, topicID, 0), true },
 			"upload": func(t *rapid.T) {
-				next, epoch := read.WithSequence(read.Sequence+1), rapid.Int32Range(-1, 0).Draw(t, "epoch")
+				next, epoch := read, rapid.Int32Range(-1, 0).Draw(t, "epoch")
+				next.Sequence++
 				next.End += 10
 				c.update(Update{LeaderEpoch: epoch, Next: &next})
 				if current && epoch == 0 {
@@ -92,7 +93,9 @@ func TestTieredRecordsAreGivenUpOnlyIfBothConfigsSaySo(t *testing.T) {
 		c.commit(metatest.Configs(meta.TopicResource, "t", map[string]string{
 			"remote.storage.enable": strconv.FormatBool(enabled), "remote.log.delete.on.disable": strconv.FormatBool(deletes),
 		})...)
-		c.update(Update{Next: new(p.Empty(10))})
+		emptied := p.Empty(10)
+		emptied.Sequence++
+		c.update(Update{Next: &emptied})
 		if got := PointerOf(c.im, topicID, 0); got.HasRecords() != (enabled || !deletes) {
 			t.Fatalf("got %+v", got)
 		}

@@ -67,15 +67,9 @@ func (o Offsets) Including(other Offsets) Offsets {
 	return Offsets{min(o.From, other.From), max(o.UpTo, other.UpTo)}
 }
 
-// Empty returns the successor of p that has no objects and goes on at an offset.
+// Empty returns a pointer with the sequence number of p that has no objects and goes on at an offset.
 func (p Pointer) Empty(offset int64) Pointer {
-	return Pointer{Sequence: p.Sequence + 1, Start: offset, End: offset, LocalFrom: offset}
-}
-
-// WithSequence returns p with another sequence number.
-func (p Pointer) WithSequence(n int64) Pointer {
-	p.Sequence = n
-	return p
+	return Pointer{Sequence: p.Sequence, Start: offset, End: offset, LocalFrom: offset}
 }
 
 // HasRecords reports whether the store has offsets that are not deleted.
@@ -188,7 +182,7 @@ func TierOf(im *meta.Image, t *meta.Topic, index int32) *isr.Tier {
 func Discard(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool) {
 	p := PointerOf(im, topic, index)
 	if p.End > from && HasObjects(im, topic) {
-		changes = []meta.Change{put(pointerResource(topic.String(), index), pointerKey, p.Empty(0))}
+		changes = []meta.Change{put(pointerResource(topic.String(), index), pointerKey, Pointer{Sequence: p.Sequence + 1})}
 	}
 	return changes, p.End > from && p.Serves
 }
