@@ -1,16 +1,12 @@
 package state
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"millrace/broker/feature/tier/tierconfig"
 	"millrace/broker/meta"
-	"millrace/net/wire"
 )
 
 // Change is a request to the controller. It sets one of its fields.
@@ -62,10 +58,6 @@ type Update struct {
 	// Next, if set, replaces the pointer whose sequence number is lower by 1. Start raises the log start offset.
 	Next  *Pointer `json:"next,omitempty"`
 	Start int64    `json:"start,omitempty"`
-}
-
-func refuse(code *kerr.Error, format string, args ...any) error {
-	return &wire.Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 // Apply returns the records of a change. An error is a *wire.Error, and means that nothing may be committed.

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/feature/tier/format"
 	"millrace/broker/meta"
+	"millrace/net/wire"
 )
 
 // Snapshot is the content of a backup.
@@ -155,7 +156,7 @@ const producerIDMargin = 1 << 32
 func restore(im *meta.Image, encoded []byte, planner Planner) (changes []meta.Change, _ error) {
 	r, err := Decode[Restoration](encoded, math.MaxInt64) // a broker has had it in memory
 	if err != nil {
-		return nil, refuse(kerr.InvalidRequest, "the restore is malformed: %v", err)
+		return nil, &wire.Error{Code: kerr.InvalidRequest, Message: "the restore is malformed: " + err.Error()}
 	}
 	if im.Overrides(pins)[r.PinName] != "" { // a repetition
 		return nil, nil
