@@ -40,6 +40,20 @@ func TestEveryCommandLineInTheDocumentsNamesACommandAndItsFlags(t *testing.T) {
 	}
 }
 
+func TestEveryExampleInTheHelpNamesACommandAndItsFlags(t *testing.T) {
+	t.Parallel()
+	root := completeCommandTree()
+	for pending := []*cobra.Command{root}; len(pending) > 0; pending = pending[1:] {
+		cmd := pending[0]
+		pending = append(pending, cmd.Commands()...)
+		for _, args := range commandLines("```sh\n" + cmd.Example + "\n```") {
+			if err := checkCommandLine(root, args); err != nil {
+				t.Errorf("%s: millrace %s: %v", cmd.CommandPath(), strings.Join(args, " "), err)
+			}
+		}
+	}
+}
+
 func TestTheCheckOfCommandLinesFindsMistakes(t *testing.T) {
 	t.Parallel()
 	root := completeCommandTree()

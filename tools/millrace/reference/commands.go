@@ -37,7 +37,7 @@ func description(cmd *cobra.Command) string {
 func slug(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
 // option is a flag as --help shows it.
-type option struct{ syntax, usage string }
+type option struct{ name, syntax, usage string }
 
 func options(cmd *cobra.Command) (all []option) {
 	add := func(f *pflag.Flag) {
@@ -48,7 +48,7 @@ func options(cmd *cobra.Command) (all []option) {
 		one := pflag.NewFlagSet("", pflag.ContinueOnError)
 		one.AddFlag(f)
 		syntax, usage, _ := strings.Cut(strings.TrimSpace(one.FlagUsages()), "  ")
-		all = append(all, option{syntax, strings.Join(strings.Fields(usage), " ")})
+		all = append(all, option{f.Name, syntax, strings.Join(strings.Fields(usage), " ")})
 	}
 	cmd.LocalFlags().VisitAll(add)
 	cmd.InheritedFlags().VisitAll(add)
