@@ -38,10 +38,53 @@ func TestConfigurationDocumentIsUpToDate(t *testing.T) {
 	}
 }
 
+// documentSections returns the reference without repetitions. A broker config that is only the default or a limit of a topic or
+// group config appears in that config's row. The document's introduction gives the update modes that this assumes.
+func documentSections() []config.ReferenceSection {
+	sections := table.Reference()
+	own, shared, topics, groups := &sections[0], &sections[1], &sections[2], &sections[3]
+	for i, r := range own.Rows {
+		own.Rows[i].Doc = strings.TrimSuffix(r.Doc, " Millrace only.")
+	}
+	// take removes a broker config's row if it says no more than mode and doc, and returns its default.
+	take := func(name, mode, doc string) (shownDefault string, taken bool) {
+		for i, r := range shared.Rows {
+			if r.Name == strings.Trim(name, "`") && r.Cell == mode && r.Doc == doc {
+				shared.Rows = slices.Delete(shared.Rows, i, i+1)
+				return r.Default, true
+			}
+		}
+		return "", false
+	}
+	for _, r := range topics.Rows {
+		take(r.Cell, "cluster-wide", "The default of the topic config "+r.Name+".")
+	}
+	for i, r := range groups.Rows {
+		take(r.Cell, "restart", r.Doc)
+		o := table.Group.Options[slices.IndexFunc(table.Group.Options, func(o *config.Option) bool { return o.Name == r.Name })]
+		if value, taken := take(o.Min, "restart", "The lowest "+r.Name+" that a group may have."); taken {
+			groups.Rows[i].Doc += fmt.Sprintf(" Minimum: %s, from `%s`.", value, o.Min)
+		}
+		if value, taken := take(o.Max, "restart", "The highest "+r.Name+" that a group may have."); taken {
+			groups.Rows[i].Doc += fmt.Sprintf(" Maximum: %s, from `%s`.", value, o.Max)
+		}
+	}
+	return sections
+}
+
+func TestConfigurationDocumentNamesEveryConfig(t *testing.T) {
+	document := referenceTables()
+	for _, o := range slices.Concat(table.Broker.Options, table.Topic.Options, table.Group.Options) {
+		if !strings.Contains(document, "`"+o.Name+"`") {
+			t.Errorf("the document lacks %s", o.Name)
+		}
+	}
+}
+
 // referenceTables renders the config table as Markdown.
 func referenceTables() string {
 	var w strings.Builder
-	for _, section := range table.Reference() {
+	for _, section := range documentSections() {
 		fmt.Fprintf(&w, "\n## %s\n\n| Name | Default | %s | Description |\n|---|---|---|---|\n", section.Title, section.Column)
 		for _, r := range section.Rows {
 			fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n", r.Name, r.Default, r.Cell, strings.ReplaceAll(r.Doc, "__", `\_\_`))
