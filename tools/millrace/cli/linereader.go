@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"millrace/net/wait"
 )
 
 const (
@@ -68,22 +70,11 @@ func (r *lineReader) fill() {
 	}
 	r.unread = r.buf[:kept]
 
-	type result struct {
-		n   int
-		err error
-	}
-	done, free := make(chan result, 1), r.buf[kept:]
-	go func() {
-		n, err := r.in.Read(free)
-		done <- result{n, err}
-	}()
-	select {
-	case read := <-done:
-		r.unread, r.err = r.buf[:kept+read.n], read.err
-		r.total, r.readAt = r.total+int64(read.n), time.Now()
-		r.onRead(r.total)
-	case <-r.ctx.Done():
-	}
+	free := r.buf[kept:]
+	n, err := wait.Result(r.ctx, func(done func(int, error)) { go func() { done(r.in.Read(free)) }() })
+	r.unread, r.err = r.buf[:kept+n], err
+	r.total, r.readAt = r.total+int64(n), time.Now()
+	r.onRead(r.total)
 	// Ctrl-C also ends the program that writes to the pipe, so an end of input after it is not the end of a line.
 	if err := r.ctx.Err(); err != nil {
 		r.err = err
