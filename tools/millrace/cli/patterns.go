@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
@@ -20,14 +20,7 @@ func isPattern(name string) bool { return strings.Contains(name, "*") }
 
 // matcher returns a test for the names that match any of the patterns. Without patterns, all names match.
 func matcher(patterns ...string) func(name string) bool {
-	if len(patterns) == 0 {
-		return func(string) bool { return true }
-	}
-	var alternatives []string
-	for _, p := range patterns {
-		alternatives = append(alternatives, strings.ReplaceAll(regexp.QuoteMeta(strings.ToValidUTF8(p, "\uFFFD")), `\*`, ".*"))
-	}
-	return regexp.MustCompile(`(?s)^(` + strings.Join(alternatives, "|") + `)$`).MatchString
+	return mirrors.Filter{Include: patterns}.Matches
 }
 
 // describeEach calls describe for each name, and for each of the listed names that a pattern matches. JSON is an array, unless
