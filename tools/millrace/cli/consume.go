@@ -32,7 +32,6 @@ type consume struct {
 	ack         string
 	format      string
 	uncommitted bool
-	decoding    decodingFlags
 	search      string
 	where       string
 
@@ -79,7 +78,7 @@ func consumeCommand() *cobra.Command {
 	f.BoolVar(&v.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	f.StringVar(&v.where, "where", "", "print only the records that match this `SELECTOR`, such as \"value.total > 500\"")
 	f.StringVar(&v.search, "search", "", "print only the records with this `TEXT` in the key, the value or a header, in any case")
-	v.decoding.add(cmd)
+	addDecodingFlags(cmd)
 	addPartitionFlag(cmd, &v.partitions)
 	onlineFor(oneTopic, cmd, v.run)
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
@@ -121,14 +120,14 @@ func (v *consume) run(s *session, args []string) error {
 	if s.json {
 		v.format = "json"
 	}
-	registry, err := s.registry(v.decoding.registry)
+	registry, err := s.registry()
 	if err != nil {
 		return err
 	}
 	decoder := content.NewDecoder(context.WithoutCancel(s.ctx), registry) // the records in hand at Ctrl-C are printed like the others
 	defer decoder.Close()
 	forPrinting := decoder
-	if v.decoding.raw {
+	if s.raw {
 		forPrinting = nil
 	}
 	format, err := s.recordFormat(v.format, forPrinting)

@@ -13,7 +13,6 @@ import (
 
 // encoding encodes the keys and values of produce from JSON.
 type encoding struct {
-	registry          string
 	schemas, messages [2]string // by content.Part
 
 	encoders []*content.Encoder
@@ -26,12 +25,12 @@ func (e *encoding) addFlags(cmd *cobra.Command) {
 		cmd.Flags().StringVar(&e.messages[p], p.String()+"-message", "", fmt.Sprintf("the `NAME` of the %s's Protobuf message (default the first)", p))
 		offerValues(cmd, p.String()+"-schema", "latest")
 	}
-	addRegistryFlag(cmd, &e.registry)
+	addRegistryFlag(cmd)
 }
 
 // start finds the schemas that the flags name.
 func (e *encoding) start(s *session, topic string) error {
-	registry, err := s.registry(e.registry)
+	registry, err := s.registry()
 	if err != nil {
 		return err
 	}

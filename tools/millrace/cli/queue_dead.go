@@ -14,7 +14,6 @@ import (
 type queueDead struct {
 	selection queues.Source
 	count     int
-	decoding  decodingFlags
 }
 
 func queueDeadCommand() *cobra.Command {
@@ -28,7 +27,7 @@ func queueDeadCommand() *cobra.Command {
 	}
 	addSourceFlags(cmd, &v.selection)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` dead letters")
-	v.decoding.add(cmd)
+	addDecodingFlags(cmd)
 	return onlineFor(oneQueueOrTopic, cmd, v.run)
 }
 
@@ -73,7 +72,7 @@ func (v *queueDead) run(s *session, args []string) error {
 		}
 		all.Letters, all.Next = append(all.Letters, page.Letters...), page.Next
 	}
-	p, err := v.decoding.previews(s)
+	p, err := s.previews()
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ type search struct {
 	headers    []string
 	partitions []int32
 	count      int
-	decoding   decodingFlags
 }
 
 func (v *search) addFlags(cmd *cobra.Command, count int) {
@@ -23,7 +22,7 @@ func (v *search) addFlags(cmd *cobra.Command, count int) {
 	cmd.Flags().StringArrayVarP(&v.headers, "header", "H", nil, "the records with the header `NAME=VALUE`; may be repeated")
 	cmd.Flags().IntVarP(&v.count, "count", "n", count, "at most the newest `N` records")
 	addPartitionFlag(cmd, &v.partitions)
-	v.decoding.add(cmd)
+	addDecodingFlags(cmd)
 }
 
 func (v *search) given() bool { return v.key != nil || len(v.headers) > 0 }
@@ -84,7 +83,7 @@ func queueFindCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p, err := v.decoding.previews(s)
+		p, err := s.previews()
 		if err != nil {
 			return err
 		}

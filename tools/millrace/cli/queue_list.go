@@ -15,7 +15,6 @@ import (
 type queueList struct {
 	partitions []int32
 	count      int
-	decoding   decodingFlags
 }
 
 func queueListCommand() *cobra.Command {
@@ -31,7 +30,7 @@ func queueListCommand() *cobra.Command {
 	}
 	addPartitionFlag(cmd, &v.partitions)
 	cmd.Flags().IntVarP(&v.count, "count", "n", 100, "list at most `N` jobs")
-	v.decoding.add(cmd)
+	addDecodingFlags(cmd)
 	return onlineFor(oneTopic, cmd, func(s *session, args []string) error {
 		switch {
 		case len(args) > 0:
@@ -101,7 +100,7 @@ func (v *queueList) run(s *session, args []string) error {
 		}
 		all.Messages, all.Total, q.Cursor = append(all.Messages, page.Messages...), page.Total, page.Next
 	}
-	p, err := v.decoding.previews(s)
+	p, err := s.previews()
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,6 @@ type queueWorker struct {
 	count       uint64 // 0 means no limit
 	idle        duration
 	decode      bool
-	registry    string
 
 	s       *session
 	name    string
@@ -75,7 +74,7 @@ func queueWorkCommand() *cobra.Command {
 	cmd.Flags().Uint64Var(&w.count, "count", 0, "exit after `N` jobs, whether they succeed or not")
 	cmd.Flags().Var(&w.idle, "idle", "exit when there has been nothing to do for this long")
 	cmd.Flags().BoolVar(&w.decode, "decode", false, "give the command a value in Avro, Protobuf or JSON Schema as JSON")
-	addRegistryFlag(cmd, &w.registry)
+	addRegistryFlag(cmd)
 	return onlineFor(oneQueueOrTopic, cmd, w.run)
 }
 
@@ -95,7 +94,7 @@ func (w *queueWorker) run(s *session, args []string) error {
 		return err
 	}
 	if w.decode {
-		registry, err := s.registry(w.registry)
+		registry, err := s.registry()
 		if err != nil {
 			return err
 		}

@@ -81,15 +81,10 @@ func (d *readable) text(r *kgo.Record, p content.Part) []byte {
 	return p.Of(r)
 }
 
-// decodingFlags has the flags of the verbs that print records.
-type decodingFlags struct {
-	raw      bool
-	registry string
-}
-
-func (f *decodingFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.raw, "raw", false, "print the bytes of keys and values without decoding them")
-	addRegistryFlag(cmd, &f.registry)
+// addDecodingFlags adds the flags of the verbs that print records.
+func addDecodingFlags(cmd *cobra.Command) {
+	cmd.Flags().Bool("raw", false, "print the bytes of keys and values without decoding them")
+	addRegistryFlag(cmd)
 }
 
 // previews decodes the records of a listing, for a table or for JSON.
@@ -99,13 +94,13 @@ type previews struct {
 }
 
 // previews must be called after the records have been fetched. Outside a node, its decoder holds nothing to release.
-func (f *decodingFlags) previews(s *session) (*previews, error) {
-	registry, err := s.registry(f.registry)
+func (s *session) previews() (*previews, error) {
+	registry, err := s.registry()
 	if err != nil {
 		return nil, err
 	}
 	p := &previews{readable{s: s, guesses: isTerminal(s.out), noted: map[schema.ID]bool{}}, &content.Listing{Encoding: records.AsText}}
-	if !f.raw {
+	if !s.raw {
 		p.decoder = content.NewDecoder(s.ctx, registry)
 	}
 	if s.json {

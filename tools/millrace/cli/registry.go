@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"cmp"
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"millrace/broker/feature/schema/schemas"
@@ -12,16 +9,16 @@ import (
 
 const registryVariable = "MILLRACE_REGISTRY"
 
-// addRegistryFlag adds --registry. The verb passes its value to session.registry.
-func addRegistryFlag(cmd *cobra.Command, url *string) {
-	cmd.Flags().StringVar(url, "registry", "",
+// addRegistryFlag adds --registry, which session.registry uses.
+func addRegistryFlag(cmd *cobra.Command) {
+	cmd.Flags().String("registry", "",
 		"use the external schema registry at `URL` (default $"+registryVariable+", which may have USER:PASSWORD@; or the cluster's)")
 }
 
-// registry returns the way to the schema registry, given the value of --registry.
-func (s *session) registry(url string) (schemas.Transport, error) {
-	if url = cmp.Or(url, os.Getenv(registryVariable)); url != "" {
-		return schemas.OverHTTP(url)
+// registry returns the way to the schema registry.
+func (s *session) registry() (schemas.Transport, error) {
+	if s.registryURL != "" {
+		return schemas.OverHTTP(s.registryURL)
 	}
 	return registry.OverKafka(s.client), nil
 }

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -34,10 +32,9 @@ type schemaSession struct {
 
 // withRegistry is online for such a verb. With an external registry it needs no broker.
 func withRegistry(cmd *cobra.Command, verb func(s schemaSession, args []string) error) *cobra.Command {
-	var url string
-	addRegistryFlag(cmd, &url)
+	addRegistryFlag(cmd)
 	run := func(s *session, args []string) error {
-		transport, err := s.registry(url)
+		transport, err := s.registry()
 		if err != nil {
 			return err
 		}
@@ -48,20 +45,21 @@ func withRegistry(cmd *cobra.Command, verb func(s schemaSession, args []string) 
 	}
 	throughBroker := online(cmd, run).RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if cmp.Or(url, os.Getenv(registryVariable)) == "" {
+		s := newSession(cmd.Context(), cmd)
+		if s.registryURL == "" {
 			return throughBroker(cmd, args)
 		}
 		if err := refuseEmptyFlags(cmd); err != nil {
 			return err
 		}
-		return run(newSession(cmd.Context(), cmd), args)
+		return run(s, args)
 	}
 	return cmd
 }
 
 // subjectNames is for suggestions, so it returns nothing after an error.
 func (s *session) subjectNames() (names []string) {
-	if transport, err := s.registry(""); err == nil {
+	if transport, err := s.registry(); err == nil {
 		names, _ = registry.Client{Transport: transport}.Subjects(s.ctx, false)
 	}
 	return names
@@ -120,7 +118,7 @@ func (s *session) printSchemas(all []listedSchema) {
 func (s *session) schemasOfTopic(topic string) (found []listedSchema) {
 	s, cancel := s.briefly()
 	defer cancel()
-	transport, err := s.registry("")
+	transport, err := s.registry()
 	if err != nil {
 		return nil
 	}

@@ -45,8 +45,9 @@ type session struct {
 	timeout  time.Duration   // for each request, with its retries
 	offline  *offlineWarning // nil if the verb does not warn of offline partitions
 
-	// The flags that many verbs have. Each is false if the verb lacks it.
-	json, yes, dryRun, force, noWait bool
+	// The flags that many verbs have. Each is false or empty if the verb lacks it.
+	json, yes, dryRun, force, noWait, raw bool
+	registryURL                           string // of an external schema registry
 
 	client *kgo.Client
 	manage *admin.Client
@@ -130,6 +131,8 @@ func newSession(ctx context.Context, cmd *cobra.Command) *session {
 	s.dryRun, _ = flags.GetBool("dry-run")
 	s.force, _ = flags.GetBool("force")
 	s.noWait, _ = flags.GetBool("no-wait")
+	s.raw, _ = flags.GetBool("raw")
+	s.registryURL = cmp.Or(flagText(cmd, "registry"), os.Getenv(registryVariable))
 	return s
 }
 

@@ -40,7 +40,7 @@ func (v *traceVerb) run(s *session, args []string) error {
 		}
 		stories = append(stories, story)
 	}
-	p, err := v.decoding.previews(s)
+	p, err := s.previews()
 	if err != nil {
 		return err
 	}
