@@ -70,7 +70,8 @@ func consumeCommand() *cobra.Command {
 	f.Var(&v.from, "from", "the first record to print (default start); end implies --follow")
 	f.Var(&v.until, "until", "stop before this record (default end)")
 	f.BoolVarP(&v.follow, "follow", "f", false, "wait for new records until Ctrl-C")
-	f.Uint64VarP(&v.count, "count", "n", 0, "stop after `N` records")
+	f.Uint64VarP(&v.count, "count", "n", math.MaxUint64, "stop after `N` records")
+	f.Lookup("count").DefValue = "0" // the help leaves out a default of 0
 	f.StringVarP(&v.group, "group", "g", "", "read as a member of this consumer `GROUP`")
 	f.StringVar(&v.share, "share", "", "take records from the queue of this share `GROUP`")
 	f.StringVar(&v.ack, "ack", "accept", "with --share, the `ANSWER` to each printed record: accept, release or reject")
@@ -106,9 +107,6 @@ func consumeCommand() *cobra.Command {
 			if v.selector, err = selector.Parse(v.where); err != nil {
 				return fmt.Errorf("invalid --where: %w", err)
 			}
-		}
-		if !f.Changed("count") {
-			v.count = math.MaxUint64
 		}
 		v.follow = v.follow || v.from.Kind == records.AtEnd && v.until.Kind == records.NoPosition
 		return nil

@@ -37,8 +37,9 @@ func topicCreateCommand() *cobra.Command {
 			"  millrace topic create orders.eu --view-of orders --filter \"region = 'eu'\"",
 	}
 	f := cmd.Flags()
-	f.Int32VarP(&v.partitions, "partitions", "p", 0, "number of partitions (default: the broker's num.partitions)")
-	f.Int16VarP(&v.replicas, "replicas", "r", 0, "replication factor (default: the broker's default.replication.factor)")
+	f.Int32VarP(&v.partitions, "partitions", "p", admin.BrokerDefault, "number of partitions (default: the broker's num.partitions)")
+	f.Int16VarP(&v.replicas, "replicas", "r", admin.BrokerDefault, "replication factor (default: the broker's default.replication.factor)")
+	f.Lookup("partitions").DefValue, f.Lookup("replicas").DefValue = "0", "0" // the help leaves out a default of 0
 	f.StringArrayVar(&v.set, "set", nil, "set a topic config as `KEY=VALUE`; may be repeated")
 	addFeatureFlags(cmd, &v.queue)
 	f.StringVar(&v.queue.ViewOf, "view-of", "", "create a read-only view of this `TOPIC`")
@@ -47,14 +48,6 @@ func topicCreateCommand() *cobra.Command {
 	completeFlag(cmd, "view-of", (*session).topicNames)
 	f.BoolVar(&v.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	addDryRunFlag(cmd)
-	cmd.PreRun = func(*cobra.Command, []string) {
-		if !f.Changed("partitions") {
-			v.partitions = admin.BrokerDefault
-		}
-		if !f.Changed("replicas") {
-			v.replicas = admin.BrokerDefault
-		}
-	}
 	return onlineFor(operands{count: 1, resource: topicResource, topics: firstArgument}, cmd, v.run)
 }
 
