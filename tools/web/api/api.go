@@ -195,7 +195,11 @@ func (a *api) describe(r *request) (any, error) {
 
 const jsonType = "application/json"
 
+// write sends a response. It sets Retry-After if waiting may help, and nothing better is known.
 func write(w http.ResponseWriter, status int, contentType string, body []byte) {
+	if (status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests) && w.Header().Get("Retry-After") == "" {
+		w.Header().Set("Retry-After", "1")
+	}
 	w.Header().Set("Content-Type", contentType)
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // it fails only if the client is gone

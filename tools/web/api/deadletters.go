@@ -114,7 +114,6 @@ func (a *api) redrive(r *request, at queues.LetterLocation, body redriveBody) (a
 	result := redriven{RedriveReport: report}
 	if err != nil {
 		result.Error = a.explain(r, err)
-		result.Error.advise(r.w)
 		r.status = result.Error.status
 	}
 	return result, nil

@@ -40,16 +40,8 @@ func writeError(w http.ResponseWriter, status int, code, message string) {
 }
 
 func (p *problem) write(w http.ResponseWriter) {
-	p.advise(w)
 	body, _ := json.Marshal(map[string]*problem{"error": p}) // cannot fail for strings
 	write(w, p.status, jsonType, append(body, '\n'))
-}
-
-// advise sets Retry-After if waiting may help, and nothing better is known.
-func (p *problem) advise(w http.ResponseWriter) {
-	if (p.status == http.StatusServiceUnavailable || p.status == http.StatusTooManyRequests) && w.Header().Get("Retry-After") == "" {
-		w.Header().Set("Retry-After", "1")
-	}
 }
 
 // explain is problemOf with the cause of an outage. It logs an error that is not expected.

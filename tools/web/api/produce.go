@@ -122,7 +122,6 @@ func (a *api) produce(r *request, topic string, batch []kgo.Record, needed recor
 	if p := a.summarize(r, report.Results); p != nil {
 		text, _ := json.Marshal(p) // cannot fail for strings
 		status, out = p.status, append(append(append(out, `"error":`...), text...), ',')
-		p.advise(r.w)
 	}
 	write(r.w, status, jsonType, append(appendResults(out, report.Results), "}\n"...))
 	return nil

@@ -142,9 +142,6 @@ func (a *api) acknowledge(r *request, send func(context.Context, *queues.Leaders
 			result.LockedUntil = o.LockedUntil.UnixMilli()
 		}
 	}
-	if answer.Error != nil {
-		answer.Error.advise(r.w)
-	}
 	return answer, nil
 }
 
