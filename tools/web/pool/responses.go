@@ -1,9 +1,9 @@
 package pool
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
-	"io"
 	"net"
 
 	"millrace/net/fair"
@@ -24,38 +24,33 @@ type meteredConn struct {
 	ctx    context.Context // ends at Close
 	cancel func()
 
-	size   [4]byte
-	unread []byte // of size
-	left   int    // the bytes of the response that have not been read
+	in   *bufio.Reader // holds back the size of a response
+	left int           // the bytes of the response that have not been read
 }
 
 func newMeteredConn(c net.Conn, hold *fair.Hold) *meteredConn {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &meteredConn{Conn: c, hold: hold, ctx: ctx, cancel: cancel}
+	return &meteredConn{Conn: c, hold: hold, ctx: ctx, cancel: cancel, in: bufio.NewReaderSize(c, 4)}
 }
 
 func (c *meteredConn) Read(b []byte) (n int, err error) {
-	if c.left == 0 && len(c.unread) == 0 {
+	if c.left == 0 {
 		if err := c.beginResponse(); err != nil {
 			return 0, err
 		}
 	}
-	if len(c.unread) > 0 {
-		n = copy(b, c.unread)
-		c.unread = c.unread[n:]
-		return n, nil
-	}
-	n, err = c.Conn.Read(b[:min(len(b), c.left)])
+	n, err = c.in.Read(b[:min(len(b), c.left)])
 	c.left -= n
 	return n, err
 }
 
 func (c *meteredConn) beginResponse() error {
-	if _, err := io.ReadFull(c.Conn, c.size[:]); err != nil {
+	size, err := c.in.Peek(4)
+	if err != nil {
 		return err
 	}
-	c.unread, c.left = c.size[:], int(binary.BigEndian.Uint32(c.size[:]))
-	err := c.hold.Set(c.ctx, int64(max(c.left-freeResponseBytes, 0)))
+	c.left = len(size) + int(binary.BigEndian.Uint32(size))
+	err = c.hold.Set(c.ctx, int64(max(c.left-len(size)-freeResponseBytes, 0)))
 	if c.ctx.Err() != nil { // Close may have come before Set
 		c.hold.Release()
 		return net.ErrClosed
