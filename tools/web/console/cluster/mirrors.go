@@ -70,8 +70,7 @@ func listMirrors(r *ui.Request) (ui.Response, error) {
 type mirrorPage struct {
 	Mirror  mirrors.Mirror
 	Notices []notice
-	Rows    []mirrors.Topic
-	List    ui.List
+	ui.Sorted[mirrors.Topic]
 }
 
 // notice is a list of findings.

@@ -27,8 +27,7 @@ type reassignment struct {
 func (m reassignment) Percent() int64 { return 100 * m.Copied / m.Total }
 
 type reassignmentList struct {
-	Rows     []reassignment
-	List     ui.List
+	ui.Sorted[reassignment]
 	Waits    []string // why moves, a balance or a drain make no progress
 	Internal int      // moves of internal topics, which only a search lists
 }

@@ -21,8 +21,7 @@ import (
 )
 
 type table struct {
-	Rows []row
-	List ui.List
+	ui.Sorted[row]
 	Form *ui.Form
 	URL  string // of the table when no row is being edited
 }

@@ -13,8 +13,7 @@ import (
 )
 
 type listPage struct {
-	Rows       []versionRow
-	List       ui.List
+	ui.Sorted[versionRow]
 	Level      registry.Value // empty if the user may not read it
 	Form       *ui.Form
 	Levels     []string

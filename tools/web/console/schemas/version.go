@@ -9,11 +9,10 @@ import (
 )
 
 type versionPage struct {
-	Shown         schemas.Version
-	Source        source
-	HasPrevious   bool
-	Rows          []versionRow
-	List          ui.List
+	Shown       schemas.Version
+	Source      source
+	HasPrevious bool
+	ui.Sorted[versionRow]
 	Referrers     []registry.Place
 	MoreReferrers bool
 	Incomplete    *ui.Problem
@@ -52,8 +51,7 @@ type idPage struct {
 	ID     string
 	Shown  schemas.Version
 	Source source
-	Rows   []versionRow
-	List   ui.List
+	ui.Sorted[versionRow]
 }
 
 var placeTable = ui.Table[versionRow]{

@@ -91,8 +91,7 @@ func (c *call) required(field, message string) string {
 // table is the dot of a view.
 type table[Row any] struct {
 	Form *ui.Form
-	Rows []Row
-	List ui.List
+	ui.Sorted[Row]
 	// Open says whether the form is unfolded, as it is when a link has filled it in or when it has failed.
 	Open bool
 }

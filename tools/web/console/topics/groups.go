@@ -10,8 +10,7 @@ import (
 )
 
 type groupsPage struct {
-	Rows       []groupRow
-	List       ui.List
+	ui.Sorted[groupRow]
 	Incomplete bool
 }
 

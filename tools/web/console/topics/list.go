@@ -9,8 +9,7 @@ import (
 )
 
 type listPage struct {
-	Rows                        []listedTopic
-	List                        ui.List
+	ui.Sorted[listedTopic]
 	Show                        string
 	Topics, Internal, Unhealthy int
 	Partitions                  int // of the topics that are not internal

@@ -12,8 +12,7 @@ import (
 )
 
 type partitionsPage struct {
-	Rows       []partitionRow
-	List       ui.List
+	ui.Sorted[partitionRow]
 	MaxBytes   int64
 	Outdated   bool
 	Tier       *tiers.Partition // the totals; nil unless the topic is tiered

@@ -99,8 +99,7 @@ type listPage[Row any] struct {
 	Tabs []ui.Link
 	Tab  string
 	Form *ui.Form // only for hanging transactions
-	Rows []Row
-	List ui.List
+	ui.Sorted[Row]
 }
 
 var transactionTable = ui.Table[transaction]{
