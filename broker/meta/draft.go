@@ -24,7 +24,7 @@ type draft struct {
 	registrations map[int32]*RegisterBrokerRecord
 	nextProducer  int64
 	hosted        int // the next HostedCount
-	removed       *removedTopic
+	removed       []removedTopic
 	security      securityDraft
 	opaque        []*opaqueRecord
 	replicas      replicaSets
@@ -50,7 +50,7 @@ func newDraft(base *Image) *draft {
 		configs:      make(map[Resource]map[string]string),
 		nextProducer: base.NextProducerID,
 		hosted:       base.HostedCount,
-		removed:      base.removed,
+		removed:      slices.Clip(base.removed), // so that the first deletion copies the list
 		opaque:       slices.Clip(base.opaque),
 		replicas:     make(replicaSets),
 		directories:  make(directorySets),
@@ -214,7 +214,8 @@ func (r *RemoveTopicRecord) apply(d *draft) error {
 	for i := range dt.topic.Partitions {
 		d.countHosted(dt.topic.Partitions[i].Replicas, nil)
 	}
-	d.removed = d.removed.add(r.ID, name)
+	d.removed = append(d.removed, removedTopic{r.ID, name})
+	d.removed = d.removed[max(len(d.removed)-maxRemovedTopics, 0):]
 	dt.topic = nil
 	d.names[name] = nil
 	// A replay sees every topic that ever existed. To bound memory, keep no entry for a topic that is not in base.

@@ -45,7 +45,7 @@ type Image struct {
 	registrations map[int32]*RegisterBrokerRecord
 	// static is this node's configuration without dynamic configs. If it is nil, configs are not resolved.
 	static   *config.Broker
-	removed  *removedTopic
+	removed  []removedTopic // the last maxRemovedTopics, oldest first
 	security security
 	opaque   []*opaqueRecord
 	quorum   *atomic.Pointer[quorum.Node] // nil in an image that no Store has built

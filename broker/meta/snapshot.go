@@ -86,7 +86,7 @@ func (im *Image) eachRecord(f func(Change)) {
 		f(im.registrations[n.ID])
 	}
 	// Kafka has no record for a deleted topic, so each is created and deleted again, before a live topic takes its name.
-	for _, t := range im.removed.recent() {
+	for _, t := range im.removed {
 		f(&TopicRecord{t.name, t.id})
 		f(&RemoveTopicRecord{t.id})
 	}

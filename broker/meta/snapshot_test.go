@@ -247,8 +247,8 @@ func TestOnlyTheLastRemovedTopicsAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	removed := im.Removed()
-	if len(removed) != maxRemovedTopics || removed[id(n-1)] != "t" || removed[id(n-maxRemovedTopics)] != "t" || im.removed.length > 2*maxRemovedTopics {
-		t.Errorf("%d topics are listed, and %d are in memory", len(removed), im.removed.length)
+	if len(removed) != maxRemovedTopics || removed[id(n-1)] != "t" || removed[id(n-maxRemovedTopics)] != "t" || cap(im.removed) > 2*maxRemovedTopics {
+		t.Errorf("%d topics are listed, and %d are in memory", len(removed), cap(im.removed))
 	}
 }
 
