@@ -67,9 +67,9 @@ func (im *Image) IsSingleNode() bool {
 		!slices.ContainsFunc(im.Brokers, func(n Node) bool { return n.ID != im.NodeID })
 }
 
-// HighestLevel returns the highest feature level that the broker supports, or 0 if it names none.
-func (info BrokerInfo) HighestLevel() int16 {
-	for _, f := range info.Features {
+// SupportedLevel returns the highest feature level that a broker with these features supports, or 0 if it names none.
+func SupportedLevel(features []BrokerFeature) int16 {
+	for _, f := range features {
 		if f.Name == LevelFeature {
 			return f.Max
 		}

@@ -39,8 +39,7 @@ func CheckLevelOfDirs(dirs []string) error {
 func CheckLevelOfCluster(im *Image) error {
 	err := refuseOldLevel("the cluster", im.Level())
 	for i := 0; err == nil && i < len(im.Brokers); i++ {
-		info, _ := im.BrokerInfo(im.Brokers[i].ID)
-		err = refuseOldLevel(fmt.Sprint("broker ", im.Brokers[i].ID), levelOf(info.Features))
+		err = refuseOldLevel(fmt.Sprint("broker ", im.Brokers[i].ID), levelOf(im.Brokers[i].Features))
 	}
 	return err
 }
@@ -58,7 +57,7 @@ func levelOf(features []BrokerFeature) int16 {
 	if len(features) == 1 && features[0].Name == MetadataVersion && features[0].Min == features[0].Max {
 		return 1 // that level has no LevelFeature. Kafka supports a range of metadata versions.
 	}
-	return BrokerInfo{Features: features}.HighestLevel()
+	return SupportedLevel(features)
 }
 
 // levelEvidence collects what records of the metadata say about the level. Their order does not matter.

@@ -28,6 +28,7 @@ type Node struct {
 	Status      election.Status
 	LogDirs     []ID // the log dirs that have not failed
 	EndPoints   []BrokerEndPoint
+	Features    []BrokerFeature
 
 	logDirs []election.UUID // LogDirs again, so that an election need not convert them for each partition
 }
@@ -38,6 +39,7 @@ func nodes(registrations map[int32]*RegisterBrokerRecord) []Node {
 	for _, id := range slices.Sorted(maps.Keys(registrations)) {
 		r := registrations[id]
 		n := Node{ID: id, Epoch: isr.BrokerEpoch(r.BrokerEpoch), Incarnation: r.IncarnationID, Status: r.status(), EndPoints: r.EndPoints}
+		n.Features = r.Features
 		if len(r.LogDirs) > 0 {
 			n.LogDirs, n.logDirs = r.LogDirs, ConvertIDs[election.UUID](r.LogDirs)
 		}
@@ -89,16 +91,6 @@ func (im *Image) ActiveBrokers() (ids []int32) {
 func (im *Image) HasBroker(id int32) bool {
 	_, ok := im.Broker(id)
 	return ok
-}
-
-// BrokerInfo returns what a broker has registered about itself. The caller must not modify the slices.
-func (im *Image) BrokerInfo(id int32) (BrokerInfo, bool) {
-	r := im.registrations[id]
-	if r == nil {
-		return BrokerInfo{}, false
-	}
-	n, _ := im.Broker(id)
-	return BrokerInfo{Rack: n.Rack, EndPoints: r.EndPoints, Features: r.Features}, true
 }
 
 // EndPoint returns the address that a broker has registered for the named listener. For config.HTTPListener that is the

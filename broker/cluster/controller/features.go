@@ -83,12 +83,11 @@ func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, by
 			return reason
 		}
 	}
-	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {
+	if reason := unsupported(meta.LocalBrokerInfo(im.Config).Features, u.Feature, level); reason != "" {
 		return fmt.Sprintf("Local controller %d %s", im.NodeID, reason)
 	}
 	for _, n := range im.Brokers {
-		info, _ := im.BrokerInfo(n.ID)
-		if reason := unsupported(info, u.Feature, level); reason != "" {
+		if reason := unsupported(n.Features, u.Feature, level); reason != "" {
 			return fmt.Sprintf("Broker %d %s", n.ID, reason)
 		}
 	}
@@ -103,10 +102,10 @@ func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, by
 
 // unsupported returns the end of a sentence about a node that does not support a feature level, or "". A node supports
 // level 0 of a feature that it does not know.
-func unsupported(node meta.BrokerInfo, feature string, level int16) string {
+func unsupported(known []meta.BrokerFeature, feature string, level int16) string {
 	var f meta.BrokerFeature
-	if i := slices.IndexFunc(node.Features, func(f meta.BrokerFeature) bool { return f.Name == feature }); i >= 0 {
-		f = node.Features[i]
+	if i := slices.IndexFunc(known, func(f meta.BrokerFeature) bool { return f.Name == feature }); i >= 0 {
+		f = known[i]
 	}
 	switch {
 	case f.Min <= level && level <= f.Max:

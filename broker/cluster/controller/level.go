@@ -40,7 +40,7 @@ func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
 		return nil
 	}
 	d.recordLevel()
-	return meta.CheckLevel(info.HighestLevel(), d.im.Level())
+	return meta.CheckLevel(meta.SupportedLevel(info.Features), d.im.Level())
 }
 
 // checkVoterLevels returns why the voters keep req from raising the feature level, or "". It waits for the network.
@@ -80,8 +80,8 @@ func reasonAgainstLevel(im *meta.Image, level int16, byVoters string) string {
 		return fmt.Sprintf("Local controller %d %s", im.NodeID, unsupportedLevel(meta.HighestLevel))
 	}
 	for _, n := range im.Brokers {
-		if info, _ := im.BrokerInfo(n.ID); info.HighestLevel() < level {
-			return fmt.Sprintf("Broker %d %s", n.ID, unsupportedLevel(info.HighestLevel()))
+		if highest := meta.SupportedLevel(n.Features); highest < level {
+			return fmt.Sprintf("Broker %d %s", n.ID, unsupportedLevel(highest))
 		}
 	}
 	return byVoters
