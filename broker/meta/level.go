@@ -9,7 +9,7 @@ import (
 )
 
 // HighestLevel is the highest feature level that this version supports. A change that a node of the level before would
-// misread, or ignore with harm, needs a new level and waits for it; see Image.LevelRefusal. Only tests assign to it.
+// misread, or ignore with harm, needs a new level and waits for it; see Image.Level. Only tests assign to it.
 var HighestLevel = naming.HighestLevel
 
 // protocolFeatures holds the highest level of each of Kafka's features that select protocols. It is in effect unless a record says otherwise.
@@ -48,16 +48,6 @@ func (im *Image) Level() int16 {
 		return HighestLevel
 	}
 	return BaseLevel
-}
-
-// LevelRefusal returns the message that refuses an action, such as "Reassigning partitions", which needs a higher level
-// than the cluster has. It returns "" if the level is high enough.
-func (im *Image) LevelRefusal(level int16, action string) string {
-	if im.Level() >= level {
-		return ""
-	}
-	return fmt.Sprintf("%s needs feature level %d, but the cluster is at level %d. "+
-		"Upgrade all nodes, and then run millrace cluster upgrade.", action, level, im.Level())
 }
 
 // IsSingleNode reports whether this node is the only voter and the only broker.

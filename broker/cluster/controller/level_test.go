@@ -52,15 +52,15 @@ func TestTheLevelRisesOnlyWithAllBrokersAndNeverFalls(t *testing.T) {
 	}
 	c.must(register(1, 13))
 	c.updateFeature(meta.LevelFeature, 13, 1, false, "Broker 2 only supports versions up to 12. Install a newer Millrace on it, and start it.")
-	if reason := c.image().LevelRefusal(13, "This action"); !strings.Contains(reason, "millrace cluster upgrade") {
-		t.Errorf("the refusal of an action of level 13 is %q", reason)
+	if level := c.image().Level(); level != 12 {
+		t.Errorf("after the refused upgrade, the level is %d", level)
 	}
 
 	c.must(register(2, 13))
 	c.updateFeature(meta.LevelFeature, 14, 1, false, "Local controller 1 only supports versions up to 13. Install a newer Millrace on it, and start it.")
 	c.updateFeature(meta.LevelFeature, 13, 1, false, "")
-	if reason := c.image().LevelRefusal(13, "This action"); reason != "" {
-		t.Errorf("after the upgrade: %s", reason)
+	if level := c.image().Level(); level != 13 {
+		t.Errorf("after the upgrade, the level is %d", level)
 	}
 	for _, downgrade := range []int8{2, 3} {
 		c.updateFeature(meta.LevelFeature, 12, downgrade, false,
