@@ -129,7 +129,7 @@ func (c *committer) buildGroup(epoch quorum.Epoch, w *commit) (group []*commit, 
 			w.result <- ErrNotController
 		} else {
 			var own []Change
-			own, im, w.err = buildOn(im, c.unlessFull(w))
+			own, im, w.err = c.buildOn(im, w)
 			if changes = append(changes, own...); len(changes) == 0 {
 				w.result <- w.err
 				return nil, nil
@@ -147,22 +147,14 @@ func (c *committer) buildGroup(epoch quorum.Epoch, w *commit) (group []*commit, 
 	}
 }
 
-// unlessFull returns the build function of w. It refuses changes that would wait behind writes that have found no space,
-// because the changes that free space would then wait too.
-func (c *committer) unlessFull(w *commit) func(*Image) ([]Change, error) {
-	return func(im *Image) ([]Change, error) {
-		changes, err := w.build(im)
-		w.durability = durabilityOf(changes)
-		if err == nil && w.durability == beforeApplying && c.quorum.Held() != nil {
-			return nil, errFullDisk
-		}
-		return changes, err
+// buildOn returns the valid changes that w makes, and the image with them. After an error that image is im. It refuses changes that
+// would wait behind writes that have found no space, because the changes that free space would then wait too.
+func (c *committer) buildOn(im *Image, w *commit) ([]Change, *Image, error) {
+	changes, err := w.build(im)
+	w.durability = durabilityOf(changes)
+	if err == nil && w.durability == beforeApplying && c.quorum.Held() != nil {
+		err = errFullDisk
 	}
-}
-
-// buildOn returns the valid changes that build makes, and the image with them. After an error that image is im.
-func buildOn(im *Image, build func(*Image) ([]Change, error)) ([]Change, *Image, error) {
-	changes, err := build(im)
 	if err != nil {
 		return nil, im, err
 	}
