@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"slices"
 
 	"millrace/segment/batch"
 )
@@ -13,11 +14,15 @@ const maxBatchBytes = 1 << 20
 // buildBatches encodes changes as one batch. If their records exceed maxBytes, it returns several batches enclosed in
 // transaction records. The base offsets are 0, and the log assigns the real ones.
 func buildBatches(changes []Change, nowMs int64, maxBytes int) []batch.Batch {
-	values, size := encodeAll(changes)
+	values, size := make([][]byte, len(changes)), 0
+	for i, c := range changes {
+		values[i] = encodeRecord(c)
+		size += len(values[i])
+	}
 	if size <= maxBytes {
 		return []batch.Batch{buildBatch(values, nowMs)}
 	}
-	values, _ = encodeAll(append(append([]Change{&beginTransactionRecord{}}, changes...), &endTransactionRecord{}))
+	values = slices.Concat([][]byte{encodeRecord(&beginTransactionRecord{})}, values, [][]byte{encodeRecord(&endTransactionRecord{})})
 	var out []batch.Batch
 	for len(values) > 0 {
 		n, size := 0, 0
@@ -29,15 +34,6 @@ func buildBatches(changes []Change, nowMs int64, maxBytes int) []batch.Batch {
 		values = values[n:]
 	}
 	return out
-}
-
-func encodeAll(changes []Change) (values [][]byte, size int) {
-	for _, c := range changes {
-		v := encodeRecord(c)
-		values = append(values, v)
-		size += len(v)
-	}
-	return values, size
 }
 
 // buildBatch builds a batch of records with the given values, no keys and no headers.
