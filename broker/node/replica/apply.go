@@ -158,7 +158,7 @@ func (m *Manager) updateReplicasOf(brokers []int32) {
 // cannot serve is reported. The caller holds m.mu.
 func (m *Manager) update(r *localReplica) {
 	if m.needsReport(r) {
-		m.faults.wake()
+		m.wakeReporter()
 	}
 	im, is := m.cluster.image.Load(), r.loadState()
 	epoch, _ := brokerState(im, im.NodeID)

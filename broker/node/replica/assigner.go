@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -21,26 +20,15 @@ var assignBackoff = wait.Backoff{First: 20 * time.Millisecond, Max: 2 * time.Sec
 
 // An assigner has the controller record the log dirs of replicas (KIP-858). It repeats a request until the metadata
 // shows the result, so an unknown outcome needs no special care. One request is under way at a time, which keeps the
-// assignments of a replica in order. It has a goroutine only while there is work.
+// assignments of a replica in order.
 type assigner struct {
-	metadata   Metadata
-	controller Controller
-	ids        map[*segment.Dir]meta.ID // those of the placement
-	log        *slog.Logger
-	ctx        context.Context
-	cancel     context.CancelFunc
-	sender     sync.WaitGroup
+	opts Options
+	ids  map[*segment.Dir]meta.ID // those of the placement
+	due  chan struct{}            // wakes run
 
 	mu      sync.Mutex
 	pending map[election.PartitionID]*segment.Dir
-	sending bool       // the goroutine is running
 	settled wait.Event // entries may have left pending
-}
-
-func newAssigner(o Options, ids map[*segment.Dir]meta.ID) *assigner {
-	a := &assigner{metadata: o.Metadata, controller: o.Controller, ids: ids, log: o.Logger, pending: map[election.PartitionID]*segment.Dir{}}
-	a.ctx, a.cancel = context.WithCancel(context.Background())
-	return a
 }
 
 // assign asks for a replica to be recorded in d, in place of any earlier request. It does not block.
@@ -48,17 +36,14 @@ func (a *assigner) assign(id election.PartitionID, d *segment.Dir) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.pending[id] = d
-	if !a.sending && a.ctx.Err() == nil {
-		a.sending = true
-		a.sender.Go(a.send)
-	}
+	wait.Wake(a.due)
 }
 
 // recorded reports whether the metadata names d as the log dir of a replica, and no request is about to change that.
 func (a *assigner) recorded(id election.PartitionID, d *segment.Dir) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	im := a.metadata.Image()
+	im := a.opts.Metadata.Image()
 	p := listedPartition(im, id)
 	return a.pending[id] == nil && p != nil && p.Directory(im.NodeID) == a.ids[d]
 }
@@ -79,44 +64,37 @@ func (a *assigner) await(ctx context.Context, id election.PartitionID) error {
 	}
 }
 
-// close ends the goroutine. The next startup finds the assignments that are still missing.
-func (a *assigner) close() {
-	a.mu.Lock()
-	a.cancel()
-	a.mu.Unlock()
-	a.sender.Wait()
-}
-
-func (a *assigner) send() {
-	failures := 0
-	for batch := a.nextBatch(); len(batch) > 0; batch = a.nextBatch() {
-		err := a.controller.AssignDirectories(a.ctx, batch)
-		if err == nil {
-			failures = 0
-			continue
+// run sends the assignments until ctx ends. The next startup finds those that are still missing.
+func (a *assigner) run(ctx context.Context) {
+	for wait.Receive(ctx.Done(), a.due) {
+		failures := 0
+		for batch := a.nextBatch(); len(batch) > 0 && ctx.Err() == nil; batch = a.nextBatch() {
+			err := a.opts.Controller.AssignDirectories(ctx, batch)
+			if err == nil {
+				failures = 0
+				continue
+			}
+			if failures == 0 && ctx.Err() == nil {
+				a.opts.Logger.Warn("failed to record the log dirs of replicas; retrying", "replicas", len(batch), "err", err)
+			}
+			wait.Sleep(ctx.Done(), assignBackoff.Delay(failures))
+			failures++
 		}
-		if failures == 0 && a.ctx.Err() == nil {
-			a.log.Warn("failed to record the log dirs of replicas; retrying", "replicas", len(batch), "err", err)
-		}
-		wait.Sleep(a.ctx.Done(), assignBackoff.Delay(failures))
-		failures++
 	}
 }
 
-// nextBatch drops the pending assignments that need no request, and returns some of the others. If it returns none, the
-// goroutine must end.
+// nextBatch drops the pending assignments that need no request, and returns some of the others.
 func (a *assigner) nextBatch() (batch []election.Assignment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	im := a.metadata.Image()
+	im := a.opts.Metadata.Image()
 	for id, d := range a.pending {
 		if p := listedPartition(im, id); p == nil || d.Err() != nil || p.Directory(im.NodeID) == a.ids[d] {
 			delete(a.pending, id)
-		} else if len(batch) < maxAssignments && a.ctx.Err() == nil {
+		} else if len(batch) < maxAssignments {
 			batch = append(batch, election.Assignment{Partition: id, Dir: a.ids[d]})
 		}
 	}
-	a.sending = len(batch) > 0
 	a.settled.Signal()
 	return batch
 }

@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"millrace/net/wait"
@@ -13,28 +11,8 @@ import (
 // faultRetryInterval is the pause after a report of faults has failed.
 const faultRetryInterval = 250 * time.Millisecond
 
-// faultReporter is the state of the goroutine that tells the controller about replicas that cannot serve. The goroutine
-// keeps no list: it derives each report from the replicas and the applied image, so an unknown outcome needs no care.
-type faultReporter struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	sender sync.WaitGroup
-	due    chan struct{}
-}
-
-func newFaultReporter() *faultReporter {
-	f := &faultReporter{due: make(chan struct{}, 1)}
-	f.ctx, f.cancel = context.WithCancel(context.Background())
-	return f
-}
-
-// wake makes the goroutine look for faults. It does not block.
-func (f *faultReporter) wake() { wait.Wake(f.due) }
-
-func (f *faultReporter) close() {
-	f.cancel()
-	f.sender.Wait()
-}
+// wakeReporter makes reportFaults look for faults. It does not block.
+func (m *Manager) wakeReporter() { wait.Wake(m.faultsDue) }
 
 // needsReport reports whether the controller must hear that r cannot serve. The caller holds m.mu.
 func (m *Manager) needsReport(r *localReplica) bool {
@@ -61,14 +39,15 @@ func (m *Manager) corruptAndEligible(r *localReplica) bool {
 	return slices.Contains(listed.ELR, self) && len(listed.ISR) > 0
 }
 
-// reportFaults runs from FinishStartup until Close.
+// reportFaults tells the controller about replicas that cannot serve, from FinishStartup until Close. It keeps no list: it
+// derives each report from the replicas and the applied image, so an unknown outcome needs no care.
 func (m *Manager) reportFaults() {
 	var retry <-chan time.Time
 	for {
 		select {
-		case <-m.faults.due:
+		case <-m.faultsDue:
 		case <-retry:
-		case <-m.faults.ctx.Done():
+		case <-m.ctx.Done():
 			return
 		}
 		err := m.sendFaults()
@@ -76,7 +55,7 @@ func (m *Manager) reportFaults() {
 			retry = nil
 			continue
 		}
-		if retry == nil && m.faults.ctx.Err() == nil {
+		if retry == nil && m.ctx.Err() == nil {
 			m.log.Warn("failed to report unusable replicas to the controller; retrying", "err", err)
 		}
 		retry = time.After(faultRetryInterval)
@@ -102,7 +81,7 @@ func (m *Manager) sendFaults() error {
 	if len(faults) == 0 {
 		return nil
 	}
-	if err := m.opts.Controller.ReportFaults(m.faults.ctx, faults); err != nil {
+	if err := m.opts.Controller.ReportFaults(m.ctx, faults); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -60,9 +60,13 @@ type Manager struct {
 	placement *placement
 	assigner  *assigner
 	mover     *mover
-	faults    *faultReporter
+	faultsDue chan struct{}
 	queues    map[*segment.Dir]*dirQueue // the map never changes
 	listeners listeners
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	senders sync.WaitGroup // the goroutines that call the controller
 
 	generation atomic.Uint64 // see Generation
 
@@ -90,22 +94,24 @@ func New(o Options) *Manager {
 		log:          o.Logger,
 		cluster:      clusterView{Controller: o.Controller},
 		placement:    newPlacement(o.Dirs, o.LostDirs, o.Logger),
-		faults:       newFaultReporter(),
+		faultsDue:    make(chan struct{}, 1),
 		epoch:        isr.NoBrokerEpoch,
 		deletedNames: map[string]bool{},
 		queues:       map[*segment.Dir]*dirQueue{},
 	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
 	o.Node.Throttle = newThrottles(&m.cluster).of
-	o.Node.OnFault, o.Node.ReportFaults = m.faults.wake, o.Controller.ReportFaults
+	o.Node.OnFault, o.Node.ReportFaults = m.wakeReporter, o.Controller.ReportFaults
 	if o.Remote != nil {
 		o.Node.Tier, o.Node.CommitStart = o.Remote.Reader(), o.Remote.CommitStart
 	}
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
-	m.assigner = newAssigner(o, m.placement.ids)
+	m.assigner = &assigner{opts: o, ids: m.placement.ids, due: make(chan struct{}, 1), pending: map[election.PartitionID]*segment.Dir{}}
+	m.senders.Go(func() { m.assigner.run(m.ctx) })
 	m.mover = newMover(o, m.placement, m.assigner)
-	m.mover.onSwapFailed = m.faults.wake
+	m.mover.onSwapFailed = m.wakeReporter
 	for _, d := range o.Dirs {
 		m.queues[d] = newDirQueue(d)
 	}
@@ -122,8 +128,8 @@ func (m *Manager) Close() {
 	m.closed = true
 	m.mu.Unlock()
 	m.mover.close()
-	m.assigner.close()
-	m.faults.close()
+	m.cancel()
+	m.senders.Wait()
 	for _, q := range m.queues {
 		<-q.drained()
 	}

@@ -124,7 +124,7 @@ func (m *Manager) open(r *localReplica) error {
 func (m *Manager) takeOffline(r *localReplica) {
 	r.transition(offline)
 	if m.needsReport(r) {
-		m.faults.wake()
+		m.wakeReporter()
 	}
 }
 

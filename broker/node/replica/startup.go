@@ -163,7 +163,7 @@ func (m *Manager) Activate(epoch isr.BrokerEpoch) {
 // It must be called once, after the image with the broker's registration was applied and before the first
 // request.
 func (m *Manager) FinishStartup() {
-	m.faults.sender.Go(m.reportFaults)
+	m.senders.Go(m.reportFaults)
 	scan := m.placement.swapScan(nil)
 	m.deleteUnlisted(scan)
 	m.mover.requests.Lock()
