@@ -3,19 +3,15 @@ package replica
 import (
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"millrace/broker/meta"
 	"millrace/segment"
+	"millrace/segment/vfs"
 )
 
-const (
-	// openConcurrency is the number of partitions of one log dir that are opened at the same time.
-	openConcurrency = 16
-	// openRetryInterval is the time between attempts to open partitions that lacked disk space or file descriptors.
-	openRetryInterval = time.Second
-)
+// openRetryInterval is the time between attempts to open partitions that lacked disk space or file descriptors.
+const openRetryInterval = time.Second
 
 // queueOpens finds the log dir of each new replica and queues its opening there. The caller holds m.mu.
 func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) {
@@ -45,22 +41,12 @@ func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) {
 
 // openAll opens replicas concurrently. It runs on q.
 func (m *Manager) openAll(q *dirQueue, replicas []*localReplica) {
-	work := make(chan int)
 	errs := make([]error, len(replicas))
-	var wg sync.WaitGroup
-	for range min(openConcurrency, len(replicas)) {
-		wg.Go(func() {
-			for i := range work {
-				errs[i] = m.open(replicas[i])
-				q.progress()
-			}
-		})
-	}
-	for i := range replicas {
-		work <- i
-	}
-	close(work)
-	wg.Wait()
+	_ = vfs.Parallel(len(replicas), func(i int) error { // each error is handled below
+		errs[i] = m.open(replicas[i])
+		q.progress()
+		return nil
+	})
 	var retry []*localReplica
 	for i, err := range errs {
 		if err == nil {
