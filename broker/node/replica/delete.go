@@ -109,6 +109,6 @@ func (m *Manager) deleteLeftovers(d *segment.Dir, x *deletion) {
 		if err := discardIf(d.BelongsTo(name, r.topic.id), d, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			m.log.Error("failed to delete log", "topic", r.topic.name, "partition", r.index, "err", err)
 		}
-		m.queues[d].progress()
+		m.queues[d].progress.Mark()
 	}
 }

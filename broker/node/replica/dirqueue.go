@@ -19,11 +19,11 @@ const (
 // dirQueue runs the tasks that open and delete logs in one log dir, one at a time and in the order of submission. It
 // has no goroutine while it is empty.
 type dirQueue struct {
-	dir *segment.Dir
+	dir      *segment.Dir
+	progress wait.Moment // when the disk last responded; a long task marks it after each step
 
-	mu           sync.Mutex
-	last         chan struct{} // closed when the most recently submitted task has finished
-	lastProgress time.Time
+	mu   sync.Mutex
+	last chan struct{} // closed when the most recently submitted task has finished
 }
 
 func newDirQueue(d *segment.Dir) *dirQueue {
@@ -38,23 +38,16 @@ func (q *dirQueue) submit(task func()) <-chan struct{} {
 	defer q.mu.Unlock()
 	previous, done := q.last, make(chan struct{})
 	if wait.IsClosed(previous) {
-		q.lastProgress = time.Now() // time spent idle is not a stall
+		q.progress.Mark() // time spent idle is not a stall
 	}
 	q.last = done
 	go func() {
 		defer close(done)
 		<-previous
 		task()
-		q.progress()
+		q.progress.Mark()
 	}()
 	return done
-}
-
-// progress records that the disk has responded. A long task calls it after each step.
-func (q *dirQueue) progress() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.lastProgress = time.Now()
 }
 
 // drained returns a channel that is closed when all tasks submitted so far have finished.
@@ -66,9 +59,7 @@ func (q *dirQueue) drained() <-chan struct{} {
 
 // stalled reports whether the log dir is stalled, or has kept a task from making progress for stallTimeout.
 func (q *dirQueue) stalled() bool {
-	q.mu.Lock()
-	stuck := !wait.IsClosed(q.last) && time.Since(q.lastProgress) >= stallTimeout
-	q.mu.Unlock()
+	stuck := !wait.IsClosed(q.drained()) && q.progress.Age() >= stallTimeout
 	return q.dir.Stalled() || stuck
 }
 

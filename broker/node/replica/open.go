@@ -44,7 +44,7 @@ func (m *Manager) openAll(q *dirQueue, replicas []*localReplica) {
 	errs := make([]error, len(replicas))
 	_ = vfs.Parallel(len(replicas), func(i int) error { // each error is handled below
 		errs[i] = m.open(replicas[i])
-		q.progress()
+		q.progress.Mark()
 		return nil
 	})
 	var retry []*localReplica
@@ -143,7 +143,7 @@ func (m *Manager) scheduleRetry(q *dirQueue, replicas []*localReplica) {
 func (m *Manager) retryOpen(q *dirQueue, replicas []*localReplica) {
 	for i, r := range replicas {
 		err := m.open(r)
-		q.progress()
+		q.progress.Mark()
 		switch {
 		case err != nil && segment.IsTransient(err): // the rest would fail in the same way
 			m.scheduleRetry(q, replicas[i:])

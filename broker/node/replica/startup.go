@@ -213,7 +213,7 @@ func (m *Manager) deleteUnlisted(scan *dirScan) {
 				if err := d.Discard(name); err != nil {
 					m.log.Error("failed to delete log", "partition", name, "dir", d.Path(), "err", err)
 				}
-				m.queues[d].progress()
+				m.queues[d].progress.Mark()
 			}
 		})
 	}
