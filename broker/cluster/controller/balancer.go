@@ -194,8 +194,8 @@ func (b *balancer) startMoves(ctx context.Context, c *balance.Cluster, moves []b
 	b.balancing.started.Add(int64(len(moves)))
 	return b.changePartitions("move replicas", len(moves), func(d *draft, i int) *apiError {
 		m := &moves[i]
-		t := topicWith(d.im, m.PartitionID)
-		if t == nil || !m.Reassigns() || !slices.Equal(t.Partitions[m.Index].Target(), balance.BrokerIDs(m.From)) {
+		t := d.im.Topic(m.Topic)
+		if t.Partition(m.Index) == nil || !m.Reassigns() || !slices.Equal(t.Partitions[m.Index].Target(), balance.BrokerIDs(m.From)) {
 			return nil
 		}
 		return d.reassign(t, m.Index, balance.BrokerIDs(m.To))
@@ -208,7 +208,7 @@ func (b *balancer) cancelMoves(ids []balance.PartitionID) error {
 	}
 	b.log.Warn("cancelling moves whose target is down or has lost its log dir", "count", len(ids), "first", ids[0].String())
 	return b.changePartitions("cancel stalled moves", len(ids), func(d *draft, i int) *apiError {
-		if t := topicWith(d.im, ids[i]); t != nil {
+		if t := d.im.Topic(ids[i].Topic); t.Partition(ids[i].Index) != nil {
 			return d.reassign(t, ids[i].Index, nil)
 		}
 		return nil
@@ -226,14 +226,6 @@ func (b *balancer) changePartitions(what string, n int, change func(d *draft, i 
 		return nil
 	})
 	return cmp.Or(err, refusal)
-}
-
-// topicWith returns the topic of a partition, or nil if the partition no longer exists.
-func topicWith(im *meta.Image, id balance.PartitionID) *meta.Topic {
-	if t := im.Topic(id.Topic); t != nil && int(id.Index) < len(t.Partitions) {
-		return t
-	}
-	return nil
 }
 
 func (b *balancer) electPreferredLeaders() (err error) {

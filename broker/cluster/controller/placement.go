@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -36,24 +37,14 @@ func (l load) add(replicas []int32, n int) {
 
 // update counts the difference between two states of a topic, of which one may be nil.
 func (l load) update(old, now *meta.Topic) {
-	for i := 0; ; i++ {
-		was, existed := replicasOf(old, i)
-		is, exists := replicasOf(now, i)
-		if !existed && !exists {
-			return
-		}
+	var absent meta.Partition
+	for i := int32(0); old.Partition(i) != nil || now.Partition(i) != nil; i++ {
+		was, is := cmp.Or(old.Partition(i), &absent).Replicas, cmp.Or(now.Partition(i), &absent).Replicas
 		if !slices.Equal(was, is) {
 			l.add(was, -1)
 			l.add(is, 1)
 		}
 	}
-}
-
-func replicasOf(t *meta.Topic, partition int) (replicas []int32, exists bool) {
-	if t == nil || partition >= len(t.Partitions) {
-		return nil, false
-	}
-	return t.Partitions[partition].Replicas, true
 }
 
 // clusterLoad caches the load of all partitions, so that creating a topic does not visit every other topic.

@@ -101,9 +101,8 @@ func (a *assigner) nextBatch() (batch []election.Assignment) {
 
 // listedPartition returns a partition of which this broker is a replica, or nil.
 func listedPartition(im *meta.Image, id election.PartitionID) *meta.Partition {
-	t := im.TopicByID(id.Topic)
-	if t == nil || int(id.Index) >= len(t.Partitions) || !slices.Contains(t.Partitions[id.Index].Replicas, im.NodeID) {
-		return nil
+	if p := im.TopicByID(id.Topic).Partition(id.Index); p != nil && slices.Contains(p.Replicas, im.NodeID) {
+		return p
 	}
-	return &t.Partitions[id.Index]
+	return nil
 }
