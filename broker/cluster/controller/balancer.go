@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -159,29 +161,21 @@ func (b *balancer) describeLogDirs(ctx context.Context, c *balance.Cluster) map[
 func askAll[Response kmsg.Response, Request kmsg.Request](ctx context.Context, ask AskBroker, version int16, requests map[int32]Request) (map[int32]Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	type result struct {
-		broker   int32
-		response kmsg.Response
-		err      error
+	brokers := slices.Sorted(maps.Keys(requests)) // so that each step returns the same error
+	answers, errs := make([]kmsg.Response, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, broker := range brokers {
+		requests[broker].SetVersion(version)
+		asking.Go(func() { answers[i], errs[i] = ask(ctx, broker, requests[broker]) })
 	}
-	results := make(chan result, len(requests))
-	for broker, req := range requests {
-		req.SetVersion(version)
-		go func() {
-			response, err := ask(ctx, broker, req)
-			results <- result{broker, response, err}
-		}()
-	}
+	asking.Wait()
 	responses := map[int32]Response{}
-	var failed result
-	for range len(requests) {
-		if r := <-results; r.err == nil {
-			responses[r.broker] = r.response.(Response)
-		} else if failed.err == nil || r.broker < failed.broker {
-			failed = r
+	for i, broker := range brokers {
+		if errs[i] == nil {
+			responses[broker] = answers[i].(Response)
 		}
 	}
-	return responses, failed.err
+	return responses, cmp.Or(errs...)
 }
 
 // startMoves does not read the answers about log dirs. The next step sees where the replicas are.
