@@ -4,48 +4,41 @@ import (
 	"fmt"
 
 	"millrace/broker/meta"
-	"millrace/segment"
 )
 
-// FindMetadata sets Metadata.
-func (s *Dirs) FindMetadata() (err error) {
-	s.Metadata, err = s.findMetadata()
-	return err
-}
-
-// findMetadata returns the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
-// log.dirs is reordered. If the log is missing but there is evidence that one existed, findMetadata fails unless other
+// FindMetadata sets Metadata to the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
+// log.dirs is reordered. If the log is missing but there is evidence that one existed, FindMetadata fails unless other
 // nodes have the log: an empty metadata log would make every topic disappear.
-func (s *Dirs) findMetadata() (*segment.Dir, error) {
-	var found *segment.Dir
+func (s *Dirs) FindMetadata() error {
 	for _, d := range s.Opened {
 		switch {
 		case !meta.HasLog(d.Path()):
-		case found != nil:
-			return nil, fmt.Errorf("log dirs %s and %s both hold a metadata log", found.Path(), d.Path())
+		case s.Metadata != nil:
+			return fmt.Errorf("log dirs %s and %s both hold a metadata log", s.Metadata.Path(), d.Path())
 		default:
-			found = d
+			s.Metadata = d
 		}
 	}
-	if found != nil {
-		return found, nil
+	if s.Metadata != nil {
+		return nil
 	}
 	if len(s.Lost) > 0 {
-		return nil, fmt.Errorf("the metadata log is not in any usable log dir: %w", s.Lost[0].Err)
+		return fmt.Errorf("the metadata log is not in any usable log dir: %w", s.Lost[0].Err)
 	}
+	s.Metadata = s.Opened[0]
 	if c := s.config.Cluster; !c.IsController || len(c.Voters) != 1 {
-		return s.Opened[0], nil
+		return nil
 	}
 	for _, d := range s.Opened {
 		if path := d.MetadataDir(); path != "" {
-			return nil, fmt.Errorf("log dir %s records that the metadata log is in %s, but it was not found: "+
+			return fmt.Errorf("log dir %s records that the metadata log is in %s, but it was not found: "+
 				"is the disk mounted, and is that dir listed in log.dirs?", d.Path(), path)
 		}
 		if err := meta.CheckNoPartitions(d.Path()); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return s.Opened[0], nil
+	return nil
 }
 
 // RecordMetadataDir tells the other log dirs where the metadata log is.
