@@ -9,13 +9,13 @@ import (
 // Traffic counts the bytes and records of the topics that are in use. An idle topic has no entry, so the cost of a sample does
 // not grow with the number of topics. The zero Traffic is ready for use by any goroutine.
 type Traffic struct {
-	topics sync.Map // of *topicCounters, by name
+	topics sync.Map // by name, the *Tally of what was consumed
 
 	mu      sync.Mutex
 	tallies []namedTally // those with bytes
 }
 
-// Tally holds what was produced to one topic since the last sample. Its owner keeps it with the topic, which saves a
+// Tally holds one direction of a topic's traffic since the last sample. The caller of Produced keeps one with the topic, which saves a
 // look-up for each batch. The zero Tally is ready for use.
 type Tally struct{ bytes, records atomic.Int64 }
 
@@ -23,8 +23,6 @@ type namedTally struct {
 	topic string
 	*Tally
 }
-
-type topicCounters struct{ bytesIn, bytesOut, recordsIn, recordsOut atomic.Int64 }
 
 // amounts is the traffic of a topic in some period.
 type amounts struct{ bytesIn, bytesOut, recordsIn, recordsOut int64 }
@@ -45,48 +43,36 @@ func (t *Traffic) Produced(topic string, tally *Tally, records, bytes int) {
 	}
 }
 
-// collectTallies empties the tallies into the counters of their topics.
-func (t *Traffic) collectTallies() {
-	t.mu.Lock()
-	tallies := t.tallies
-	t.tallies = nil
-	t.mu.Unlock()
-	for _, tally := range tallies {
-		c := t.counters(tally.topic)
-		c.bytesIn.Add(tally.bytes.Swap(0))
-		c.recordsIn.Add(tally.records.Swap(0))
-	}
-}
-
 // Consumed counts batches that are sent to a consumer.
 func (t *Traffic) Consumed(topic string, records, bytes int) {
-	c := t.counters(topic)
-	c.recordsOut.Add(int64(records))
-	c.bytesOut.Add(int64(bytes))
-}
-
-func (t *Traffic) counters(topic string) *topicCounters {
-	c, ok := t.topics.Load(topic)
+	tally, ok := t.topics.Load(topic)
 	if !ok {
-		c, _ = t.topics.LoadOrStore(topic, new(topicCounters))
+		tally, _ = t.topics.LoadOrStore(topic, new(Tally))
 	}
-	return c.(*topicCounters)
+	tally.(*Tally).records.Add(int64(records))
+	tally.(*Tally).bytes.Add(int64(bytes))
 }
 
-// take returns the traffic since the last call, and forgets the topics that had no traffic. A batch that
+// take returns the traffic since the last call, and forgets the topics that were not consumed. A batch that
 // is consumed just while its topic is forgotten is not counted, which spares the event loops a lock.
 func (t *Traffic) take() map[string]amounts {
 	topics := map[string]amounts{}
-	t.collectTallies()
 	t.topics.Range(func(name, value any) bool {
-		c := value.(*topicCounters)
-		if a := (amounts{c.bytesIn.Swap(0), c.bytesOut.Swap(0), c.recordsIn.Swap(0), c.recordsOut.Swap(0)}); a != (amounts{}) {
+		c := value.(*Tally)
+		if a := (amounts{bytesOut: c.bytes.Swap(0), recordsOut: c.records.Swap(0)}); a != (amounts{}) {
 			topics[name.(string)] = a
 		} else {
 			t.topics.Delete(name)
 		}
 		return true
 	})
+	t.mu.Lock()
+	produced := t.tallies
+	t.tallies = nil
+	t.mu.Unlock()
+	for _, p := range produced {
+		topics[p.topic] = topics[p.topic].plus(amounts{bytesIn: p.bytes.Swap(0), recordsIn: p.records.Swap(0)})
+	}
 	return topics
 }
 
