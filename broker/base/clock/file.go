@@ -7,9 +7,9 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"millrace/broker/base/process"
 	"millrace/segment/vfs"
 )
 
@@ -50,10 +50,7 @@ func (s saved) lastRun() lastRun {
 }
 
 // BootID returns a text that changes with every boot, or "" if the system has none.
-func BootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id))
-}
+func BootID() string { return process.ReadFile("/proc/sys/kernel/random/boot_id") }
 
 // load returns the state that follows from the most recent one in dirs.
 func load(dirs []string, bootID string, r reading) state {

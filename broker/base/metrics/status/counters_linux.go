@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/broker/base/process"
 	"millrace/net/server"
 	"millrace/net/wait"
 	"millrace/net/wire"
@@ -19,9 +20,7 @@ func processUsage() (cpu time.Duration, rssBytes int64) {
 		cpu = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
 	var mapped, resident int64
-	if statm, err := os.ReadFile("/proc/self/statm"); err == nil {
-		_, _ = fmt.Sscan(string(statm), &mapped, &resident)
-	}
+	_, _ = fmt.Sscan(process.ReadFile("/proc/self/statm"), &mapped, &resident)
 	return cpu, resident * int64(os.Getpagesize())
 }
 

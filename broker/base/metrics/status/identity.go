@@ -2,7 +2,8 @@ package status
 
 import (
 	"os"
-	"strings"
+
+	"millrace/broker/base/process"
 )
 
 // Identity tells `millrace profile` which process it has reached. A node serves it at /debug/node.
@@ -19,13 +20,10 @@ type Identity struct {
 
 // PIDNamespace identifies this machine since its boot, and the PID namespace of this process. It is empty without /proc.
 func PIDNamespace() string {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
+	boot := process.ReadFile("/proc/sys/kernel/random/boot_id")
 	namespace, err := os.Readlink("/proc/self/ns/pid")
-	if err != nil {
+	if boot == "" || err != nil {
 		return ""
 	}
-	return strings.TrimSpace(string(boot)) + "/" + namespace
+	return boot + "/" + namespace
 }
