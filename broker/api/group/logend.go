@@ -55,8 +55,8 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	ends := requests.Ask(ctx, s.opts.Call)
 	for i := range c.offsets {
 		o := &c.offsets[i]
-		end, answered := ends[meta.TopicPartition{Topic: o.topicPartition.topic, Partition: o.partition}]
-		if known := answered && end.ErrorCode == 0; known && o.offset.offset > end.Offset {
+		end := ends.Offset(meta.TopicPartition{Topic: o.topicPartition.topic, Partition: o.partition})
+		if known := end >= 0; known && o.offset.offset > end {
 			o.placement = beyondLog
 		} else if known {
 			o.placement = withinLog

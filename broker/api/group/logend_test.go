@@ -20,7 +20,10 @@ func (b *bench) setLogEnds(ends map[int32]int64) {
 		}
 		resp := &kmsg.ListOffsetsResponse{}
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
-			partitions := []kmsg.ListOffsetsResponseTopicPartition{{Partition: t.Partitions[0].Partition, Offset: end}}
+			var partitions []kmsg.ListOffsetsResponseTopicPartition
+			for _, p := range t.Partitions {
+				partitions = append(partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: end})
+			}
 			resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: partitions})
 		}
 		done(resp, nil)

@@ -81,8 +81,8 @@ func (s *Service) logStart(t *meta.Topic, partition int32) (int64, *kerr.Error) 
 	if leader := t.Partitions[partition].Leader; leader >= 0 && s.opts.Call != nil {
 		queries.Add(tp, leader, -1, coordinator.EarliestTimestamp)
 	}
-	if start, answered := queries.Ask(context.Background(), s.opts.Call)[tp]; answered && start.ErrorCode == 0 {
-		return start.Offset, nil
+	if start := queries.Ask(context.Background(), s.opts.Call).Offset(tp); start >= 0 {
+		return start, nil
 	}
 	return 0, kerr.LeaderNotAvailable
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/coordinator"
 	"millrace/broker/api/group"
@@ -18,8 +17,6 @@ const (
 	answerTimeout = 3 * time.Second
 	// maxPending bounds the questions in flight. They share the connections between brokers with transactions.
 	maxPending = 256
-	// maxPartitionsPerRequest bounds the size of a ListOffsets request.
-	maxPartitionsPerRequest = 10_000
 )
 
 // round is one measurement of all groups.
@@ -43,10 +40,14 @@ func (r *round) measure(ctx context.Context) {
 	for _, g := range r.opts.Progress() {
 		r.addGroup(g)
 	}
-	ask(ctx, append(r.listOffsets(coordinator.EarliestTimestamp), r.listOffsets(coordinator.LatestTimestamp)...))
-	for _, t := range r.offsets {
-		for i := 0; t.source != nil && i < len(t.partitions); i++ {
-			t.partitions[i].start, t.partitions[i].end = t.source.partitions[i].start, t.source.partitions[i].end
+	earliest := make(chan coordinator.ListedOffsets, 1)
+	go func() { earliest <- r.listOffsets(ctx, coordinator.EarliestTimestamp) }()
+	ends, starts := r.listOffsets(ctx, coordinator.LatestTimestamp), <-earliest
+	for name, t := range r.offsets {
+		source := r.image.Source(r.image.Topic(name))
+		for i := range t.partitions {
+			tp := meta.TopicPartition{Topic: source.Name, Partition: int32(i)}
+			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // -1 is Unknown
 		}
 	}
 	r.subtractHidden(ctx)
@@ -117,9 +118,6 @@ func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 		if source != t {
 			o.source = r.offsetsOf(source)
 		}
-		for i := range o.partitions {
-			o.partitions[i] = partitionOffsets{start: Unknown, end: Unknown}
-		}
 		r.offsets[t.Name] = o
 		r.work += len(o.partitions)
 	}
@@ -154,61 +152,17 @@ func (r *round) peek(k sharestate.Key, p *Position) question {
 	}
 }
 
-// listOffsets returns the questions for one offset of each partition that has a leader.
-func (r *round) listOffsets(timestamp int64) (questions []question) {
-	type batch struct {
-		req        kmsg.ListOffsetsRequest
-		partitions int
-	}
-	open := map[int32]*batch{}
-	for name, offsets := range r.offsets {
-		if offsets.source != nil {
-			continue
-		}
-		for i, p := range r.image.Topic(name).Partitions {
-			if p.Leader < 0 {
-				continue
-			}
-			b := open[p.Leader]
-			if b == nil || b.partitions == maxPartitionsPerRequest {
-				b = &batch{req: kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}}
-				open[p.Leader] = b
-				questions = append(questions, r.call(p.Leader, &b.req, timestamp))
-			}
-			if n := len(b.req.Topics); n == 0 || b.req.Topics[n-1].Topic != name {
-				b.req.Topics = append(b.req.Topics, kmsg.ListOffsetsRequestTopic{Topic: name})
-			}
-			t := &b.req.Topics[len(b.req.Topics)-1]
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: int32(i), CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: timestamp})
-			b.partitions++
-		}
-	}
-	return questions
-}
-
-func (r *round) call(leader int32, req *kmsg.ListOffsetsRequest, timestamp int64) question {
-	return func(answer func(func())) {
-		r.opts.Call(leader, req, func(resp kmsg.Response, err error) {
-			answer(func() {
-				if err == nil {
-					r.storeOffsets(resp.(*kmsg.ListOffsetsResponse), timestamp)
-				}
-			})
-		})
-	}
-}
-
-func (r *round) storeOffsets(resp *kmsg.ListOffsetsResponse, timestamp int64) {
-	for _, t := range resp.Topics {
-		offsets := r.offsets[t.Topic]
-		for _, p := range t.Partitions {
-			switch {
-			case p.ErrorCode != 0 || offsets == nil || p.Partition < 0 || int(p.Partition) >= len(offsets.partitions):
-			case timestamp == coordinator.LatestTimestamp:
-				offsets.partitions[p.Partition].end = p.Offset
-			default:
-				offsets.partitions[p.Partition].start = p.Offset
+// listOffsets asks for one offset of each partition that has a leader, and returns the answers that arrive in time.
+func (r *round) listOffsets(ctx context.Context, timestamp int64) coordinator.ListedOffsets {
+	queries := coordinator.OffsetQueries{}
+	for name := range r.offsets {
+		for i, p := range r.image.Topic(name).Partitions { // a view has none
+			if p.Leader >= 0 {
+				queries.Add(meta.TopicPartition{Topic: name, Partition: int32(i)}, p.Leader, p.LeaderEpoch, timestamp)
 			}
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	return queries.Ask(ctx, r.opts.Call)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,7 @@ type cluster struct {
 	answer  func(done func(kmsg.Response, error))
 	state   sharestate.State
 	err     *kerr.Error // of the share coordinator
-	calls   int
+	calls   atomic.Int32
 	counted map[counts.Question]int64 // the answers of the leaders
 }
 
@@ -51,7 +52,7 @@ func newCluster(t *testing.T, groups ...group.Progress) *cluster {
 }
 
 func (c *cluster) call(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
-	c.calls++
+	c.calls.Add(1)
 	if node == 2 && c.answer != nil {
 		c.answer(done)
 		return
@@ -162,7 +163,7 @@ func TestAFormerCoordinatorReportsNothing(t *testing.T) {
 func TestABrokerWithoutGroupsSendsNoRequest(t *testing.T) {
 	c := newCluster(t)
 	c.monitor(t)
-	if c.calls > 0 {
-		t.Errorf("%d requests", c.calls)
+	if n := c.calls.Load(); n > 0 {
+		t.Errorf("%d requests", n)
 	}
 }
