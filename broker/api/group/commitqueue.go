@@ -2,6 +2,7 @@ package group
 
 import (
 	"millrace/broker/api/coordinator"
+	"millrace/net/wait"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -10,29 +11,16 @@ import (
 // offsets.commit.timeout.ms gets COORDINATOR_NOT_AVAILABLE, although it may still take effect. All commits have the
 // same timeout, so one timer is enough.
 type commitQueue struct {
-	waiting []*commit
+	waiting wait.List[commit, *commit]
 	timer   coordinator.Timer
 }
 
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
 	c.deadline = sh.svc.Timers().Now() + timeout
-	q.waiting = append(q.waiting, c)
+	q.waiting.Push(c)
 	if !q.timer.Armed() {
 		sh.Arm(&q.timer, timeout)
-	}
-}
-
-// endCommit replies to c, unless c has already timed out. err may be nil.
-func (sh *shard) endCommit(c *commit, err *kerr.Error) {
-	c.finish(sh, err)
-	q := &sh.commits
-	for len(q.waiting) > 0 && q.waiting[0].answered {
-		q.waiting[0] = nil
-		q.waiting = q.waiting[1:]
-	}
-	if len(q.waiting) == 0 {
-		q.waiting = nil
 	}
 }
 
@@ -40,25 +28,24 @@ func (sh *shard) endCommit(c *commit, err *kerr.Error) {
 func (sh *shard) expireCommits() {
 	q := &sh.commits
 	now := sh.svc.Timers().Now()
-	for len(q.waiting) > 0 && q.waiting[0].deadline <= now {
-		sh.endCommit(q.waiting[0], kerr.CoordinatorNotAvailable)
+	for q.waiting.First != nil && q.waiting.First.deadline <= now {
+		sh.endCommit(q.waiting.First, kerr.CoordinatorNotAvailable)
 	}
-	if len(q.waiting) > 0 {
-		sh.Arm(&q.timer, q.waiting[0].deadline-now)
+	if q.waiting.First != nil {
+		sh.Arm(&q.timer, q.waiting.First.deadline-now)
 	}
 }
 
 // failAll answers every waiting commit with err.
 func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
-	for _, c := range q.waiting {
-		c.finish(sh, err)
+	for q.waiting.First != nil {
+		sh.endCommit(q.waiting.First, err)
 	}
-	q.waiting = nil
 	sh.Disarm(&q.timer)
 }
 
-// finish replies to c, unless it has a reply, and then runs the functions that waited for the reply. err may be nil.
-func (c *commit) finish(sh *shard, err *kerr.Error) {
+// endCommit replies to c, unless it has timed out, and then runs the functions that waited for the reply. err may be nil.
+func (sh *shard) endCommit(c *commit, err *kerr.Error) {
 	if c.answered {
 		return
 	}
@@ -66,6 +53,7 @@ func (c *commit) finish(sh *shard, err *kerr.Error) {
 		c.fail(err)
 	}
 	c.answered = true
+	sh.commits.waiting.Remove(c)
 	sh.AfterUnlock(func() {
 		c.reply(c.resp)
 		for _, f := range c.afterReply {

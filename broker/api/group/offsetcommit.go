@@ -8,6 +8,7 @@ import (
 	"millrace/broker/api/coordinator"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,6 +78,8 @@ func (sh *shard) commitChecked(g *group, c *commit) {
 
 // commit is an OffsetCommit or TxnOffsetCommit request in progress.
 type commit struct {
+	wait.Links[commit] // in shard.commits until answered is set
+
 	user       fair.User
 	req        *kmsg.OffsetCommitRequest
 	resp       *kmsg.OffsetCommitResponse
