@@ -200,10 +200,7 @@ func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Erro
 	if memberID == nil && epoch < 0 {
 		return nil // an administrator, or a version without these fields
 	}
-	if memberID == nil {
-		return kerr.UnknownMemberID
-	}
-	m, ok := g.members[*memberID]
+	m, ok := g.members[orEmpty(memberID)]
 	if !ok {
 		return kerr.UnknownMemberID
 	}

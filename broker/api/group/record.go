@@ -159,7 +159,7 @@ func decodeKey(key []byte) (recordKey, error) {
 
 // decodeOffset decodes the value of an offset commit record of any version.
 func decodeOffset(value []byte) (offset, error) {
-	v := kmsg.OffsetCommitValue{LeaderEpoch: -1, ExpireTimestamp: -1}
+	v := kmsg.OffsetCommitValue{LeaderEpoch: -1, ExpireTimestamp: -1} // for the versions that lack these fields
 	ver, err := keyVersion(value)
 	if err != nil || ver < 0 || ver > maxOffsetValueVersion {
 		return offset{}, fmt.Errorf("decode offset commit value: unsupported version %d", ver)
@@ -167,15 +167,9 @@ func decodeOffset(value []byte) (offset, error) {
 	if err := v.ReadFrom(value); err != nil {
 		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
-	o := offset{offset: v.Offset, leaderEpoch: -1, lineage: lineageOf(&v.UnknownTags), metadata: v.Metadata,
-		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID, copied: wire.TaggedField(&v.UnknownTags, copyTag) != nil}
-	if v.Version >= 3 {
-		o.leaderEpoch = v.LeaderEpoch
-	}
-	if v.Version == 1 {
-		o.expireMs = v.ExpireTimestamp
-	}
-	return o, nil
+	return offset{offset: v.Offset, leaderEpoch: v.LeaderEpoch, lineage: lineageOf(&v.UnknownTags), metadata: v.Metadata,
+		commitMs: v.CommitTimestamp, expireMs: v.ExpireTimestamp, topicID: v.TopicID,
+		copied: wire.TaggedField(&v.UnknownTags, copyTag) != nil}, nil
 }
 
 // decodeGroup decodes the value of a group metadata record of any version.
