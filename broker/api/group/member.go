@@ -2,13 +2,13 @@ package group
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"millrace/broker/api/coordinator"
+	"millrace/broker/base/naming"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -111,10 +111,6 @@ func newMemberID(clientID string, instance *string) string {
 	}
 	prefix = prefix[:min(len(prefix), maxIDPrefix)]
 	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
-	var u [16]byte
-	rand.Read(u[:]) // never fails
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80
-	h := hex.EncodeToString(u[:])
-	return prefix + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+	u := naming.NewID()
+	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }
