@@ -167,7 +167,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		Replicas:         b.replicas,
 		Guard:            dataGuard,
 		Checker:          checker,
-		Transactions:     b.router,
+		AddToTransaction: b.router.AddToTransaction,
 		RaiseHold:        b.seams.raiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),

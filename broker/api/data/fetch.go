@@ -258,17 +258,14 @@ func (op *fetchOp) releaseRequest() {
 	}
 }
 
-// resumeSessionTask starts a fetch that has waited for earlier fetches of its session.
-type resumeSessionTask struct{ op *fetchOp }
-
-// Run implements server.Task.
-func (t resumeSessionTask) Run() {
-	if t.op.r.Conn.Closed() {
-		t.op.abandon()
+// resumeSession starts a fetch that has waited for earlier fetches of its session.
+func (op *fetchOp) resumeSession() {
+	if op.r.Conn.Closed() {
+		op.abandon()
 		return
 	}
-	t.op.r.Enter(server.PhaseQueue)
-	t.op.begin(time.Now())
+	op.r.Enter(server.PhaseQueue)
+	op.begin(time.Now())
 }
 
 // step reads the active entries and then responds, parks, or starts a cold read.

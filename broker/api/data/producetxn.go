@@ -26,13 +26,6 @@ const (
 	maxVerifications = 3
 )
 
-// Transactions reaches the transaction coordinators.
-type Transactions interface {
-	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
-	// done within a time limit, with a code for each partition.
-	AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
-}
-
 // verification is the coordinator's answer for one batch. The zero value means that it has not been asked.
 type verification struct {
 	log   *segment.Log // that issued the guard
@@ -175,7 +168,7 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) (resp kmsg.AddPartitionsToTxnResponseTransaction) {
 	s.produced.verifications.Add(1)
 	answered := make(chan kmsg.AddPartitionsToTxnResponseTransaction, 1)
-	s.opts.Transactions.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
+	s.opts.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
 	select {
 	case resp = <-answered:
 	case <-s.serving.Done():

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/api/readfilter"
 	"millrace/broker/base/decompress"
 	"millrace/broker/base/metrics/status"
@@ -46,12 +48,6 @@ type Service struct {
 	copies        CopyBudget
 }
 
-// Traffic counts bytes and records by topic. It is called on the event loops.
-type Traffic interface {
-	Produced(topic string, tally *status.Tally, records, bytes int)
-	Consumed(topic string, records, bytes int)
-}
-
 // Metadata provides the current cluster image.
 type Metadata interface {
 	Image() *meta.Image
@@ -63,11 +59,13 @@ type Options struct {
 	Metadata     Metadata
 	Guard        Guard // nil allows everything
 	Checker      *BatchChecker
-	Transactions Transactions
-	Traffic      Traffic
-	LogDirs      int   // number of log dirs, which share the process's file descriptors
-	SessionSlots int   // maximum number of fetch sessions
-	SessionBytes int64 // their memory; 0 means no limit
+	Traffic      *status.Traffic // counts bytes and records by topic
+	LogDirs      int             // number of log dirs, which share the process's file descriptors
+	SessionSlots int             // maximum number of fetch sessions
+	SessionBytes int64           // their memory; 0 means no limit
+	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
+	// done within a time limit, with a code for each partition.
+	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.

@@ -101,7 +101,7 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	checker := &BatchChecker{Now: time.Now}
 	f.Service = New(Options{
 		Checker: checker, ClusterTime: time.Now,
-		Filter: shardFilter{}, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
+		Filter: shardFilter{}, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: new(status.Traffic), LogDirs: 1, Now: time.Now,
 	})
 	t.Cleanup(f.Close)
 
@@ -157,8 +157,3 @@ func (f *fixture) elect(t *testing.T, leader int32, members ...int32) (apply fun
 }
 
 func (*fixture) ReportFaults(context.Context, []election.ReplicaFault) error { return nil }
-
-type noTraffic struct{}
-
-func (noTraffic) Produced(string, *status.Tally, int, int) {}
-func (noTraffic) Consumed(string, int, int)                {}

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/fair"
+	"millrace/net/server"
 )
 
 // In a fetch session (KIP-227) the broker remembers a consumer's partitions and offsets, so that requests and responses
@@ -89,7 +90,7 @@ func (c *sessionCache) leave(s *session) {
 	s.waiting[0] = nil
 	s.waiting = s.waiting[1:]
 	s.mu.Unlock()
-	next.r.Conn.Post(resumeSessionTask{next}) // runs the task on this goroutine if the event loops have stopped
+	next.r.Conn.Post(server.TaskFunc(next.resumeSession)) // runs the task on this goroutine if the event loops have stopped
 }
 
 // nextEpoch wraps from 2^31-1 to 1: 0 opens a session and -1 closes it.
