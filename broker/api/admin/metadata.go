@@ -13,12 +13,10 @@ import (
 	"millrace/net/wait"
 )
 
-// allTopics caches the Metadata entries of all topics for one state, because clients poll them. Each list is built on
-// first use.
+// allTopics caches the Metadata entries of all topics for one state, because clients poll them. It is built on first use.
 type allTopics struct {
 	of     state
-	plain  []kmsg.MetadataResponseTopic
-	withOp []kmsg.MetadataResponseTopic // with authorized operations
+	topics []kmsg.MetadataResponseTopic // without authorized operations
 }
 
 // autoCreateWait bounds how long Metadata waits for the topics that it creates. Creation normally takes milliseconds.
@@ -119,26 +117,19 @@ func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) *
 func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
 	kept := a.all.Load()
 	if kept == nil || kept.of.Image != im.Image || !slices.Equal(kept.of.onlineDirs, im.onlineDirs) {
-		kept = &allTopics{of: im}
+		kept = &allTopics{im, make([]kmsg.MetadataResponseTopic, 0, len(im.Topics()))}
+		for _, t := range im.Topics() {
+			kept.topics = append(kept.topics, metadataTopic(im, t, false))
+		}
+		a.all.Store(kept)
 	}
-	topics := kept.plain
-	if withOp {
-		topics = kept.withOp
+	if !withOp {
+		return kept.topics
 	}
-	if topics != nil || len(im.Topics()) == 0 {
-		return topics
+	topics := slices.Clone(kept.topics)
+	for i := range topics {
+		topics[i].AuthorizedOperations = topicOperations
 	}
-	topics = make([]kmsg.MetadataResponseTopic, 0, len(im.Topics()))
-	for _, t := range im.Topics() {
-		topics = append(topics, metadataTopic(im, t, withOp))
-	}
-	next := *kept
-	if withOp {
-		next.withOp = topics
-	} else {
-		next.plain = topics
-	}
-	a.all.Store(&next)
 	return topics
 }
 
