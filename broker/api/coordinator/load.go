@@ -58,18 +58,17 @@ func (l *loader) batch(b batch.Batch) error {
 	}
 	l.next = b.NextOffset()
 	var err error
-	switch {
-	case b.IsControl():
-		if m, ok := b.Marker(); ok {
-			err = l.endTransaction(m)
-		}
-	case b.IsTransactional():
-		err = forEach(b, func(key, value []byte, offset int64) error {
-			l.hold(OpenRecord{Record: Record{bytes.Clone(key), bytes.Clone(value)}, ProducerID: b.ProducerID(), offset: offset})
+	if !b.IsControl() {
+		err = batch.ForEach(b, maxDecompressedBytes, func(r *batch.Record) error {
+			offset := b.BaseOffset() + int64(r.OffsetDelta)
+			if !b.IsTransactional() {
+				return l.take(r.Key, r.Value, offset)
+			}
+			l.hold(OpenRecord{Record: Record{bytes.Clone(r.Key), bytes.Clone(r.Value)}, ProducerID: b.ProducerID(), offset: offset})
 			return nil
 		})
-	default:
-		err = forEach(b, l.take)
+	} else if m, ok := b.Marker(); ok {
+		err = l.endTransaction(m)
 	}
 	if err != nil {
 		return fmt.Errorf("load batch at offset %d: %w", b.BaseOffset(), err)
@@ -134,11 +133,3 @@ func (l *loader) endTransaction(m batch.Marker) error {
 // maxDecompressedBytes bounds the decompressed size of one batch. Millrace writes no compressed batches here, but Kafka
 // may have (offsets.topic.compression.codec).
 const maxDecompressedBytes = 1 << 30
-
-// forEach calls f with the key, value and offset of each record in b. A nil value is a tombstone. The slices are valid
-// only until f returns.
-func forEach(b batch.Batch, f func(key, value []byte, offset int64) error) error {
-	return batch.ForEach(b, maxDecompressedBytes, func(r *batch.Record) error {
-		return f(r.Key, r.Value, b.BaseOffset()+int64(r.OffsetDelta))
-	})
-}
