@@ -133,19 +133,14 @@ func (r response) run(k Key, code *int16, message **string, op func(sh *shard, d
 
 // lockShard locks and returns the shard of a key, unless it returns a refusal.
 func (s *Service) lockShard(k Key) (*shard, *refusal) {
-	all := s.Machines()
 	switch {
 	case k.Group == "" || len(k.Group) > math.MaxInt16:
 		return nil, badGroup
 	case k.Partition < 0:
 		return nil, negativePartition
-	case all == nil:
-		return nil, &refusal{code: kerr.NotCoordinator}
 	}
-	sh := all[coordinator.PartitionFor(k.String(), int32(len(all)))]
-	sh.Lock()
-	if err := sh.Ready(); err != nil {
-		sh.Unlock()
+	sh, err := s.LockKey(fair.Node, k.String())
+	if err != nil {
 		return nil, &refusal{code: err}
 	}
 	return sh, nil
