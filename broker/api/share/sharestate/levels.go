@@ -96,18 +96,18 @@ func (s *State) nextFinished(offset int64) (first, last int64, ok bool) {
 // levelsVersion begins the tagged field.
 const levelsVersion = 0
 
-// encodeLevels returns the value of levelsTag, or nil if there are no levels.
+// setLevels sets levelsTag, unless there are no levels.
 //
 //	version int8 | for each level: start offset int64, batches as in a ShareUpdateValue
-func encodeLevels(levels []State) []byte {
+func setLevels(tags *kmsg.Tags, levels []State) {
 	if len(levels) == 0 {
-		return nil
+		return
 	}
 	b := []byte{levelsVersion}
 	for _, level := range levels {
 		b = appendBatches(kbin.AppendInt64(b, level.StartOffset), level.Batches)
 	}
-	return b
+	tags.Set(levelsTag, b)
 }
 
 func levelsOf(tags *kmsg.Tags) (levels []State, err error) {
@@ -127,10 +127,4 @@ func levelsOf(tags *kmsg.Tags) (levels []State, err error) {
 		}
 	}
 	return levels, r.Complete()
-}
-
-func setLevels(tags *kmsg.Tags, levels []State) {
-	if len(levels) > 0 {
-		tags.Set(levelsTag, encodeLevels(levels))
-	}
 }

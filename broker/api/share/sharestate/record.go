@@ -64,23 +64,16 @@ func encodeRecord(recordType int16, k Key, v *value) coordinator.Record {
 		b = kbin.AppendInt64(b, v.wroteMs)
 	}
 	b = appendBatches(b, v.Batches)
-	tagCount := len(b)
-	b = append(b, 0)
-	addTag := func(tag uint32, field []byte) {
-		if field != nil {
-			b[tagCount]++
-			b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, tag), uint32(len(field))), field...)
-		}
-	}
+	var tags kmsg.Tags
 	if v.DeliveryCompleteCount != -1 {
-		b[tagCount]++
-		b = kbin.AppendInt32(append(b, completeCountTag, 4), v.DeliveryCompleteCount)
+		tags.Set(completeCountTag, kbin.AppendInt32(nil, v.DeliveryCompleteCount))
 	}
-	addTag(levelsTag, encodeLevels(v.Levels))
+	setLevels(&tags, v.Levels)
 	if v.owner != fair.Node {
-		addTag(ownerTag, coordinator.EncodeUser(v.owner))
+		tags.Set(ownerTag, coordinator.EncodeUser(v.owner))
 	}
-	addTag(outcomesTag, v.Outcomes.Encode())
+	setOutcomes(&tags, v.Outcomes)
+	b = tags.AppendEach(kbin.AppendUvarint(b, uint32(tags.Len())))
 	return coordinator.Record{Key: encodeKey(recordType, k), Value: b}
 }
 
