@@ -180,19 +180,15 @@ func partitionExists(topics coordinator.Topics, k Key) bool {
 
 // retry queues op again after a backoff, or fails it if its time is up.
 func (c *Client) retry(op *operation, cause error) {
-	if op.api.once {
-		op.done(State{StartOffset: NoOffset}, kerr.CoordinatorNotAvailable)
-		return
-	}
-	closed := c.closed.Load()
-	if !closed && time.Since(op.started) < c.retryLimit {
+	persistent := !op.api.once && !c.closed.Load()
+	if persistent && time.Since(op.started) < c.retryLimit {
 		c.retries.Add(1)
 		delay := backoff.Delay(op.failures)
 		op.failures++
 		time.AfterFunc(delay, func() { c.repeat(op) })
 		return
 	}
-	if now := time.Now().Unix(); !closed && c.warnedAt.Swap(now) != now { // many operations fail together
+	if now := time.Now().Unix(); persistent && c.warnedAt.Swap(now) != now { // many operations fail together
 		c.opts.Logger.Warn("failed to reach the share coordinator", "key", coordinator.TruncateForLog(op.key.String()),
 			"attempts", op.failures+1, "err", cause)
 	}

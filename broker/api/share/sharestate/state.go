@@ -73,7 +73,7 @@ type State struct {
 	Levels []State
 	// Outcomes says how the latest records that were not accepted have been finished. It may be nil.
 	Outcomes *outcome.History
-	// Abridged means that the coordinator has left Batches and Levels out of its answer to Client.Inspect.
+	// Abridged means that the coordinator has left Batches and Levels out of its answer, as it always does for Summary and Peek.
 	Abridged bool
 }
 

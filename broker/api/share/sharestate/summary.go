@@ -54,22 +54,8 @@ var inspectAPI = api{
 		req.UnknownTags.Set(batchesTag, []byte{0})
 		return req
 	},
-	results: func(resp kmsg.Response) []result {
-		results, i := summaryAPI.results(resp), 0
-		for _, t := range resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics {
-			for _, p := range t.Partitions {
-				s, r := &results[i].state, kbin.Reader{Src: wire.TaggedField(&p.UnknownTags, batchesTag)}
-				batches, batchesErr := readBatches(&r)
-				levels, levelsErr := levelsOf(&p.UnknownTags)
-				if s.Abridged = batchesErr != nil || levelsErr != nil || !r.Ok(); !s.Abridged {
-					s.Batches, s.Levels = batches, levels
-				}
-				i++
-			}
-		}
-		return results
-	},
-	once: true,
+	results: summaryAPI.results,
+	once:    true,
 }
 
 // addBatches completes the answer to Inspect, if the response has room.
@@ -104,6 +90,12 @@ var summaryAPI = api{
 		for _, t := range resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics {
 			for _, p := range t.Partitions {
 				s := State{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, DeliveryCompleteCount: p.DeliveryCompleteCount}
+				r := kbin.Reader{Src: wire.TaggedField(&p.UnknownTags, batchesTag)}
+				batches, batchesErr := readBatches(&r)
+				levels, levelsErr := levelsOf(&p.UnknownTags)
+				if s.Abridged = batchesErr != nil || levelsErr != nil || !r.Ok(); !s.Abridged {
+					s.Batches, s.Levels = batches, levels
+				}
 				results = append(results, result{s, p.ErrorCode})
 			}
 		}
