@@ -2,7 +2,6 @@ package window
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"time"
 )
@@ -35,27 +34,26 @@ var (
 	ErrRenewDisabled = errors.New("share.renew.acknowledge.enable is false for the group")
 )
 
-// acknowledge applies all of acks to the windows that hold their records, or returns an error and applies none.
-func acknowledge(windows []*Window, owner Owner, acks []Ack, now time.Time) error {
-	start, end, empty := int64(math.MaxInt64), int64(0), true
-	for _, w := range windows {
-		start, end, empty = min(start, w.Start()), max(end, w.end), empty && len(w.runs) == 0
-	}
+// Acknowledge applies all of acks, which must be sorted and disjoint, or returns an error and applies none. As in Kafka,
+// offsets below the start offset are ignored.
+func (s *Set) Acknowledge(owner Owner, acks []Ack, now time.Time) error {
+	start, end := s.Start(), s.End()
+	empty := !slices.ContainsFunc(s.windows, func(w *Window) bool { return len(w.runs) > 0 })
 	for _, a := range acks {
-		s, held := span{max(a.First, start), a.Last}, int64(0)
-		for _, w := range windows {
-			held += w.held(owner, s)
+		records, held := span{max(a.First, start), a.Last}, int64(0)
+		for _, w := range s.windows {
+			held += w.held(owner, records)
 		}
 		switch {
 		case a.Last >= end && !empty:
 			return ErrNotDelivered
-		case a.Last >= end || held < s.len():
+		case a.Last >= end || held < records.len():
 			return ErrNotHeld
-		case held > 0 && a.Type == Renew && !windows[0].Limits.Renewable:
+		case held > 0 && a.Type == Renew && !s.windows[0].Limits.Renewable:
 			return ErrRenewDisabled
 		}
 	}
-	for _, w := range windows {
+	for _, w := range s.windows {
 		w.apply(owner, acks, now)
 	}
 	return nil

@@ -120,7 +120,7 @@ func (m *model) acknowledge() {
 	}
 	from := min(max(first, m.start()), last+1)
 	held := !slices.ContainsFunc(m.records[from:last+1], func(r record) bool { return r.owner != owner })
-	if err := acknowledge([]*Window{m.w}, owner, acks, m.now); (err == nil) != held {
+	if err := (&Set{windows: []*Window{m.w}}).Acknowledge(owner, acks, m.now); (err == nil) != held {
 		m.t.Errorf("acknowledgement %v by %d: %v", acks, owner, err)
 	}
 	for _, a := range acks {

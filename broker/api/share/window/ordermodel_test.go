@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/broker/api/share/outcome"
 )
 
 // job is a record of the log in orderModel.
@@ -224,7 +226,7 @@ func (m *orderModel) archive() {
 	for _, stored := range m.stored[:3] {
 		for _, o := range slices.Sorted(maps.Keys(stored.offsets)) {
 			if stored.offsets[o].State == Archiving && m.rng.IntN(2) == 0 {
-				m.s.Archive(o, o)
+				m.s.ArchiveAs(outcome.Range{First: o, Last: o, Outcome: outcome.Rejected, DeadLetter: true})
 			}
 		}
 	}

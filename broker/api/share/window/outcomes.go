@@ -28,7 +28,7 @@ func (w *Window) Note(r outcome.Range) {
 // Note is Window.Note.
 func (s *Set) Note(r outcome.Range) { s.windows[0].Note(r) }
 
-// ArchiveAs is Archive, and notes the outcome of the records that were still archiving.
+// ArchiveAs calls Archive on each window, and notes the outcome of the records that were still archiving.
 func (s *Set) ArchiveAs(r outcome.Range) {
 	for _, w := range s.windows {
 		for i := w.search(r.First); i < len(w.runs) && w.runs[i].first <= r.Last; i++ {
@@ -36,8 +36,8 @@ func (s *Set) ArchiveAs(r outcome.Range) {
 				w.Note(outcome.Range{First: max(x.first, r.First), Last: min(x.last, r.Last), Outcome: r.Outcome, DeadLetter: r.DeadLetter})
 			}
 		}
+		w.Archive(r.First, r.Last)
 	}
-	s.Archive(r.First, r.Last)
 }
 
 // TakeOutcomes returns how records were finished since the last call, or nil if all were accepted. The caller must store

@@ -148,19 +148,6 @@ func (s *Set) skipBelow(logStart int64) (skipped bool) {
 	return skipped
 }
 
-// Acknowledge applies all of acks, which must be sorted and disjoint, or returns an error and applies none. As in Kafka,
-// offsets below the start offset are ignored.
-func (s *Set) Acknowledge(owner Owner, acks []Ack, now time.Time) error {
-	return acknowledge(s.windows, owner, acks, now)
-}
-
-// Archive finishes the archiving records from first to last, whose dead letters have been written.
-func (s *Set) Archive(first, last int64) {
-	for _, w := range s.windows {
-		w.Archive(first, last)
-	}
-}
-
 // ReleaseAll releases the records that owner holds.
 func (s *Set) ReleaseAll(owner Owner, now time.Time) {
 	for _, w := range s.windows {

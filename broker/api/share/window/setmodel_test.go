@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/broker/api/share/outcome"
 )
 
 // entry is a record of the log, with its state in the group.
@@ -229,7 +231,7 @@ func (m *setModel) store() {
 			e.durable.state = Available
 		}
 		if e.state == Archiving && m.rng.IntN(2) == 0 {
-			m.s.Archive(int64(o), int64(o))
+			m.s.ArchiveAs(outcome.Range{First: int64(o), Last: int64(o), Outcome: outcome.Rejected, DeadLetter: true})
 			e.record = record{state: Archived}
 		}
 	}

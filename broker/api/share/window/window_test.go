@@ -17,7 +17,7 @@ func cycle(t testing.TB, w *Window, dst []Delivery) {
 	if len(got) != 1 {
 		t.Fatalf("got %v at offset %d", got, first)
 	}
-	if err := acknowledge([]*Window{w}, 2, []Ack{{got[0].First, got[0].Last, Accept}}, time.Time{}); err != nil {
+	if err := (&Set{windows: []*Window{w}}).Acknowledge(2, []Ack{{got[0].First, got[0].Last, Accept}}, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -47,7 +47,7 @@ func TestOnlyTheRecordThatCrashesItsConsumerIsGivenUp(t *testing.T) {
 			if d.First <= poison && poison <= d.Last {
 				w.ReleaseAll(1, time.Time{})
 				next = nil
-			} else if err := acknowledge([]*Window{w}, 1, []Ack{{d.First, d.Last, Accept}}, time.Time{}); err != nil {
+			} else if err := (&Set{windows: []*Window{w}}).Acknowledge(1, []Ack{{d.First, d.Last, Accept}}, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
 			if current = next; len(current) == 0 {
@@ -75,7 +75,7 @@ func TestLocksAreBoundedWhateverTheSizeOfABatch(t *testing.T) {
 			if offset, ok := w.Next(0); ok {
 				t.Fatalf("%s: offset %d is offered beyond the limit", name, offset)
 			}
-			if err := acknowledge([]*Window{w}, 1, []Ack{{next, got[0].Last, Accept}}, time.Time{}); err != nil {
+			if err := (&Set{windows: []*Window{w}}).Acknowledge(1, []Ack{{next, got[0].Last, Accept}}, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -95,7 +95,7 @@ func TestWorkInAFragmentedWindowIsLinear(t *testing.T) {
 		for offset := first; offset < first+records/2; offset += 2 {
 			acks = append(acks, Ack{offset, offset, Release})
 		}
-		if err := acknowledge([]*Window{w}, 1, acks, time.Time{}); err != nil {
+		if err := (&Set{windows: []*Window{w}}).Acknowledge(1, acks, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 	}
