@@ -38,11 +38,8 @@ func NewProducerIDs(from Allocator, used func() int64, log *slog.Logger) *Produc
 type allocation struct {
 	done    chan struct{}
 	err     error
-	waiters map[idWaiter]struct{} // guarded by ProducerIDs.mu
+	waiters map[*transaction]struct{} // guarded by ProducerIDs.mu
 }
-
-// idWaiter has asked for an ID when there was none.
-type idWaiter interface{ producerIDsAvailable() }
 
 // take returns an unused ID. Callers that find the block empty share one allocation and its failure. If each made its
 // own attempt in turn, the last would wait for the time-outs of all the others while there is no controller.
@@ -63,9 +60,9 @@ func (p *ProducerIDs) take() (int64, error) {
 	return id, nil
 }
 
-// tryTake is like take, but does not block. If it has no ID, it requests a block, and tells w on another goroutine if
+// tryTake is like take, but does not block. If it has no ID, it requests a block, and advances w on another goroutine if
 // that succeeds.
-func (p *ProducerIDs) tryTake(w idWaiter) (int64, bool) {
+func (p *ProducerIDs) tryTake(w *transaction) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next < p.end {
@@ -79,7 +76,7 @@ func (p *ProducerIDs) tryTake(w idWaiter) (int64, bool) {
 // requestBlock returns the allocation in progress, after starting one if there is none. The caller must hold mu.
 func (p *ProducerIDs) requestBlock() *allocation {
 	if p.allocating == nil {
-		p.allocating = &allocation{done: make(chan struct{}), waiters: map[idWaiter]struct{}{}}
+		p.allocating = &allocation{done: make(chan struct{}), waiters: map[*transaction]struct{}{}}
 		go p.allocate(p.allocating)
 	}
 	return p.allocating
@@ -98,7 +95,7 @@ func (p *ProducerIDs) allocate(a *allocation) {
 	close(a.done)
 	if err == nil {
 		for w := range a.waiters {
-			w.producerIDsAvailable()
+			w.ifCurrent(w.advance)
 		}
 	}
 }

@@ -72,8 +72,6 @@ func (t *transaction) inputs() inputs {
 // newProducerID returns an unused producer ID. If none is available, the waiting requests run again when there is one.
 func (t *transaction) newProducerID() (int64, bool) { return t.sh.svc.opts.ProducerIDs.tryTake(t) }
 
-func (t *transaction) producerIDsAvailable() { t.ifCurrent(t.advance) }
-
 // ifCurrent takes the shard's lock and runs f if t is current.
 func (t *transaction) ifCurrent(f func()) {
 	t.sh.Lock()
