@@ -14,8 +14,8 @@ import (
 	"millrace/net/handoff"
 )
 
-// events implements gnet's callbacks. The context of a gnet connection is a *Conn for a client, the *loop for a wakeup
-// socket, or a *canary.
+// events implements gnet's callbacks. The context of a gnet connection is a *Conn for a client, or the *loop for a wakeup
+// socket.
 type events struct {
 	gnet.BuiltinEventEngine
 	s *Server
@@ -24,7 +24,7 @@ type events struct {
 func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
-		c.ev, c.wakeupConn = g.EventLoop(), g
+		c.ev = g.EventLoop()
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
@@ -58,11 +58,6 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		scope := handoff.Begin()
 		c.pass()
 		scope.Wake()
-	case *canary:
-		if _, err := g.Discard(-1); err != nil {
-			return gnet.Close
-		}
-		c.read <- struct{}{}
 	case *Conn:
 		scope := handoff.Begin()
 		action := c.loop.traffic(c)

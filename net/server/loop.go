@@ -28,8 +28,7 @@ type loop struct {
 	ev    gnet.EventLoop
 	epoll int // gnet's epoll for this loop; see pause_linux.go
 
-	wakeupSocket     *os.File // our end of the wakeup socket pair
-	wakeupConn       gnet.Conn
+	wakeupSocket     *os.File                // our end of the wakeup socket pair
 	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred, and its pass has not ended
 	answers          atomic.Pointer[Request] // answered requests, newest first
 	wakes            atomic.Pointer[Conn]    // connections with wakeReasons set, newest first

@@ -42,17 +42,10 @@ func TestAConnectionPastItsBudgetIsNotRead(t *testing.T) {
 			runtest.Until(t, 10*time.Second, "the connection is paused", func() bool { return s.Stats().Paused == 1 })
 			// The loop turns and the client has more, but nothing comes in.
 			in := s.Stats().BytesIn
-			for _, l := range s.loops {
-				w, err := l.enrollCanary()
-				if err != nil {
-					t.Fatal(err)
+			for range 10 { // each call needs another pass, and a loop polls its sockets between two passes
+				if s.StuckLoops(time.Minute) > 0 {
+					t.Fatal("an event loop is stuck")
 				}
-				for range 10 {
-					if err := w.ping(); err != nil {
-						t.Fatal(err)
-					}
-				}
-				_ = w.ours.Close()
 			}
 			st := s.Stats()
 			if st.Requests < tc.in || st.Requests > tc.max || st.BytesIn != in {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+	"github.com/panjf2000/gnet/v2/pkg/pool/goroutine"
 
 	"millrace/net/fair"
 	"millrace/net/wait"
@@ -93,6 +94,7 @@ func Start(o Options) (*Server, error) {
 
 // startLoops starts gnet's loops and gives each one a wakeup socket.
 func (s *Server) startLoops() error {
+	goroutine.DefaultWorkerPool.Release() // only EventLoop.Enroll needs this pool, which wakes the process twice a second
 	client, err := gnet.NewClient(&events{s: s}, gnet.WithNumEventLoop(s.o.Loops), gnet.WithReadBufferCap(readBuffer),
 		gnet.WithLogger(gnetLog{s.log}))
 	if err != nil {
@@ -111,13 +113,14 @@ func (s *Server) startLoops() error {
 		l.wakeupSocket = ours
 		s.loops = append(s.loops, l)
 		// gnet picks the loop with the fewest connections, so each loop gets one wakeup socket.
-		if _, err := client.EnrollContext(theirs, l); err != nil {
+		wakeup, err := client.EnrollContext(theirs, l)
+		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
 		if l.ev == nil || s.loopOf(l.ev) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
-		if err := l.checkPause(); err != nil {
+		if l.epoll, err = epollOf(wakeup); err != nil {
 			return fmt.Errorf("event loop %d cannot pause reads; unsupported gnet version: %w", i, err)
 		}
 	}
