@@ -152,17 +152,14 @@ func (p *readers) run() {
 			return
 		}
 		err := job.f.Load(job.off, job.n)
-		switch {
-		case job.c == nil:
-			job.f.Release()
-			p.mu.Lock()
-			p.prefetching--
-			p.mu.Unlock()
-		case errors.Is(err, errDisk):
-			job.c.loop.wake(job.c, wakeRead|wakeReadFailed)
-		default: // sendfile reports any other error
-			job.c.loop.wake(job.c, wakeRead)
+		if c := job.c; c != nil {
+			c.loop.post(TaskFunc(func() { c.loop.readDone(c, err) }))
+			continue
 		}
+		job.f.Release()
+		p.mu.Lock()
+		p.prefetching--
+		p.mu.Unlock()
 	}
 }
 
@@ -202,17 +199,18 @@ func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
 
 // readDone handles a completed demand read on the loop. After a disk error it closes the connection, because sendfile
 // would retry the read and block every connection of the loop.
-func (l *loop) readDone(c *Conn, failed bool) {
+func (l *loop) readDone(c *Conn, err error) {
 	c.warm.reading = false
 	switch {
 	case c.closed.Load():
 		l.discard(c.orphans)
 		c.orphans = nil
-	case failed:
+	case errors.Is(err, errDisk):
 		c.warm.part.reportDiskError(errDisk)
 		l.close(c, errUnreadable)
-	default:
+	default: // sendfile reports any other error
 		c.warm.end = c.warm.next
+		l.markDirty(c)
 		if r := c.head; r != nil && r.ready {
 			r.Enter(PhaseSend)
 		}

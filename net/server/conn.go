@@ -51,10 +51,6 @@ type Conn struct {
 	software     string
 	version      string
 
-	// wakeReasons holds the reasons for a pending wakeup, and nextWake links the connection into loop.wakes.
-	wakeReasons atomic.Uint32
-	nextWake    *Conn
-
 	// The remaining fields are loop only.
 	g     gnet.Conn
 	fd    int

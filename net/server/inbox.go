@@ -19,22 +19,8 @@ func (l *loop) answered(r *Request) {
 	}
 }
 
-// wake schedules c on its loop for the given reason. It may be called from any goroutine.
-func (l *loop) wake(c *Conn, bit uint32) {
-	if c.wakeReasons.Or(bit) != 0 {
-		return // already on the list
-	}
-	for {
-		head := l.wakes.Load()
-		c.nextWake = head
-		if l.wakes.CompareAndSwap(head, c) {
-			if head == nil {
-				l.notify()
-			}
-			return
-		}
-	}
-}
+// wake makes the loop serve c again. It may be called from any goroutine.
+func (l *loop) wake(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
 
 // post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) { l.postFor(nil, t) }
@@ -87,23 +73,6 @@ func (l *loop) takeAnswers() {
 	}
 }
 
-// takeWakes handles the connections scheduled by wake.
-func (l *loop) takeWakes() {
-	for c := l.wakes.Swap(nil); c != nil; {
-		next := c.nextWake
-		c.nextWake = nil
-		bits := c.wakeReasons.Swap(0) // c may be pushed again from here on
-		if bits&wakeWritable != 0 {
-			c.armed = false
-		}
-		if bits&wakeRead != 0 {
-			l.readDone(c, bits&wakeReadFailed != 0)
-		}
-		l.markDirty(c)
-		c = next
-	}
-}
-
 func (l *loop) runPosted() {
 	l.mu.Lock()
 	posted := l.posted
@@ -120,5 +89,5 @@ func (l *loop) runPosted() {
 func (l *loop) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.posted) == 0 && !l.backlogged && l.answers.Load() == nil && l.wakes.Load() == nil
+	return len(l.posted) == 0 && !l.backlogged && l.answers.Load() == nil
 }

@@ -11,15 +11,6 @@ import (
 	"millrace/net/wait"
 )
 
-// Reasons for which a connection wakes its loop.
-const (
-	wakeWritable     uint32 = 1 << iota // the socket is writable again
-	wakeRead                            // a reader goroutine has finished a demand read
-	wakeOutputBudget                    // AwaitOutputBudget withdrew its waiter
-	wakeUnmuted                         // the connection's mute has ended
-	wakeReadFailed                      // set with wakeRead if the read failed
-)
-
 // loop is the state of one gnet event loop. Other goroutines hand it work through the lists in the first half
 // (inbox.go). Only the loop's own goroutine touches the fields under "Loop only".
 type loop struct {
@@ -31,7 +22,6 @@ type loop struct {
 	wakeupSocket     *os.File                // our end of the wakeup socket pair
 	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred, and its pass has not ended
 	answers          atomic.Pointer[Request] // answered requests, newest first
-	wakes            atomic.Pointer[Conn]    // connections with wakeReasons set, newest first
 	mu               sync.Mutex
 	posted           []postedTask // guarded by mu
 	sparePosted      []postedTask // guarded by mu; reused as the next posted
@@ -73,7 +63,6 @@ func (l *loop) pass() {
 	l.passSent = 0
 	l.runPosted()
 	l.takeAnswers() // most come from the posted tasks
-	l.takeWakes()
 	ticked := l.ticked.Swap(false)
 	if ticked {
 		l.sweep()
@@ -119,7 +108,6 @@ func (l *loop) runAfterStop() {
 	for !l.empty() && l.runningAfterStop.CompareAndSwap(false, true) {
 		l.runPosted()
 		l.takeAnswers()
-		l.takeWakes()
 		l.runningAfterStop.Store(false)
 	}
 }

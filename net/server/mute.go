@@ -59,7 +59,7 @@ func (l *loop) muted(c *Conn) bool {
 	case left == 0:
 		return false
 	case c.mute.timer == nil:
-		c.mute.timer = time.AfterFunc(left, func() { l.wake(c, wakeUnmuted) })
+		c.mute.timer = time.AfterFunc(left, func() { l.wake(c) })
 	default:
 		c.mute.timer.Reset(left)
 	}

@@ -114,7 +114,7 @@ func (c *Conn) AwaitOutputBudget(t Task) bool {
 	c.outputWaiter = nil
 	c.outputBlocked.Store(false)
 	c.mu.Unlock()
-	c.loop.wake(c, wakeOutputBudget) // or it saw outputBlocked and paused c
+	c.loop.wake(c) // or it saw outputBlocked and paused c
 	return true
 }
 

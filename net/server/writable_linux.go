@@ -60,7 +60,10 @@ func (w *writable) run() {
 			c := w.conns[id]
 			w.mu.Unlock()
 			if c != nil {
-				c.loop.wake(c, wakeWritable)
+				c.loop.post(TaskFunc(func() {
+					c.armed = false
+					c.loop.markDirty(c)
+				}))
 			}
 		}
 	}
