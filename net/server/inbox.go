@@ -4,19 +4,12 @@ import "millrace/net/handoff"
 
 // Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
 
-// answered hands an answered request to the loop, from any goroutine. Only a push on an empty list sends a wakeup, and
-// the resulting pass takes the whole list.
+// answered hands an answered request to the loop, from any goroutine.
 func (l *loop) answered(r *Request) {
-	for {
-		head := l.answers.Load()
-		r.nextReady = head
-		if l.answers.CompareAndSwap(head, r) {
-			if head == nil {
-				l.notify()
-			}
-			return
-		}
-	}
+	l.mu.Lock()
+	l.answers = append(l.answers, r)
+	l.mu.Unlock()
+	l.notify()
 }
 
 // wake makes the loop serve c again. It may be called from any goroutine.
@@ -59,18 +52,13 @@ func (l *loop) Wake() {
 
 // takeAnswers handles the answered requests in the order in which they were answered.
 func (l *loop) takeAnswers() {
-	var r *Request
-	for a := l.answers.Swap(nil); a != nil; {
-		next := a.nextReady
-		a.nextReady, r = r, a
-		a = next
-	}
-	for r != nil {
-		next := r.nextReady
-		r.nextReady = nil
+	l.mu.Lock()
+	l.answers, l.spareAnswers = l.spareAnswers[:0], l.answers
+	l.mu.Unlock()
+	for _, r := range l.spareAnswers {
 		l.reply(r)
-		r = next
 	}
+	clear(l.spareAnswers)
 }
 
 func (l *loop) runPosted() {
@@ -89,5 +77,5 @@ func (l *loop) runPosted() {
 func (l *loop) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.posted) == 0 && !l.backlogged && l.answers.Load() == nil
+	return len(l.posted) == 0 && !l.backlogged && len(l.answers) == 0
 }

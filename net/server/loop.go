@@ -19,10 +19,10 @@ type loop struct {
 	ev    gnet.EventLoop
 	epoll int // gnet's epoll for this loop; see pause_linux.go
 
-	wakeupSocket     *os.File                // our end of the wakeup socket pair
-	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred, and its pass has not ended
-	answers          atomic.Pointer[Request] // answered requests, newest first
+	wakeupSocket     *os.File    // our end of the wakeup socket pair
+	wakeupPending    atomic.Bool // a wakeup byte has been sent or deferred, and its pass has not ended
 	mu               sync.Mutex
+	answers          []*Request   // guarded by mu
 	posted           []postedTask // guarded by mu
 	sparePosted      []postedTask // guarded by mu; reused as the next posted
 	backlogged       bool         // guarded by mu; backlog is not empty
@@ -46,6 +46,7 @@ type loop struct {
 	dirty         []*Conn               // to be flushed by this pass
 	requeued      []*Conn               // to be served by the next pass
 	spareRequeued []*Conn               // reused as the next requeued
+	spareAnswers  []*Request            // reused as the next answers
 	passSent      int                   // bytes sent since the pass began
 	sweepAt       int                   // index in conns of the next connection to sweep
 	draining      bool                  // shutting down: no new frames begin

@@ -46,9 +46,6 @@ type Request struct {
 
 	topics requestTopics // likewise
 
-	// nextReady links the request into loop.answers.
-	nextReady *Request
-
 	// Loop only, except that the replying goroutine writes parts, output, delay, failed, last and reason, and that frame
 	// and charge belong to the handler until the reply.
 	next       *Request // the request after this one on the connection
@@ -210,7 +207,7 @@ func (r *Request) recycle() {
 		parts = nil
 	}
 	r.Header, r.Body, r.Conn, r.State = wire.RequestHeader{}, nil, nil, nil
-	r.nextReady, r.next, r.frame, r.parts = nil, nil, nil, parts
+	r.next, r.frame, r.parts = nil, nil, parts
 	r.account, r.connCharge, r.Shortened = nil, 0, nil
 	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
 	r.ready, r.failed, r.last, r.reason = false, false, false, ""
