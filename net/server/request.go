@@ -64,7 +64,6 @@ type Request struct {
 	last       bool // becomes failed once its parts are sent
 	reason     string
 	inline     [inlineFrame]byte
-	twoPart    [2]Part
 }
 
 var requests = sync.Pool{New: func() any { return new(Request) }}
@@ -72,9 +71,6 @@ var requests = sync.Pool{New: func() any { return new(Request) }}
 func newRequest(c *Conn, now time.Time) *Request {
 	r := requests.Get().(*Request)
 	r.Conn, r.Arrived = c, now
-	if r.parts == nil {
-		r.parts = r.twoPart[:0]
-	}
 	return r
 }
 
