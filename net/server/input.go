@@ -119,7 +119,7 @@ func (in *input) wantsDirectRead() bool { return in.fill > 0 && in.need-in.fill 
 
 // refuse handles an input error. If err concerns only the next frame and earlier requests are pending, c is closed
 // after their responses are sent: a producer that missed them would resend records that are already in the log.
-// Otherwise refuse returns err.
+// Otherwise refuse returns err, which may be nil.
 func (l *loop) refuse(c *Conn, err error) error {
 	if c.head == nil || !errors.Is(err, errFrame) && !errors.Is(err, errShed) {
 		return err

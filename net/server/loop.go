@@ -151,10 +151,7 @@ func (l *loop) resumeAndFlush(c *Conn) (err error) {
 		c.consuming = true
 		err = l.resume(c)
 		c.consuming = false
-		if err != nil {
-			err = l.refuse(c, err)
-		}
-		if err != nil {
+		if err = l.refuse(c, err); err != nil {
 			return err
 		}
 	}
@@ -193,10 +190,7 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 		err = l.consumeOrHold(c, data)
 	}
 	c.consuming = false
-	if err != nil {
-		err = l.refuse(c, err)
-	}
-	if err != nil {
+	if err = l.refuse(c, err); err != nil {
 		return err
 	}
 	return l.flush(c)
