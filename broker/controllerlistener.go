@@ -73,7 +73,7 @@ func (b *Broker) serveControllerClients() {
 
 	// Admin requests are few, so this server gets a small part of what a broker's has.
 	o := b.serverOptions(b.config, 1, d)
-	o.Listeners, o.Loops, o.HandoverAPIKey = nil, 1, 0
+	o.Listeners, o.Loops, o.NodeAPIKey = nil, 1, 0
 	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
 	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8

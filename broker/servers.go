@@ -72,7 +72,6 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		MaxInputBytes:   b.memory.Input,
 		MaxConnRequests: b.memory.Queue,
 		MaxOutputBytes:  b.memory.Output,
-		HandoverAPIKey:  peer.APIKey,
 
 		HandshakeRefused: func(c server.Client, err error) { b.audit.AuthenticationFailed(c, server.MutualTLS, "", err.Error()) },
 	}

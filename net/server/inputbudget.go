@@ -87,9 +87,9 @@ func isSmallControl(next []byte) bool {
 	return len(next) >= prefixBytes+2 && binary.BigEndian.Uint32(next) <= smallControlBytes && !isProduce(next[prefixBytes:])
 }
 
-// isHandover reports whether next starts with a complete request of Options.HandoverAPIKey.
+// isHandover reports whether next starts with a complete request of Options.NodeAPIKey.
 func (s *Server) isHandover(next []byte) bool {
-	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.HandoverAPIKey &&
+	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.NodeAPIKey &&
 		int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
 }
 

@@ -49,9 +49,9 @@ type Options struct {
 	// HandshakeRefused, if not nil, is told of each TLS handshake that one side has refused. It must not block.
 	HandshakeRefused func(Client, error)
 
-	// HandoverAPIKey, if not 0, is the key of the requests with which other nodes connect. They never wait for memory that
+	// NodeAPIKey, if not 0, is the key of the requests with which other nodes connect. They never wait for memory that
 	// clients hold, so the handler must end them within Begin, as Request.Detach does.
-	HandoverAPIKey int16
+	NodeAPIKey int16
 
 	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
 	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
@@ -72,7 +72,6 @@ type Options struct {
 	// ServesNodes reports whether other nodes connect to a listener. Their first request has the key NodeAPIKey, and the
 	// handler must detach or fail it. No limit applies to them; see admission.go. Nil means that there are no nodes.
 	ServesNodes func(*Listener) bool
-	NodeAPIKey  int16
 	MaxReserve  int // connections over a limit that may yet turn out to be nodes; default 256
 
 	// Admit limits the rate of new connections, and is called for each. If ok is false the connection is closed.

@@ -209,7 +209,7 @@ func TestColdReadsServeUsersInTurn(t *testing.T) {
 
 func TestAShortageNamesItsUserAndSparesOtherNodes(t *testing.T) {
 	const budget, handover = 1 << 20, 10_000
-	s := startServer(t, Options{Handler: answerOthers, MaxInputBytes: budget, HandoverAPIKey: handover, LoginTimeout: 100 * time.Millisecond})
+	s := startServer(t, Options{Handler: answerOthers, MaxInputBytes: budget, NodeAPIKey: handover, LoginTimeout: 100 * time.Millisecond})
 	fill := func(host byte) {
 		for range 3 { // Produce requests fill the budget, and the first control request of each connection the user's share
 			go flood(dialTinyWindowFrom(t, s, host), requestFrame(0, neverAnswered, make([]byte, 20<<10)), 30)
