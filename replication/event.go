@@ -23,16 +23,8 @@ var eventPool = sync.Pool{New: func() any { return new(event) }}
 
 // newEvent begins an event, which the caller must pass to act. p.mu must be held.
 func (p *Partition) newEvent() *event {
-	if p.replica.LeadsAlone() { // it uses the time only in Update, which saves a reading of the clock for each commit
-		return p.newEventAt(p.lastTime)
-	}
-	return p.newEventAt(p.node.clock.now())
-}
-
-func (p *Partition) newEventAt(now time.Duration) *event {
-	p.lastTime = now
 	e := eventPool.Get().(*event)
-	e.now, e.cause = now, 0
+	e.now, e.cause = p.node.clock.now(), 0
 	return e
 }
 

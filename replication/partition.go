@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"millrace/net/wait"
 	"millrace/replication/election"
@@ -42,7 +41,6 @@ type Partition struct {
 	// with unlock.
 	mu       sync.Mutex
 	replica  *isr.Replica
-	lastTime time.Duration // of the last event
 	life     lifecycle
 	swapping bool // appends must wait
 	waiters  waiters

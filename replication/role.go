@@ -66,7 +66,7 @@ func (p *Partition) Update(s isr.PartitionState) {
 	was, old := p.loadStatus(), p.replica.State()
 	p.Log().SetReplicated(len(s.Replicas) > 1) // before the role lets anybody read
 	p.setTier(s.Tier)
-	e := p.newEventAt(p.node.clock.now())
+	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))
 	if was.role() != isr.Leader || was != p.loadStatus() {
 		return

@@ -113,7 +113,7 @@ func (r *Replica) MarkDamaged() { r.damaged = true }
 func (r *Replica) Role() Role { return r.role }
 
 // LeadsAlone reports whether the replica leads a partition that has no other replica. Such a replica needs LogAdvanced
-// only when its stored offset has risen, and uses the time only in Update.
+// only when its stored offset has risen.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
 // CountsUnflushed reports whether a leader needs LogAdvanced after each append, and not only when the log reports records as stored.
