@@ -1,6 +1,7 @@
 package service
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -36,21 +37,19 @@ func TestWhichPartsCountAsStuck(t *testing.T) {
 	}
 }
 
-func TestTheMonitorReportsEachChangeOnce(t *testing.T) {
-	var m monitor
-	for i, step := range []struct {
-		liveness broker.Liveness
-		want     verdict
-	}{
-		{loops(true, true), alive},
-		{loops(false, true), hung},
-		{loops(false, true), stillHung},
-		{loops(false, false), hung},
-		{loops(true, true), recovered},
-		{loops(true, true), alive},
+func TestEachChangeIsReportedOnce(t *testing.T) {
+	for _, c := range []struct{ before, stuck, want string }{
+		{"", "", "WATCHDOG=1"},
+		{"", "a", "STATUS=hung: a"},
+		{"a", "a", ""},
+		{"a", "a, b", "STATUS=hung: a, b"},
+		{"a, b", "", "WATCHDOG=1\nSTATUS="},
 	} {
-		if got := m.observe(step.liveness); got != step.want {
-			t.Errorf("step %d: verdict %d, want %d", i, got, step.want)
+		var got string
+		n := Notifier{log: slog.New(slog.DiscardHandler), send: func(state string) error { got += state; return nil }}
+		n.act(c.before, c.stuck)
+		if got != c.want {
+			t.Errorf("from %q to %q: systemd got %q, want %q", c.before, c.stuck, got, c.want)
 		}
 	}
 }

@@ -64,30 +64,33 @@ func (n *Notifier) Stopping() {
 }
 
 func (n *Notifier) watch(ctx context.Context, ping func() broker.Liveness) {
-	var m monitor
+	var before string
 	for {
-		n.act(m.observe(ping()), strings.Join(m.stuck, ", "))
+		stuck := strings.Join(stuckParts(ping()), ", ")
+		n.act(before, stuck)
+		before = stuck
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.stopping:
-			m, ping = monitor{}, func() broker.Liveness { return broker.Liveness{} }
+			before, ping = "", func() broker.Liveness { return broker.Liveness{} }
 		case <-time.After(n.timeout / pingsPerTimeout): // unlike a ticker, this always leaves the full time to answer
 		}
 	}
 }
 
-func (n *Notifier) act(v verdict, stuck string) {
-	switch v {
-	case alive:
+// act feeds the watchdog unless parts are stuck, and reports a change since the ping before. It needs no clock: systemd
+// measures how long the node stays hung.
+func (n *Notifier) act(before, stuck string) {
+	switch {
+	case stuck == "" && before == "":
 		n.notify(daemon.SdNotifyWatchdog)
-	case recovered:
+	case stuck == "":
 		n.log.Info("node is no longer hung")
 		n.notify(daemon.SdNotifyWatchdog + "\nSTATUS=")
-	case hung:
+	case stuck != before:
 		n.log.Error("node is hung; systemd will kill it unless it recovers", "stuck", stuck, "timeout", n.timeout)
 		n.notify("STATUS=hung: " + stuck)
-	case stillHung:
 	}
 }
 
