@@ -28,7 +28,10 @@ type SynonymEntry struct {
 // Entries describes the named broker configs, or all of them if names is nil. Unknown names are skipped.
 func (b *Broker) Entries(names []string) []Entry {
 	var out []Entry
-	for _, o := range selected(b.Table().rowsFor(b.static, b.clusterDefault, b.perBroker), names) {
+	for _, o := range b.Table().rowsFor(b.static, b.clusterDefault, b.perBroker) {
+		if names != nil && !slices.Contains(names, o.Name) {
+			continue
+		}
 		value, source, ok := b.effective(o)
 		if o.Unlisted && source == Default {
 			continue
@@ -176,17 +179,4 @@ func (e *Entry) finishOverridable(overrides map[string]string, source Source) {
 	}
 	e.ReadOnly = false
 	e.finish()
-}
-
-func selected(rows []*Option, names []string) []*Option {
-	if names == nil {
-		return rows
-	}
-	var out []*Option
-	for _, name := range names {
-		if i := slices.IndexFunc(rows, func(o *Option) bool { return o.Name == name }); i >= 0 {
-			out = append(out, rows[i])
-		}
-	}
-	return out
 }
