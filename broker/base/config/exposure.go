@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -117,12 +116,10 @@ var isStraySecurityKey = regexp.MustCompile(`^(` + strings.Join([]string{
 	`listener\.name\..*\.sasl\.jaas\.config`,
 }, "|") + `)$`).MatchString
 
-// checkSecurityNames refuses an unknown security config, because a typo could leave a node open.
-func (t *Table) checkSecurityNames(props map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(props)) {
-		if t.BrokerOption(name) == nil && t.TopicOption(name) == nil && !isStraySecurityKey(name) && t.seemsToProtect(name) {
-			return Refusal("unknown security config " + name + "; correct or remove it" + didYouMean(name, t.Broker.Options))
-		}
+// CheckSecurityName refuses an unknown security config, because a typo could leave a node open.
+func (t *Table) CheckSecurityName(name string) error {
+	if t.BrokerOption(name) == nil && t.TopicOption(name) == nil && !isStraySecurityKey(name) && t.seemsToProtect(name) {
+		return Refusal("unknown security config " + name + "; correct or remove it" + didYouMean(name, t.Broker.Options))
 	}
 	return nil
 }
@@ -145,11 +142,6 @@ func (t *Table) seemsToProtect(name string) bool {
 	}
 	o := t.Broker.byName[nearestName(name, t.Broker.Options)]
 	return o != nil && (o.Protects || isSecurityKey(o.Name) && !o.Unused)
-}
-
-// CheckSecurityName returns the error that Load would return for the name of an unknown security config.
-func (t *Table) CheckSecurityName(name string) error {
-	return t.checkSecurityNames(map[string]string{name: ""})
 }
 
 // AffectsSecurity reports whether a config decides who may connect, or what a client may do.

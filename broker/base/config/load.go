@@ -30,8 +30,10 @@ func (t *Table) Load(props map[string]string) (*Broker, []Warning, error) {
 
 // parse is the part of Load after whose failure there is no Broker.
 func (t *Table) parse(props map[string]string) (*Broker, []Warning, error) {
-	if err := t.checkSecurityNames(props); err != nil {
-		return nil, nil, err
+	for _, name := range slices.Sorted(maps.Keys(props)) {
+		if err := t.CheckSecurityName(name); err != nil {
+			return nil, nil, err
+		}
 	}
 	static, warnings := t.knownProperties(props)
 	for _, key := range slices.Sorted(maps.Keys(static)) {
