@@ -112,10 +112,6 @@ func splitList(s string) []string {
 // Format prints a parsed value as Kafka does in DescribeConfigs.
 func Format(v any) string {
 	switch v := v.(type) {
-	case bool:
-		return strconv.FormatBool(v)
-	case int64:
-		return strconv.FormatInt(v, 10)
 	case float64:
 		return formatDouble(v)
 	case []string:
