@@ -46,7 +46,7 @@ func standardAuthorizer(o *Option, v any) error {
 }
 
 func principalList(o *Option, v any) error {
-	for _, p := range splitPrincipals(v.(string)) {
+	for _, p := range splitItems(v.(string), ";") {
 		if kind, _, ok := strings.Cut(p, ":"); !ok || kind == "Role" {
 			return refuse(o, v, "each super user must have the form User:NAME, and semicolons separate them")
 		}
@@ -54,20 +54,10 @@ func principalList(o *Option, v any) error {
 	return nil
 }
 
-// splitPrincipals splits at semicolons, because a certificate's name has commas.
-func splitPrincipals(list string) (principals []string) {
-	for p := range strings.SplitSeq(list, ";") {
-		if p = strings.TrimSpace(p); p != "" {
-			principals = append(principals, p)
-		}
-	}
-	return principals
-}
-
 func (b *Broker) fillAuthorization() error {
 	b.Authorization = Authorization{
 		Enabled:      b.str("authorizer.class.name") != "",
-		SuperUsers:   splitPrincipals(b.str("super.users")),
+		SuperUsers:   splitItems(b.str("super.users"), ";"),
 		AllowIfNoACL: b.boolean("allow.everyone.if.no.acl.found"),
 	}
 	b.Audit = Audit{b.str("audit.log.file"), b.boolean("audit.log.topic.enable"), b.num("audit.log.topic.retention.ms")}

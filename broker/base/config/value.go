@@ -109,6 +109,18 @@ func splitList(s string) []string {
 	return items
 }
 
+// ListItems returns the items of a config that is a list, without the empty ones.
+func ListItems(list string) []string { return splitItems(list, ",") }
+
+func splitItems(list, separator string) (items []string) {
+	for item := range strings.SplitSeq(list, separator) {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
 // Format prints a parsed value as Kafka does in DescribeConfigs.
 func Format(v any) string {
 	switch v := v.(type) {

@@ -198,7 +198,7 @@ func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 func (t *storedTopic) mirror() string { return t.effective[config.CopiedByConfig] }
 
 func (t *storedTopic) isCompacted() bool {
-	return slices.Contains(queues.SplitList(t.effective["cleanup.policy"]), "compact")
+	return slices.Contains(config.ListItems(t.effective["cleanup.policy"]), "compact")
 }
 
 func (t *storedTopic) number(name string) int64 {

@@ -3,6 +3,8 @@ package queues
 import (
 	"maps"
 	"slices"
+
+	"millrace/broker/base/config"
 )
 
 // Layout has the configs that Create gives the parts of a queue. An empty value means that the config is not set.
@@ -33,7 +35,7 @@ func SettingsOf(name string, topic, group map[string]string) (s Settings, ok boo
 
 // IsQueue reports whether a topic with these configs of its own holds the jobs of a queue.
 func IsQueue(name string, topic map[string]string) bool {
-	return slices.Contains(SplitList(topic[consumedConfig]), name)
+	return slices.Contains(config.ListItems(topic[consumedConfig]), name)
 }
 
 // HasGroupLayout reports whether the configs that are set on a group are those that Create gives the group of a queue.

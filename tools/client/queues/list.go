@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/base/config"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 )
@@ -34,7 +35,7 @@ func Names(ctx context.Context, client *kgo.Client) ([]string, error) {
 	}
 	names := admin.TopicNames(topics)
 	groups, err := admin.TopicConfig(ctx, admin.RetryingSeed(client), consumedConfig, names)
-	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(SplitList(groups[name]), name) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(config.ListItems(groups[name]), name) }), err
 }
 
 // List returns the figures of queues that Names has returned. Those that cannot be read before ctx ends are unknown.

@@ -37,17 +37,7 @@ func (c storedConfigs) number(name string) int64 {
 	return max(n, 0)
 }
 
-func (c storedConfigs) list(name string) []string { return SplitList(c.text(name)) }
-
-// SplitList returns the items of a config that is a list.
-func SplitList(text string) (items []string) {
-	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
-}
+func (c storedConfigs) list(name string) []string { return config.ListItems(c.text(name)) }
 
 // overrides returns the configs that are set on the topic or the group itself.
 func (c storedConfigs) overrides() map[string]string {

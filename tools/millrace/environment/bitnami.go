@@ -35,7 +35,7 @@ func (r *resolver) isBitnami() bool {
 func (r *resolver) setInitialControllers() error {
 	const name = "KAFKA_INITIAL_CONTROLLERS"
 	var voters []string
-	for _, entry := range splitList(r.vars[name]) {
+	for _, entry := range config.ListItems(r.vars[name]) {
 		voters = append(voters, entry[:max(strings.LastIndexByte(entry, ':'), 0)])
 	}
 	isOwn := func(voter string) bool { return strings.HasPrefix(voter, r.get("node.id")+"@") }

@@ -27,12 +27,12 @@ func (r *resolver) listeners() []listener { return r.listenersOf(r.get("listener
 // listenersOf returns the listeners in a list, and the controller listeners.
 func (r *resolver) listenersOf(list string) (found []listener) {
 	protocols := map[string]string{}
-	for _, entry := range splitList(strings.ToUpper(r.get("listener.security.protocol.map"))) {
+	for _, entry := range config.ListItems(strings.ToUpper(r.get("listener.security.protocol.map"))) {
 		name, protocol, _ := strings.Cut(entry, ":")
 		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
 	}
-	controllers := splitList(strings.ToUpper(r.get("controller.listener.names")))
-	for _, entry := range slices.Concat(splitList(strings.ToUpper(list)), controllers) {
+	controllers := config.ListItems(strings.ToUpper(r.get("controller.listener.names")))
+	for _, entry := range slices.Concat(config.ListItems(strings.ToUpper(list)), controllers) {
 		name, _, _ := strings.Cut(entry, ":")
 		l := listener{name, config.SecurityProtocol(cmp.Or(protocols[name], name)), slices.Contains(controllers, name)}
 		if !slices.Contains(found, l) {
@@ -78,7 +78,7 @@ func (r *resolver) nodeMechanism(l listener) string {
 
 // mechanisms returns the mechanisms with which clients and nodes log in at l.
 func (r *resolver) mechanisms(l listener) []string {
-	mechanisms := splitList(cmp.Or(r.getOn(l, mechanismsKey), broker.Configs().BrokerOption(mechanismsKey).Default))
+	mechanisms := config.ListItems(cmp.Or(r.getOn(l, mechanismsKey), broker.Configs().BrokerOption(mechanismsKey).Default))
 	if own := r.nodeMechanism(l); own != "" && !slices.Contains(mechanisms, own) {
 		mechanisms = append(mechanisms, own)
 	}
@@ -99,7 +99,7 @@ func (r *resolver) setDefaultListeners() error {
 		return nil
 	}
 	var bound []string
-	for _, entry := range splitList(r.get("advertised.listeners")) {
+	for _, entry := range config.ListItems(r.get("advertised.listeners")) {
 		name, address, _ := strings.Cut(entry, "://")
 		if _, port, err := net.SplitHostPort(address); err == nil {
 			bound = append(bound, name+"://:"+port)
@@ -130,7 +130,7 @@ func (r *resolver) setAdvertisedHostName() {
 // generates a password. On a node with any security, the operator decides who may read its metrics.
 func (r *resolver) openConsole() error {
 	secured := slices.ContainsFunc(r.listeners(), func(l listener) bool { return l.protocol.UsesSASL() || l.protocol.UsesTLS() })
-	reachable := slices.ContainsFunc(splitList(cmp.Or(r.get("listeners"), "PLAINTEXT://:9092")), func(entry string) bool {
+	reachable := slices.ContainsFunc(config.ListItems(cmp.Or(r.get("listeners"), "PLAINTEXT://:9092")), func(entry string) bool {
 		_, address, _ := strings.Cut(entry, "://")
 		host, _, _ := net.SplitHostPort(address)
 		return !(&config.Listener{Host: host}).Loopback()

@@ -25,7 +25,7 @@ var (
 func listenerNames(props map[string]string) []string {
 	names := []string{"sasl_plaintext", "sasl_ssl"}
 	for _, key := range []string{"listeners", "listener.security.protocol.map", "controller.listener.names"} {
-		for _, entry := range splitList(props[key]) {
+		for _, entry := range config.ListItems(props[key]) {
 			name, _, _ := strings.Cut(entry, ":")
 			names = append(names, strings.ToLower(strings.TrimSpace(name)))
 		}
@@ -106,13 +106,4 @@ func (r *resolver) chooseReading(variable, key string, readings []reading) (stri
 		return "", fmt.Errorf("%s may mean %s or %s; %s", variable, readings[0].key(), readings[1].key(), remedy)
 	}
 	return readings[0].key(), nil
-}
-
-func splitList(s string) (items []string) {
-	for item := range strings.SplitSeq(s, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/broker/base/config"
 )
 
 // ownLogDir is in the volume that Millrace's image declares.
@@ -54,7 +56,7 @@ func (r *resolver) holdsData(dir string) bool { return r.exists(path.Join(dir, "
 func (r *resolver) placeLogDirs() error {
 	mounted := r.mounts()
 	inVolume := func(dir string) bool { return mounted.hold(path.Join("/", r.inRoot(dir))) }
-	dirs := splitList(cmp.Or(r.get("log.dirs"), r.get("log.dir")))
+	dirs := config.ListItems(cmp.Or(r.get("log.dirs"), r.get("log.dir")))
 	movable := len(dirs) == 1 && !inVolume(dirs[0]) && !r.holdsData(dirs[0]) && !r.isOverridden("log.dirs") && r.get("metadata.log.dir") == ""
 	if len(dirs) == 0 || movable {
 		usual, err := r.usualLogDir(mounted)
@@ -68,7 +70,7 @@ func (r *resolver) placeLogDirs() error {
 			dirs, r.Properties["log.dirs"] = []string{usual}, usual
 		}
 	}
-	for _, dir := range append(dirs, splitList(r.get("metadata.log.dir"))...) {
+	for _, dir := range append(dirs, config.ListItems(r.get("metadata.log.dir"))...) {
 		if !inVolume(dir) {
 			r.warn("a log dir is not in a volume, so its DATA IS LOST when the container is removed; mount a volume there", "dir", dir)
 		}
