@@ -30,20 +30,22 @@ type Scope struct {
 type configOwner struct {
 	kind               kmsg.ConfigResourceType
 	name, noun, source string
+	option             func(name string) *config.Option
 }
 
 func (s Scope) owner() configOwner {
 	switch {
 	case s.Topic != "":
-		return configOwner{kmsg.ConfigResourceTypeTopic, s.Topic, "topic", SourceTopic}
+		return configOwner{kmsg.ConfigResourceTypeTopic, s.Topic, "topic", SourceTopic, configtable.All().TopicOption}
 	case s.Group != "":
-		return configOwner{kmsg.ConfigResourceTypeGroupConfig, s.Group, "group", SourceGroup}
+		return configOwner{kmsg.ConfigResourceTypeGroupConfig, s.Group, "group", SourceGroup, configtable.All().GroupOption}
 	case s.ClientMetrics != "":
-		return configOwner{kmsg.ConfigResourceTypeClientMetrics, s.ClientMetrics, "client metrics", SourceClientMetrics}
+		return configOwner{kmsg.ConfigResourceTypeClientMetrics, s.ClientMetrics, "client metrics", SourceClientMetrics,
+			config.ClientMetricsOption}
 	case s.Broker != "":
-		return configOwner{kmsg.ConfigResourceTypeBroker, s.Broker, "broker", SourceNode}
+		return configOwner{kmsg.ConfigResourceTypeBroker, s.Broker, "broker", SourceNode, configtable.All().BrokerOption}
 	}
-	return configOwner{kmsg.ConfigResourceTypeBroker, "", "broker", SourceCluster}
+	return configOwner{kmsg.ConfigResourceTypeBroker, "", "broker", SourceCluster, configtable.All().BrokerOption}
 }
 
 func (s Scope) String() string {
@@ -57,18 +59,7 @@ func (s Scope) String() string {
 func (s Scope) Source() string { return s.owner().source }
 
 // Option returns what this build knows about a config, or nil. The broker may know other configs.
-func (s Scope) Option(name string) *config.Option {
-	if s.Topic != "" {
-		return configtable.All().TopicOption(name)
-	}
-	if s.Group != "" {
-		return configtable.All().GroupOption(name)
-	}
-	if s.ClientMetrics != "" {
-		return config.ClientMetricsOption(name)
-	}
-	return configtable.All().BrokerOption(name)
-}
+func (s Scope) Option(name string) *config.Option { return s.owner().option(name) }
 
 // Hidden replaces a password.
 const Hidden = "(hidden)"
