@@ -2,7 +2,6 @@ package admin
 
 import (
 	"errors"
-	"iter"
 	"slices"
 	"strings"
 
@@ -14,21 +13,14 @@ const (
 	maxChunkBytes = 256 << 10
 )
 
-// nameChunks yields consecutive parts of names, each small enough for one request. Other users choose how many names
+// firstChunk returns a beginning of names that is small enough for one request. Other users choose how many names
 // a listing has and how long they are, so one request for all of them could exceed a broker's limits.
-func nameChunks[T any](names []T, nameOf func(T) string) iter.Seq[[]T] {
-	return func(yield func([]T) bool) {
-		for rest := names; len(rest) > 0; {
-			n, bytes := 1, len(nameOf(rest[0]))
-			for ; n < min(len(rest), maxChunkNames) && bytes+len(nameOf(rest[n])) <= maxChunkBytes; n++ {
-				bytes += len(nameOf(rest[n]))
-			}
-			if !yield(rest[:n:n]) {
-				return
-			}
-			rest = rest[n:]
-		}
+func firstChunk[T any](names []T, nameOf func(T) string) []T {
+	n, bytes := 1, len(nameOf(names[0]))
+	for ; n < min(len(names), maxChunkNames) && bytes+len(nameOf(names[n])) <= maxChunkBytes; n++ {
+		bytes += len(nameOf(names[n]))
 	}
+	return names[:n:n]
 }
 
 func itself(name string) string { return name }
@@ -36,7 +28,9 @@ func itself(name string) string { return name }
 // askInParts calls ask for each chunk of items. Other users also choose the size of the answers, so it asks for each half of a
 // chunk that is too large or denied. It passes a single such item to failed, and goes on with the others.
 func askInParts[T any](items []T, nameOf func(T) string, ask func([]T) error, failed func(T, error)) error {
-	for some := range nameChunks(items, nameOf) {
+	for len(items) > 0 {
+		some := firstChunk(items, nameOf)
+		items = items[len(some):]
 		switch err := ask(some); {
 		case err == nil:
 		case !tooLarge(err) && !errors.Is(err, kerr.GroupAuthorizationFailed):

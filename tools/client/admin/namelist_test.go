@@ -16,7 +16,7 @@ func TestChunksHaveEveryNameOnceAndFitARequest(t *testing.T) {
 			names = append(names, slices.Repeat([]string{long[:size]}, rapid.IntRange(1, 2*maxChunkNames).Draw(t, "count"))...)
 		}
 		var all []string
-		for chunk := range nameChunks(names, itself) {
+		err := askInParts(names, itself, func(chunk []string) error {
 			bytes := 0
 			for _, name := range chunk {
 				bytes += len(name)
@@ -25,8 +25,9 @@ func TestChunksHaveEveryNameOnceAndFitARequest(t *testing.T) {
 				t.Fatalf("a chunk has %d names and %d bytes", len(chunk), bytes)
 			}
 			all = append(all, chunk...)
-		}
-		if !slices.Equal(all, names) {
+			return nil
+		}, nil)
+		if err != nil || !slices.Equal(all, names) {
 			t.Fatalf("the %d names in the chunks differ from the %d given", len(all), len(names))
 		}
 	})
