@@ -53,9 +53,6 @@ func parseDelay(text string, _ *time.Location) (string, error) {
 		return strconv.FormatUint(ms, 10), nil
 	}
 	d, err := config.ParseDuration(text)
-	if err == nil && d < 0 {
-		err = errors.New("must not be negative")
-	}
 	ms := d.Milliseconds()
 	if d%time.Millisecond != 0 {
 		ms++
