@@ -61,7 +61,7 @@ func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	line("engine", r.Engine)
 	line("writes", r.IO)
 	line("cache", r.Cache)
-	line("durability", r.Durability+explain(r.Durability))
+	line("durability", r.Durability+": "+durabilities[r.Durability])
 	limits := append(append([]string(nil), r.Limits...), doctor.LimitWarnings(dirs)...)
 	for i, l := range limits {
 		line([]string{"limits", ""}[min(i, 1)], l)
@@ -69,11 +69,4 @@ func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	for _, l := range cfg.UnauthenticatedListeners() {
 		line("WARNING", "other machines can use "+l+" WITHOUT AUTHENTICATION; see `millrace security init`")
 	}
-}
-
-func explain(policy string) string {
-	if s, ok := durabilities[policy]; ok {
-		return ": " + s
-	}
-	return ""
 }
