@@ -39,15 +39,12 @@ func Verify(path string, r *Report) error {
 
 // verifyLogDir checks the files of a log dir and each partition in it. It continues after errors and returns the first.
 func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
-	note := func(err error) {
-		first = cmp.Or(first, err)
-	}
 	ends := map[string]int64{}
 	for _, e := range entries {
 		child := filepath.Join(path, e.Name())
 		if !vfs.IsDir(path, e) {
 			if kindOf(child) != unknownFile {
-				note(verifyFile(child, r))
+				first = cmp.Or(first, verifyFile(child, r))
 			}
 			continue
 		}
@@ -61,11 +58,11 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 		}
 		files, err := os.ReadDir(child)
 		if err != nil {
-			note(err)
+			first = cmp.Or(first, err)
 			continue
 		}
 		end, err := verifyPartition(child, files, r)
-		note(err)
+		first = cmp.Or(first, err)
 		ends[e.Name()] = end
 	}
 	// Without a clean shutdown, the checkpoint may still list partitions that had just been deleted.
@@ -79,9 +76,6 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 // segment in memory, because a partition can have billions. end is the log end offset, or math.MaxInt64 if some batches
 // could not be read. It continues after errors and returns the first.
 func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, first error) {
-	note := func(err error) {
-		first = cmp.Or(first, err)
-	}
 	epochs := epochCheck{}
 	beside := map[string][]string{} // files by segment
 	for _, e := range entries {
@@ -102,7 +96,7 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 		if name := filepath.Join(path, segment+".log"); slices.Contains(beside[segment], name) {
 			var err error
 			log, err = verifyLog(name, r)
-			note(err)
+			first = cmp.Or(first, err)
 			if err != nil {
 				before, end = nil, math.MaxInt64
 				clear(txns.open)
@@ -119,7 +113,7 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 			}
 		}
 		for _, child := range beside[segment] {
-			note(verifyAuxiliary(child, log, r))
+			first = cmp.Or(first, verifyAuxiliary(child, log, r))
 		}
 		if log != nil {
 			log.forget()
