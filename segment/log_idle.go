@@ -86,9 +86,6 @@ func highFile() int {
 	return int(r.Cur - min(r.Cur/7, 600))
 }
 
-// crowded reports whether so many logs are open that none should prepare its next segment file ahead of time.
-func (o *openLogs) crowded() bool { return o.count.Load() > int64(o.limit/8) }
-
 func (o *openLogs) remove(l *Log) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -102,9 +99,8 @@ func (o *openLogs) list() []*Log {
 	return slices.AppendSeq(make([]*Log, 0, len(o.logs)), maps.Keys(o.logs))
 }
 
-// Shares of the process's limit of open files. Active segments get openLogShare, and prepared segment files an eighth
-// as many. Files that are open for reading get readFileShare. The rest is for connections, for files that are open
-// briefly, and for about thirty that every node keeps open.
+// Shares of the process's limit of open files. Active segments get openLogShare, and files that are open for reading get
+// readFileShare. The rest is for connections, for files that are open briefly, and for about thirty that every node keeps open.
 const (
 	openLogShare  = 0.57
 	readFileShare = 0.15
@@ -193,7 +189,7 @@ func (d *Dir) evictIdle() {
 // busy reports whether the log has work in progress, or data that is not on disk in its own files. Log.mu must be held.
 func (l *Log) busy(seg *segment) bool {
 	working := l.fileOp.running || l.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
-		l.roller.preparing || !seg.named || seg.extending || seg.growing
+		!seg.named || seg.extending || seg.growing
 	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
 	return !l.canMaintain() || working || unsynced

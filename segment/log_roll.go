@@ -32,7 +32,6 @@ type roller struct {
 	lastAppendMs int64         // when the last batch was appended, or the active segment was opened
 	jitterMs     int64         // subtracted from segment.ms; drawn anew for each segment
 	prepared     *preparedFile // the next segment's file, or nil
-	preparing    bool          // the file worker is creating that file
 }
 
 func (r *roller) drawJitter(c *LogConfig) {
@@ -53,7 +52,7 @@ func (r *roller) takePrepared() *preparedFile {
 	return p
 }
 
-// preparedFile is a segment file that was created before it is needed, usually under a temporary name.
+// preparedFile is a segment file that was created for the next roll, usually under a temporary name.
 type preparedFile struct {
 	path      string
 	out       *file // for writing
@@ -126,20 +125,15 @@ func (r *roller) extend(seg *segment, need int64, priority space.Priority) error
 	return nil
 }
 
-// allocateAhead asks the file worker for the next step, or for the next segment's file, before an append needs it.
+// allocateAhead asks the file worker for the next step before an append needs it.
 func (r *roller) allocateAhead(seg *segment) {
 	ahead := min(seg.allocated/2, lastStep/2)
 	if seg.size < seg.allocated-ahead {
 		return
 	}
-	if seg.allocated < int64(r.log.cfg.SegmentBytes) {
-		if !seg.extending {
-			seg.extending = true
-			r.log.dir.fileWorker.SubmitUrgent(func() { r.extendAhead(seg) })
-		}
-	} else if r.prepared == nil && !r.preparing && !r.log.dir.openLogs.crowded() {
-		r.preparing = true
-		r.log.dir.fileWorker.SubmitUrgent(r.prepareAhead)
+	if seg.allocated < int64(r.log.cfg.SegmentBytes) && !seg.extending {
+		seg.extending = true
+		r.log.dir.fileWorker.SubmitUrgent(func() { r.extendAhead(seg) })
 	}
 }
 
@@ -169,30 +163,6 @@ func (r *roller) extendAhead(seg *segment) {
 	}
 }
 
-// prepareAhead creates the next segment's file, on the file worker.
-func (r *roller) prepareAhead() {
-	l := r.log
-	l.mu.Lock()
-	cfg, skip := l.cfg, l.lifecycle.closed()
-	l.mu.Unlock()
-	cfg.SpacePriority = space.Data // as in extendAhead
-	var p *preparedFile
-	if !skip {
-		var err error
-		if p, err = l.files.createFile(l.files.temporaryPath(), &cfg); err != nil && !errors.Is(err, ErrNoSpace) {
-			l.dir.log.Warn("failed to create the next segment file ahead of time",
-				"topic", l.topic, "partition", l.partition, "err", err)
-		}
-	}
-	l.mu.Lock()
-	r.preparing = false
-	if !l.lifecycle.closed() && r.prepared == nil {
-		r.prepared, p = p, nil
-	}
-	l.mu.Unlock()
-	p.discard(l.dir.disk)
-}
-
 // prepareNextFile creates the next segment's file, unless it exists. It is a file operation.
 func (r *roller) prepareNextFile(priority space.Priority) error {
 	l := r.log
@@ -209,12 +179,8 @@ func (r *roller) prepareNextFile(priority space.Priority) error {
 		p, err = l.files.createFile(path, &cfg)
 		return err
 	})
-	if r.prepared == nil {
-		r.prepared = p
-		return err
-	}
-	// The file worker was faster.
-	return l.withoutLock(func() error { p.discard(l.dir.disk); return nil })
+	r.prepared = p
+	return err
 }
 
 // createFirstActive gives a log without an active segment one, which begins the given number of offsets below the log
