@@ -103,7 +103,7 @@ type offsetFile interface {
 // checkpoints returns all checkpoint files that may have an entry for a log.
 func (d *Dir) checkpoints() []offsetFile {
 	return []offsetFile{
-		d.damage, d.startOffsets, d.recoveryPoints, d.highWatermarks.File, &d.ends, d.compaction.firstDirty, d.compaction.horizons,
+		d.damage, d.startOffsets, d.recoveryPoints, d.highWatermarks, &d.ends, d.compaction.firstDirty, d.compaction.horizons,
 	}
 }
 

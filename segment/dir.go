@@ -95,7 +95,7 @@ type Dir struct {
 	// State for recovery at startup.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
-	highWatermarks highWatermarks
+	highWatermarks *checkpointfile.File
 	ends           durableEnds
 	damage         *checkpointfile.File
 	compaction     compactionState
@@ -231,7 +231,7 @@ func (d *Dir) loadState() (err error) {
 	if err != nil {
 		return err
 	}
-	d.highWatermarks.File, err = d.loadCheckpoint(highWatermarkFile, d.log.Warn,
+	d.highWatermarks, err = d.loadCheckpoint(highWatermarkFile, d.log.Warn,
 		"high watermark checkpoint is corrupt; high watermarks begin at the log start offsets")
 	if err != nil {
 		return err

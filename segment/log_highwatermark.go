@@ -3,10 +3,7 @@ package segment
 import (
 	"errors"
 	"math"
-	"sync/atomic"
 	"time"
-
-	"millrace/segment/checkpointfile"
 )
 
 const (
@@ -16,25 +13,11 @@ const (
 	noHighWatermark = math.MaxInt64
 )
 
-// highWatermarks is the checkpoint of a log dir's high watermarks. An entry never exceeds the durable offset of its log,
-// so a log that ends below its entry has lost records. A log without an entry has 0.
-type highWatermarks struct {
-	*checkpointfile.File
-	changed atomic.Bool // an entry may be out of date
-}
-
-func (h *highWatermarks) markChanged() {
-	if !h.changed.Load() { // all logs share the flag, so do not write it needlessly
-		h.changed.Store(true)
-	}
-}
-
 // SetHighWatermark tells the log that the records below offset are committed. From the first call on, retention and
 // compaction leave the records from offset on alone, and the log dir checkpoints the offset. It takes Log.mu only when
 // the offset passes a transaction marker.
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
-	l.dir.highWatermarks.markChanged()
 	if offset > l.unstable.markerOffset.Load() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -52,7 +35,8 @@ func (l *Log) CheckpointedHighWatermark() int64 {
 // committedAndDurable returns the offset below which records may be deleted or compacted.
 func (l *Log) committedAndDurable() int64 { return min(l.highWatermark.Load(), l.durable.Load()) }
 
-// noteHighWatermark brings the log's checkpoint entry up to date, in memory.
+// noteHighWatermark brings the log's checkpoint entry up to date, in memory. An entry never exceeds the durable offset of its log,
+// so a log that ends below its entry has lost records. A log without an entry has 0.
 func (l *Log) noteHighWatermark() {
 	if l.highWatermark.Load() == noHighWatermark {
 		return
@@ -62,14 +46,10 @@ func (l *Log) noteHighWatermark() {
 	if l.lifecycle.closed() { // the entry may belong to a re-created partition
 		return
 	}
-	h := &l.dir.highWatermarks
 	if l.truncating() || l.recovery.needsSync { // the durable offset cannot be relied on
-		h.markChanged()
 		return
 	}
-	if l.durable.Load() < min(l.highWatermark.Load(), l.end.Load()) {
-		h.markChanged()
-	}
+	h := l.dir.highWatermarks
 	if stored, _ := h.Get(l.topic, l.partition); stored != l.committedAndDurable() {
 		h.Set(l.topic, l.partition, l.committedAndDurable())
 	}
@@ -85,10 +65,8 @@ func (d *Dir) saveOffsets(withHighWatermarks bool) error {
 	if err := d.ends.Write(); err != nil || !withHighWatermarks {
 		return err
 	}
-	if d.highWatermarks.changed.Swap(false) {
-		for _, l := range d.Logs() {
-			l.noteHighWatermark()
-		}
+	for _, l := range d.Logs() {
+		l.noteHighWatermark()
 	}
 	return d.highWatermarks.Write()
 }

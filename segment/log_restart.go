@@ -98,7 +98,6 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.integrity.setDamage(notDamaged)
 	if l.highWatermark.Load() != noHighWatermark {
 		l.highWatermark.Store(offset)
-		d.highWatermarks.markChanged()
 	}
 	l.epochFile.removed()
 	l.setProducers(producers)

@@ -91,7 +91,7 @@ func (r *logRecovery) openWithoutDirectory() error {
 	}
 	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
 	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
-	for _, c := range []offsetFile{r.dir.highWatermarks.File, &r.dir.ends, r.dir.recoveryPoints, r.dir.startOffsets} {
+	for _, c := range []offsetFile{r.dir.highWatermarks, &r.dir.ends, r.dir.recoveryPoints, r.dir.startOffsets} {
 		if offset, ok := c.Get(r.topic, r.partition); ok && offset == 0 {
 			continue // harmless, and Kafka writes such an entry for every partition
 		}
