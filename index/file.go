@@ -173,7 +173,7 @@ func (x *file) mapIn() (*mapping, error) {
 		x.mu.Unlock()
 		return nil, err
 	}
-	m := &mapping{data: data, owner: x, gone: make(chan struct{}), slot: -1}
+	m := &mapping{data: data, owner: x, slot: -1}
 	m.refs.Store(2) // the owner's and the caller's
 	x.current.Store(m)
 	x.mu.Unlock()
@@ -181,16 +181,12 @@ func (x *file) mapIn() (*mapping, error) {
 	return m, nil
 }
 
-// unmap drops the map, if there is one; lookups finish undisturbed. It returns the map so that the caller can wait
-// until it is gone.
-func (x *file) unmap() *mapping {
-	m := x.current.Swap(nil)
-	if m == nil {
-		return nil
+// Release unmaps the file until the index is next used. Concurrent lookups finish undisturbed.
+func (x *file) Release() {
+	if m := x.current.Swap(nil); m != nil {
+		maps.remove(m)
+		m.release()
 	}
-	maps.remove(m)
-	m.release()
-	return m
 }
 
 // Seal writes all entries, makes the index read-only and truncates the file to its entries. Lookups continue meanwhile.
@@ -198,15 +194,14 @@ func (x *file) unmap() *mapping {
 // truncated it keeps a tail of zeros, which opening it removes.
 func (x *file) Seal() error {
 	x.mu.Lock()
+	defer x.mu.Unlock()
 	_, buffered := x.buffer.snapshot()
 	if x.closed || !x.writable && !x.inMemory.Load() && len(buffered) == 0 {
-		x.mu.Unlock()
 		return nil
 	}
 	size := int(x.count.Load()) * x.entry
 	x.writable = false
 	if x.inMemory.Load() {
-		defer x.mu.Unlock()
 		if err := x.persistLocked(); err != nil {
 			return err
 		}
@@ -216,19 +211,11 @@ func (x *file) Seal() error {
 		return nil
 	}
 	if err := x.flushLocked(); err != nil {
-		x.mu.Unlock()
 		return err
 	}
 	x.size = size
-	old := x.unmap()
-	id := x.id
-	x.mu.Unlock()
-
-	// A lookup that began before a Truncate may still read the part of the old map that is about to be removed.
-	if old != nil {
-		<-old.gone
-	}
-	f, _, err := openSame(x.path, os.O_RDWR, id)
+	x.Release() // lookups that still use the old map read only entries, which the file keeps
+	f, _, err := openSame(x.path, os.O_RDWR, x.id)
 	if err != nil {
 		return fmt.Errorf("seal index: %w", err)
 	}
@@ -258,7 +245,7 @@ func (x *file) Forget() {
 	x.inMemory.Store(false)
 	x.count.Store(0)
 	x.buffer.truncate(0)
-	x.unmap()
+	x.Release()
 }
 
 // fail records why the index could not be used. An empty or closed index has nothing to lose, so nothing is recorded
@@ -280,9 +267,6 @@ func (x *file) Err() error {
 
 // Entries returns the number of entries.
 func (x *file) Entries() int { return int(x.count.Load()) }
-
-// Release unmaps the file until the index is next used. Concurrent lookups finish undisturbed.
-func (x *file) Release() { x.unmap() }
 
 // faulted is deferred around accesses to a map; old is the result of debug.SetPanicOnFault(true). It restores that
 // setting, turns a memory fault into *err, and releases m.

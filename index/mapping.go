@@ -14,10 +14,9 @@ import (
 type mapping struct {
 	data  []byte
 	owner *file
-	refs  atomic.Int32  // one for the owner and one for each reader; it never rises from zero
-	used  atomic.Bool   // the clock's second-chance bit, set by readers
-	gone  chan struct{} // closed after munmap
-	slot  int           // position in the clock, or -1; guarded by clock.mu
+	refs  atomic.Int32 // one for the owner and one for each reader; it never rises from zero
+	used  atomic.Bool  // the clock's second-chance bit, set by readers
+	slot  int          // position in the clock, or -1; guarded by clock.mu
 }
 
 // acquire takes a reference, unless the map is already gone.
@@ -42,7 +41,6 @@ func (m *mapping) release() {
 	// munmap of a map we made fails only if the range is wrong, which would be a
 	// bug; the address space it keeps then is harmless.
 	_ = unix.Munmap(data)
-	close(m.gone)
 }
 
 // fileID distinguishes a file from a later file of the same name.

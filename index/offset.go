@@ -169,7 +169,7 @@ func (e entryBytes) position() uint32       { return binary.BigEndian.Uint32(e[4
 // Full reports whether the index has no room for another entry.
 func (x *Offset) Full() bool { return int(x.count.Load()) >= x.max }
 
-// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index.
+// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index. No lookup may read the file meanwhile.
 func (x *Offset) Truncate(offset int64) {
 	if !x.writable {
 		return

@@ -15,8 +15,6 @@ const timeEntry = 12
 // One goroutine at a time may call Append, Truncate, Seal and Close. Any goroutine may call the other methods.
 type Time struct {
 	file
-	// version is odd while Truncate changes entries. Readers then retry, because an entry cannot be loaded atomically.
-	version  atomic.Int64
 	lastTs   atomic.Int64
 	lastOffs atomic.Int64
 }
@@ -125,18 +123,12 @@ func (x *Time) Append(ts, offset int64) error {
 // cannot be read. The first record with a timestamp of at least ts is in the batch of that offset or after it. Lookup
 // may wait for the disk.
 func (x *Time) Lookup(ts int64) (entryTs, entryOffset int64) {
-	for {
-		v := x.version.Load()
-		entryTs, entryOffset, _, err := x.lastWhere(func(t, _ int64) bool { return t <= ts })
-		if v&1 != 0 || x.version.Load() != v {
-			continue // overtaken by Truncate
-		}
-		if err != nil {
-			x.fail(fmt.Errorf("look up %s: %w", x.path, err))
-			return -1, x.base
-		}
-		return entryTs, entryOffset
+	entryTs, entryOffset, _, err := x.lastWhere(func(t, _ int64) bool { return t <= ts })
+	if err != nil {
+		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
+		return -1, x.base
 	}
+	return entryTs, entryOffset
 }
 
 // lastWhere returns the last entry for which before is true, and the number of entries up to it. If there is no such
@@ -165,13 +157,11 @@ func (x *Time) Last() (ts, offset int64, ok bool) {
 // the segment is sealed.
 func (x *Time) Full() bool { return int(x.count.Load()) >= x.max-1 }
 
-// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index.
+// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index. No lookup may read the file meanwhile.
 func (x *Time) Truncate(offset int64) {
 	if !x.writable {
 		return
 	}
-	x.version.Add(1)
-	defer x.version.Add(1)
 	lastTs, lastOffs, keep, err := x.lastWhere(func(_, o int64) bool { return o < offset })
 	if err != nil {
 		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
