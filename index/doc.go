@@ -40,7 +40,7 @@
 // # An index is a hint
 //
 // Lookup cannot fail. If the index cannot be read, Lookup returns the start of the segment, which is slow but always
-// right, and Err reports the cause. This package does not sync the offset and time indexes, and a crash loses buffered
+// right. This package does not sync the offset and time indexes, and a crash loses buffered
 // entries; recovery rebuilds them from the log. Callers must check a result against the batch that they find at its
 // position, because the file of another segment can look valid.
 package index

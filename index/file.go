@@ -28,8 +28,6 @@ type file struct {
 	inMemory atomic.Bool // the index has no file, and all entries are in the buffer; written under mu
 	// current is the map, or nil. The pointer owns one reference, which the goroutine that swaps it out releases.
 	current atomic.Pointer[mapping]
-	// failure is the first error that kept a lookup from using the index.
-	failure atomic.Pointer[error]
 
 	mu       sync.Mutex // serializes file system calls, and guards the fields below
 	id       fileID
@@ -246,23 +244,6 @@ func (x *file) Forget() {
 	x.count.Store(0)
 	x.buffer.truncate(0)
 	x.Release()
-}
-
-// fail records why the index could not be used. An empty or closed index has nothing to lose, so nothing is recorded
-// for it.
-func (x *file) fail(err error) {
-	if x.count.Load() > 0 {
-		x.failure.CompareAndSwap(nil, &err)
-	}
-}
-
-// Err returns the first error that kept a lookup from using the index, or nil. After an error the index should be
-// rebuilt from the log.
-func (x *file) Err() error {
-	if p := x.failure.Load(); p != nil {
-		return *p
-	}
-	return nil
 }
 
 // Entries returns the number of entries.

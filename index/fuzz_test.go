@@ -28,9 +28,6 @@ func FuzzOpen(f *testing.F) {
 					t.Errorf("Lookup(%d) = %d", o, e)
 				}
 			}
-			if x.Err() != nil {
-				t.Error(x.Err())
-			}
 			x.Close()
 		}
 		if x, err := OpenTime(write(), 10); err == nil {

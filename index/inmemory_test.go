@@ -50,7 +50,7 @@ func TestAnInMemoryIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	check()
-	if err := errors.Join(x.Err(), y.Err(), x.Close(), y.Close()); err != nil {
+	if err := errors.Join(x.Close(), y.Close()); err != nil {
 		t.Error(err)
 	}
 	x, err := OpenOffset(x.path, 10)

@@ -44,9 +44,6 @@ func TestMapsAreBounded(t *testing.T) {
 	}
 	for _, x := range all {
 		x.Close()
-		if err := x.Err(); err != nil {
-			t.Error(err)
-		}
 	}
 	if n := mapped(); n != 0 {
 		t.Errorf("%d maps after Close", n)
@@ -106,7 +103,4 @@ func TestConcurrentLookups(t *testing.T) {
 	}
 	close(done)
 	wg.Wait()
-	if err := x.Err(); err != nil {
-		t.Error(err)
-	}
 }

@@ -156,7 +156,6 @@ func (x *Offset) lastWhere(block bool, before func(entryBytes) bool) (entryOffse
 		return 0, 0, false
 	}
 	if err != nil {
-		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
 		return x.base, 0, true
 	}
 	return x.base + int64(e.relativeOffset()), e.position(), true
@@ -170,18 +169,14 @@ func (e entryBytes) position() uint32       { return binary.BigEndian.Uint32(e[4
 func (x *Offset) Full() bool { return int(x.count.Load()) >= x.max }
 
 // Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index. No lookup may read the file meanwhile.
-func (x *Offset) Truncate(offset int64) {
+func (x *Offset) Truncate(offset int64) error {
 	if !x.writable {
-		return
+		return nil
 	}
 	last, keep, err := x.floor(true, func(e entryBytes) bool { return x.base+int64(e.relativeOffset()) < offset })
 	if err != nil {
-		// An index that cannot be read is emptied. An empty index is still correct.
-		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
-		last, keep = entryBytes{}, 0
+		return fmt.Errorf("truncate %s: %w", x.path, err)
 	}
 	x.last.Store(binary.BigEndian.Uint64(last[:]))
-	if err := x.truncate(keep); err != nil {
-		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
-	}
+	return x.truncate(keep)
 }

@@ -289,12 +289,8 @@ func TestAMemoryFaultInATruncatedFileIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLookup(t, x, 5000, 0, 0)
-	if x.Err() == nil {
-		t.Error("no error kept")
-	}
-	x.Truncate(50)
-	if x.Entries() != 0 {
-		t.Errorf("%d entries", x.Entries())
+	if err := x.Truncate(50); !errors.Is(err, errFault) {
+		t.Errorf("Truncate = %v", err)
 	}
 }
 
@@ -361,7 +357,9 @@ func TestOffsetMatchesModel(t *testing.T) {
 			},
 			"truncate": func(t *rapid.T) {
 				o := base + rapid.Int64Range(0, 20000).Draw(t, "to")
-				x.Truncate(o)
+				if err := x.Truncate(o); err != nil {
+					t.Fatal(err)
+				}
 				for len(model) > 0 && last().offset >= o {
 					model = model[:len(model)-1]
 				}
@@ -399,8 +397,8 @@ func TestOffsetMatchesModel(t *testing.T) {
 				if eo, ep := x.Lookup(o); eo != want.offset || ep != want.pos {
 					t.Fatalf("Lookup(%d) = %d, %d; want %v", o, eo, ep, want)
 				}
-				if x.Entries() != len(model) || x.Err() != nil {
-					t.Fatalf("%d entries, want %d; %v", x.Entries(), len(model), x.Err())
+				if x.Entries() != len(model) {
+					t.Fatalf("%d entries, want %d", x.Entries(), len(model))
 				}
 			},
 		})

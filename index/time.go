@@ -123,11 +123,7 @@ func (x *Time) Append(ts, offset int64) error {
 // cannot be read. The first record with a timestamp of at least ts is in the batch of that offset or after it. Lookup
 // may wait for the disk.
 func (x *Time) Lookup(ts int64) (entryTs, entryOffset int64) {
-	entryTs, entryOffset, _, err := x.lastWhere(func(t, _ int64) bool { return t <= ts })
-	if err != nil {
-		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
-		return -1, x.base
-	}
+	entryTs, entryOffset, _, _ = x.lastWhere(func(t, _ int64) bool { return t <= ts })
 	return entryTs, entryOffset
 }
 
@@ -158,17 +154,15 @@ func (x *Time) Last() (ts, offset int64, ok bool) {
 func (x *Time) Full() bool { return int(x.count.Load()) >= x.max-1 }
 
 // Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index. No lookup may read the file meanwhile.
-func (x *Time) Truncate(offset int64) {
+func (x *Time) Truncate(offset int64) error {
 	if !x.writable {
-		return
+		return nil
 	}
 	lastTs, lastOffs, keep, err := x.lastWhere(func(_, o int64) bool { return o < offset })
 	if err != nil {
-		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
+		return fmt.Errorf("truncate %s: %w", x.path, err)
 	}
 	x.lastTs.Store(lastTs)
 	x.lastOffs.Store(lastOffs)
-	if err := x.truncate(keep); err != nil {
-		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
-	}
+	return x.truncate(keep)
 }

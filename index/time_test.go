@@ -144,13 +144,12 @@ func TestConcurrentTimeLookups(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		x.Truncate(0)
+		if err := x.Truncate(0); err != nil {
+			t.Error(err)
+		}
 	}
 	close(done)
 	wg.Wait()
-	if err := x.Err(); err != nil {
-		t.Error(err)
-	}
 }
 
 // A full disk gives an index what it has left, up to the end of a block, before it refuses the rest.

@@ -164,8 +164,9 @@ func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok boo
 	}
 	r.epoch = math.MinInt32 // the epoch of this batch is checked like any other
 	least = b.BaseOffset()
-	x.offsets.Truncate(entry + 1)
-	x.times.Truncate(entry + 1)
+	if x.offsets.Truncate(entry+1) != nil || x.times.Truncate(entry+1) != nil {
+		return 0, 0, false
+	}
 	if ts, offset, found := x.times.Last(); found {
 		seg.maxTimestamp, seg.maxTimestampAt = ts, offset
 	}
