@@ -112,7 +112,7 @@ func (c *Cleaned) Append(b batch.Batch) error {
 		return c.wrapError(err)
 	}
 	if seg.size == 0 {
-		seg.firstTimestamp, seg.baseEpoch = b.MaxTimestamp(), b.LeaderEpoch()
+		seg.firstTimestamp = b.MaxTimestamp()
 	}
 	seg.countTimestamp(b)
 	seg.addIndexEntry(b.LastOffset(), seg.size, len(b), c.cfg.IndexIntervalBytes)

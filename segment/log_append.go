@@ -173,7 +173,6 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	pos := seg.size
 	if seg.size == 0 {
 		seg.firstTimestamp = b.MaxTimestamp()
-		seg.baseEpoch = leaderEpoch
 	}
 	if ts := b.MaxTimestamp(); ts > seg.maxTimestamp && b.Count() > 0 { // compaction leaves headers without records
 		seg.maxTimestamp, seg.maxTimestampAt, seg.timesAt = ts, last, pos

@@ -70,7 +70,7 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
 		return nil // only its deleted batches tell that epoch
 	}
-	s.NextOffset, s.BaseEpoch, s.PlainFrom = last.nextOffset, last.baseEpoch, l.PlainFrom()
+	s.NextOffset, s.PlainFrom = last.nextOffset, l.PlainFrom()
 	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
@@ -134,7 +134,7 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	r.producers.FirstUnstable(highWatermark) // forgets the transactions that have ended below it
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
-	last.timesKnown, last.createdMs, last.baseEpoch = true, r.dir.nowMs(), s.BaseEpoch
+	last.timesKnown, last.createdMs = true, r.dir.nowMs()
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
 	r.segments, r.epochs = segments, epoch.NewCache(s.Epochs)
 	last.lastEpoch = r.epochs.Latest()

@@ -123,7 +123,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 	}
 	// An unreadable first batch is left for readers to report.
 	if first, err := r.scan.BatchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
-		seg.firstTimestamp, seg.baseEpoch = first.MaxTimestamp(), first.LeaderEpoch()
+		seg.firstTimestamp = first.MaxTimestamp()
 	}
 	if x, err := reopenIndexes(seg.path, seg.baseOffset, bytes); err == nil {
 		if pos, least, ok := r.lastTrustedEntry(x); ok {

@@ -29,7 +29,6 @@ const (
 type segment struct {
 	baseOffset int64  // immutable
 	path       string // directory and base name, without a suffix; immutable
-	baseEpoch  int32  // leader epoch of the first batch, or -1 if unknown
 	lastEpoch  int32  // no batch has a higher leader epoch; known only for the last segment
 	createdMs  int64
 
@@ -116,7 +115,6 @@ func newSegment(dir string, baseOffset int64) *segment {
 		nextOffset:     baseOffset,
 		durableOffset:  baseOffset,
 		writtenOffset:  baseOffset,
-		baseEpoch:      -1,
 		firstTimestamp: -1,
 		maxTimestamp:   -1,
 		maxTimestampAt: -1,

@@ -51,7 +51,6 @@ type Entry struct {
 	// Of the last segment.
 	NextOffset                                   int64
 	FirstTimestamp, MaxTimestamp, MaxTimestampAt int64
-	BaseEpoch                                    int32
 }
 
 // Segment describes one segment of a log.
@@ -80,7 +79,7 @@ func (s *Entry) append(b []byte) []byte {
 	b = append(b, s.Topic...)
 	put(int64(s.Partition))
 	b = append(b, s.TopicID[:]...)
-	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, int64(s.BaseEpoch), int64(len(s.Epochs)))
+	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, -1, int64(len(s.Epochs)))
 	for _, e := range s.Epochs {
 		put(int64(e.Epoch), e.StartOffset)
 	}
@@ -140,7 +139,8 @@ func decodeEntry(b []byte) (*Entry, bool) {
 	s.Partition = int32(r.Varlong())
 	s.TopicID = r.Uuid()
 	s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset = r.Varlong(), r.Varlong(), r.Varlong()
-	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, s.BaseEpoch = r.Varlong(), r.Varlong(), r.Varlong(), int32(r.Varlong())
+	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = r.Varlong(), r.Varlong(), r.Varlong()
+	r.Varlong() // unused, and written as -1
 	for range r.VarintArrayLen() {
 		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
 	}

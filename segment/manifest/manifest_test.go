@@ -13,7 +13,7 @@ func FuzzEntry(f *testing.F) {
 	f.Add((&Entry{
 		Topic: "orders", Partition: 3, TopicID: [16]byte{4}, DirMtimeNs: 1e18,
 		Epochs:    []epoch.Entry{{Epoch: 0, StartOffset: 0}, {Epoch: 2, StartOffset: 70}},
-		Producers: []byte("snapshot"), Segments: []Segment{{0, 4096}, {50, 100}}, NextOffset: 90, MaxTimestamp: 8, BaseEpoch: -1,
+		Producers: []byte("snapshot"), Segments: []Segment{{0, 4096}, {50, 100}}, NextOffset: 90, MaxTimestamp: 8,
 	}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, ok := decodeEntry(b)
