@@ -349,7 +349,6 @@ func TestASegmentThatWaitsForItsDirectoryEntryKeepsItsFile(t *testing.T) {
 	fill := func(segments int64) {
 		for until := d.Stats().SegmentRolls.Load() + segments; d.Stats().SegmentRolls.Load() < until; appended++ {
 			l.append(build(t, 1, 1000, h.nowMs()))
-			time.Sleep(time.Millisecond) // for the next file to be made
 		}
 	}
 	fill(1)
