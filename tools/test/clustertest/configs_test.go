@@ -154,7 +154,8 @@ func addOtherNumbers(changes, current map[string]string, rows config.Rows, check
 			continue
 		}
 		for _, other := range []int{n - 1 - i%7, n + 1 + i%7} {
-			if changes[o.Name] = strconv.Itoa(other); check(changes) == nil {
+			changes[o.Name] = strconv.Itoa(other)
+			if check(changes) == nil {
 				break
 			}
 			delete(changes, o.Name)
