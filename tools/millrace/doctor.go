@@ -39,11 +39,14 @@ func doctorCommand() *cobra.Command {
 			if err := i.BecomeUser(syscall.Setuid); err != nil { // root could write where the service cannot
 				return err
 			}
-			findings := doctor.Run(cmd.Context(), doctor.Options{LogDirs: dirs, MustExist: installed, Measure: true})
+			findings := doctor.Run(cmd.Context(), doctor.Options{LogDirs: dirs, AsNode: installed, Measure: true})
 			if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
 				err = json.NewEncoder(cmd.OutOrStdout()).Encode(findings)
 			} else {
 				doctor.Write(cmd.OutOrStdout(), findings)
+			}
+			if installed {
+				cmd.PrintErrln("To check the config and the keys too, run `millrace serve --check`.")
 			}
 			if hasStore {
 				cmd.PrintErrln("To test the remote store too, run `millrace doctor --cluster` while the cluster runs.")

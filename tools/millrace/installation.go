@@ -72,9 +72,9 @@ func (i installation) runsOtherProgram() bool {
 
 // hasConfigVariables reports whether the variables of this process may configure a node.
 func hasConfigVariables() bool {
-	props, err := new(settings).properties(os.Environ())
-	maps.DeleteFunc(props, func(key, _ string) bool { return broker.Configs().BrokerOption(key) == nil })
-	return err != nil || len(props) > 0
+	r, err := environment.Resolve(environment.Sources{Environ: slices.DeleteFunc(os.Environ(), isNoConfig), Root: os.DirFS("/")})
+	maps.DeleteFunc(r.Properties, func(key, _ string) bool { return broker.Configs().BrokerOption(key) == nil })
+	return err != nil || len(r.Properties) > 0
 }
 
 func isSameFile(a, b string) bool {

@@ -142,6 +142,9 @@ func TestRootReadsTheConfigAndKeysAsTheServicesUser(t *testing.T) {
 		if [ $UID = 0 ]; then chown -R nobody node; fi`)
 	serve := []string{c.dir + "/bin/millrace", "serve", "-c", "server.properties"}
 	c.install(service.Unit{Command: serve, Dir: c.dir + "/node", User: "nobody"})
+	c.expectOutput("millrace serve --check 2>&1 || true", "Using the configuration of the service") // port 1 may be refused
+	c.expectRefusal("millrace cluster status", "systemctl status millrace")
+	c.expectRefusal("chmod 500 node/data; millrace doctor", "chown")
 	c.run("millrace security renew node/node.pem; cp node/node.pem secret; chmod 0 secret")
 
 	c.run("ln -sf $PWD/secret node/node.pem")

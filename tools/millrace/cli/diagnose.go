@@ -36,6 +36,10 @@ func (s *session) diagnose(broker string, err error) error {
 		return fmt.Errorf("the server at %s closed the connection, probably at a connection limit or because it is still starting; "+
 			"its log says which", broker)
 	}
+	if s.connection.actsAsNode() {
+		return fmt.Errorf("cannot reach this machine's node at %s (%s); see its log, or `systemctl status millrace`",
+			broker, display.NetworkCause(err))
+	}
 	return fmt.Errorf("cannot reach a broker at %s (%s); start one, or name another with --brokers or %s",
 		strings.Join(s.brokers, ","), display.NetworkCause(err), brokersVariable)
 }

@@ -173,7 +173,7 @@ func (d disk) checkWrites() Finding {
 	switch {
 	case errors.Is(w.openErr, fs.ErrPermission):
 		return warning(check, "not tested, because this user may not write there",
-			"sudo -u millrace "+strings.Join(os.Args, " ")+"  # the user who runs the broker, and must own the directory")
+			"sudo -u millrace "+strings.Join(os.Args, " ")+"  # the user who runs the broker")
 	case w.openErr != nil:
 		return warning(check, fmt.Sprintf("not tested: %v", w.openErr), useLocalDisk)
 	case w.writeErr != nil:

@@ -27,9 +27,9 @@ type Finding struct {
 
 // Options configures Run.
 type Options struct {
-	LogDirs   []string // a dir that does not exist yet is judged by its nearest existing parent
-	MustExist bool     // a missing log dir is a problem, and not only a warning
-	Measure   bool     // time durable writes in each log dir, for about a second each
+	LogDirs []string // a dir that does not exist yet is judged by its nearest existing parent
+	AsNode  bool     // this is the user of an installed node, so a log dir that is missing or not writable is a problem
+	Measure bool     // time durable writes in each log dir, for about a second each
 }
 
 func about(subject string, findings []Finding) []Finding {

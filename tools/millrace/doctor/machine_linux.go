@@ -7,6 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/tools/client/display"
 )
 
 // Run checks the machine and each log dir.
@@ -19,10 +23,14 @@ func Run(ctx context.Context, o Options) []Finding {
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 			missing := warning("directory", "it does not exist, so these checks are of "+nearestExisting(dir),
 				"# mount its disk or correct log.dirs; a new node creates the directory at its first start")
-			if o.MustExist {
+			if o.AsNode {
 				missing.Severity = Problem
 			}
 			findings = append(findings, about(dir, []Finding{missing})...)
+		} else if o.AsNode && errors.Is(unix.Access(dir, unix.W_OK), unix.EACCES) {
+			denied := problem("directory", "the node's user may not write there", "sudo chown -R millrace: "+display.ShellWord(dir))
+			findings = append(findings, about(dir, []Finding{denied})...)
+			continue
 		}
 		findings = append(findings, about(dir, readDisk(ctx, dir, o.Measure).check())...)
 	}
