@@ -186,7 +186,7 @@ client-matrix = $(need-clients) && $(RUN_SUITE) clients
 ##   schemas: use the schema registry with Confluent's Python serializers and franz-go, against one node and three (one: ARGS="--nodes 3")
 test.schemas = $(RUN_SUITE) schemas $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
-test.ecosystem = $(call need,java) && $(RUN_SUITE) ecosystem $(ARGS)
+test.ecosystem = $(call need,java mvn) && $(RUN_SUITE) ecosystem $(ARGS)
 ##   mirror: copy three Kafka nodes through kills, and move applications by the guide (one scenario: ARGS="--only copy")
 define test.mirror
 $(if $(ARGS),,$(need-clients) && $(GO_TEST) $(ALL_TAGS),kafka ./tools/millrace -run 'TestTheGuide(Moves|Recovers)')

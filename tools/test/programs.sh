@@ -24,6 +24,7 @@ wrap() {
 		export LD_LIBRARY_PATH="$1/$lib:$1/usr/$lib:$1/usr/$lib/systemd:$1/usr/$lib/pulseaudio"
 		export SASL_PATH="$1/usr/$lib/sasl2:/usr/$lib/sasl2" SYSTEMD_UNIT_PATH="$1/lib/systemd/system:$1/usr/lib/systemd/system:"
 		export KRB5_CONFIG="\${KRB5_CONFIG:-/etc/krb5.conf}:$1/krb5.conf"
+		export RSYSLOG_MODDIR="$1/usr/$lib/rsyslog/"
 		exec "$program" "\$@"
 	EOF
 	chmod +x "$1/wrappers/$2"
@@ -109,6 +110,7 @@ for name; do
 	ext4) need mkfs.ext4 e2fsprogs ;;
 	xfs) need mkfs.xfs xfsprogs ;;
 	java) need 'java javac' "$(versioned default-jdk-headless)" "$(versioned default-jre-headless)" ;;
+	rsyslog) fetch rsyslogd rsyslog rsyslog-kafka ;; # never the machine's, which may lack the Kafka module
 	mvn) need mvn maven ;;
 	postgresql)
 		for dir in /usr/lib/postgresql/*/bin; do PATH=$PATH:$dir; done

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs one application of the ecosystem tests, unless it is up to date, and prints the directory that holds it.
 #   tools/test/ecosystem/install.sh APPLICATION
-# The versions are in the pom.xml and requirements.txt files beside this script.
+# The versions are in the pom.xml and requirements.txt files beside this script and in docs/examples.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 app=${1:?usage: install.sh APPLICATION}
@@ -29,19 +29,20 @@ classes() {
 # venv DIR installs DIR/requirements.txt into the virtual environment $cache/python.
 venv() { python_packages python "$here/$1/requirements.txt"; }
 
-install_streams() {
-	jars streams
+# These tutorials fetch their own programs.
+install_rsyslog() { :; }
+install_streams() { :; }
+
+install_streams-group() {
+	jars ../../../docs/examples/page-views
 	classes streams
 }
-
-install_streams-group() { install_streams; }
 
 install_connect() { jars connect; }
 
 install_mirrormaker() { jars connect; }
 
 install_debezium() {
-	jars debezium
 	local postgres
 	PATH=$("$here/../programs.sh" postgresql)
 	postgres=$(realpath "$(type -P postgres)")

@@ -21,17 +21,18 @@ type application struct {
 }
 
 var applications = []application{
+	{"rsyslog", testRsyslog},
 	{"streams", testStreams},
-	{"streams-group", testStreamsGroup},
-	{"connect", testConnect},
-	{"mirrormaker", testMirrorMaker},
 	{"debezium", testDebezium},
 
-	{"flink", testFlink},
-	{"quix", testQuix},
-	{"spring", testSpring},
-	{"spring-share", testSpringShare},
-	{"spark", testSpark},
+	{"streams-group", withCluster(testStreamsGroup)},
+	{"connect", withCluster(testConnect)},
+	{"mirrormaker", withCluster(testMirrorMaker)},
+	{"flink", withCluster(testFlink)},
+	{"quix", withCluster(testQuix)},
+	{"spring", withCluster(testSpring)},
+	{"spring-share", withCluster(testSpringShare)},
+	{"spark", withCluster(testSpark)},
 }
 
 type options struct {
@@ -99,9 +100,17 @@ func (a application) test(ctx context.Context, o options) error {
 	}
 	return o.Part(a.name).InDir(func(dir string) (err error) {
 		e := &environment{binary: o.Binary, source: o.source, installed: strings.TrimSpace(string(installed)), dir: dir, begin: time.Now()}
-		if e.cluster, err = e.startCluster(ctx, "cluster", 3); err == nil {
-			err = a.run(ctx, e)
-		}
+		err = a.run(ctx, e)
 		return errors.Join(err, e.close())
 	})
+}
+
+// withCluster starts three nodes before a test. Tutorials start their own.
+func withCluster(test func(context.Context, *environment) error) func(context.Context, *environment) error {
+	return func(ctx context.Context, e *environment) (err error) {
+		if e.cluster, err = e.startCluster(ctx, "cluster", 3); err != nil {
+			return err
+		}
+		return test(ctx, e)
+	}
 }

@@ -18,15 +18,8 @@ const (
 	windowMs = 1000
 )
 
-// testStreams runs streams/CountAndJoin.java. One transaction covers both outputs, the repartition topic, the
-// changelogs and the offsets.
-func testStreams(ctx context.Context, e *environment) error {
-	// The group waits for the killed instance until its session ends.
-	_, err := e.runCountAndJoin(ctx, "streams", "consumer.session.timeout.ms=10000")
-	return err
-}
-
 // countAndJoin is a running instance of streams/CountAndJoin.java, with the application's input and output.
+// One transaction covers both outputs, the repartition topic, the changelogs and the offsets.
 type countAndJoin struct {
 	env            *environment
 	app            *launch.Process

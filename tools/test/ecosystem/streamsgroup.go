@@ -16,7 +16,7 @@ const (
 	activeTasks, statefulTasks = 3 * partitions, 2 * partitions
 )
 
-// testStreamsGroup runs the application of testStreams with group.protocol=streams, so the brokers create its internal
+// testStreamsGroup runs streams/CountAndJoin.java with group.protocol=streams, so the brokers create its internal
 // topics and assign its tasks. After the kills a second instance joins, gets standby tasks, and takes over from the first.
 func testStreamsGroup(ctx context.Context, e *environment) error {
 	if err := e.cluster.setGroupConfig(ctx, streamsGroup, "streams.num.standby.replicas", "1"); err != nil {
