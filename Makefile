@@ -231,15 +231,13 @@ fuzz:
 conformance: build
 	$(RUN_SUITE) conformance $(call suite,$(ARGS))
 
-## bench: compare throughput, latency, keyed producers and catching up with a warm Apache Kafka (ARGS=--quick is a smoke test)
+## bench: compare with a warm Apache Kafka for about 45 minutes, and write a report with plots (ARGS=--quick is a smoke test)
 bench: build
 	$(call suite,$(bench-run))
 
 bench-run = go run ./bench/run $(SUITE) $(ARGS)
 ##   topics: spread a fixed load over 1 to 10,000 topics; compare with Kafka and RocketMQ
 bench.topics = $(bench-run)
-##   failover: compare how long a producer waits after kill -9, SIGSTOP and a rolling restart with three Kafka nodes
-bench.failover = $(bench-run)
 ##   queues: compare delayed delivery with RocketMQ, and the latency and rate of a work queue with RabbitMQ
 bench.queues = $(bench-run)
 ##   scale: check the cache, 10,000 connections, 200,000 partitions, 30 nodes and a large compaction; the cache needs root (one: ARGS="--only nodes")

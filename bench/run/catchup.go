@@ -34,7 +34,7 @@ func (s *workloadsSuite) measureCatchUp(ctx context.Context, n *nodes) error {
 		{name: "push", work: push, hidden: true, aside: true},
 		{name: "cold", work: read, before: func(p *peer, _ string) error { return evict(p.dir) }},
 	}
-	return s.steadyRounds(ctx, n.bench, n.peers, t)
+	return s.steadyRounds(ctx, n.bench, t)
 }
 
 func (s *workloadsSuite) measureDisturbance(ctx context.Context, n *nodes) error {
@@ -82,14 +82,3 @@ func (s *workloadsSuite) disturb(ctx context.Context, b *bench, p *peer, round i
 
 // endless is more records than any phase sends.
 const endless = 1 << 50
-
-func catchUpTargets() []target {
-	cold, undisturbed := cellOf("catch-up", "cold", bulkPartitions), atMost(2, ours)
-	undisturbed.against.phase = "produce before"
-	return []target{
-		{"catch-up from disk, MB/s", cold, throughput, atLeast(1.2, rival)},
-		{"catch-up from disk, CPU s/GB", cold, cpuCost, shown},
-		{"produce p99 before a catch-up, ms", cellOf("disturbance", "produce before", 1), publishP99, shown},
-		{"produce p99 during a catch-up, ms", cellOf("disturbance", "produce during", 1), publishP99, undisturbed},
-	}
-}

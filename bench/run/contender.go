@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 // Names of the contenders.
 const (
 	ours         = "millrace"
+	oursPwritev2 = "millrace-pwritev2"
 	oursBefore   = "millrace-before"
 	rival        = "kafka"
 	rivalFlushed = "kafka-flushed"
@@ -27,8 +29,6 @@ type contender struct {
 	client  client   // the load client that drives it
 	// renewed contenders restart empty for each measurement, because they do not free the data of deleted topics.
 	renewed bool
-	// onRequest contenders take part only if --peers names them.
-	onRequest bool
 }
 
 // client is the program that drives a contender.
@@ -43,14 +43,36 @@ const (
 // soonDeleted makes Kafka and Millrace delete files after one second instead of sixty.
 const soonDeleted = "log.segment.delete.delay.ms=1000"
 
-// earlyTasks lets Kafka delete files in the first 30 seconds after its start.
-const earlyTasks = "log.initial.task.delay.ms=1000"
+// kafkaSettings remove the limits of Kafka's sample configuration that these loads would reach.
+var kafkaSettings = []string{
+	soonDeleted,
+	"log.initial.task.delay.ms=1000",  // delete files in the first 30 seconds too
+	"socket.listen.backlog.size=1024", // the default is less than the number of keyed clients
+	"socket.send.buffer.bytes=-1",     // the kernel sizes the buffers
+	"socket.receive.buffer.bytes=-1",
+}
 
-// known lists all contenders.
+// kafkaHeapVariable passes options of the JVM to bench/peers.
+const kafkaHeapVariable = "KAFKA_HEAP_OPTS"
+
+// setKafkaHeap selects the JVM options of Kafka's operations guide, unless the user has chosen some. The guide's heap of 6 GiB
+// shrinks on a small machine, which must hold three of them and the page cache. It is touched at the start, not during a round.
+func setKafkaHeap(quick bool) error {
+	heapMiB := min(6<<10, memoryMiB()/8)
+	if quick {
+		heapMiB = 512
+	}
+	recommended := fmt.Sprintf("-Xms%dm -Xmx%[1]dm -XX:+AlwaysPreTouch -XX:MetaspaceSize=96m -XX:G1HeapRegionSize=16M "+
+		"-XX:MinMetaspaceFreeRatio=50 -XX:MaxMetaspaceFreeRatio=80", heapMiB)
+	return os.Setenv(kafkaHeapVariable, cmp.Or(os.Getenv(kafkaHeapVariable), recommended))
+}
+
+// known lists all contenders, in the order of the report.
 var known = []contender{
-	{name: rival, sets: []string{soonDeleted, earlyTasks}},
-	{name: rivalFlushed, program: "kafka", sets: []string{soonDeleted, earlyTasks, "log.flush.interval.messages=1"}},
 	{name: ours, sets: []string{soonDeleted}},
+	{name: rival, sets: kafkaSettings},
+	{name: rivalFlushed, program: "kafka", sets: slices.Concat(kafkaSettings, []string{"log.flush.interval.messages=1"})},
+	{name: oursPwritev2, program: "millrace", sets: []string{soonDeleted, "log.engine=pwritev2"}},
 	{name: oursBefore, program: "millrace", sets: []string{soonDeleted}},
 	{name: rocketmq, client: rocketClient, renewed: true},
 	{name: rabbit, client: rabbitClient},
@@ -76,23 +98,11 @@ func earlierBuild(binary string) (contender, error) {
 	return c, nil
 }
 
-// optional marks contenders as taking part on request only.
-func optional(cs []contender) []contender {
-	for i := range cs {
-		cs[i].onRequest = true
-	}
-	return cs
-}
-
-// namesOf returns the names of cs. If byDefault is set, it omits contenders that take part only on request.
-func namesOf(cs []contender, byDefault bool) []string {
-	var out []string
+func namesOf(cs []contender) (names []string) {
 	for _, c := range cs {
-		if !byDefault || !c.onRequest {
-			out = append(out, c.name)
-		}
+		names = append(names, c.name)
 	}
-	return out
+	return names
 }
 
 // pick returns the contenders in the comma-separated list names, in that order.
@@ -101,7 +111,7 @@ func pick(all []contender, names string) ([]contender, error) {
 	for n := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(c contender) bool { return c.name == n })
 		if i < 0 {
-			return nil, fmt.Errorf("--peers: unknown peer %q; want one of %v", n, namesOf(all, false))
+			return nil, fmt.Errorf("--peers: unknown peer %q; want one of %v", n, namesOf(all))
 		}
 		out = append(out, all[i])
 	}

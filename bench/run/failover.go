@@ -2,35 +2,12 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
-	"io"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// failoverSuite measures how long a producer waits when the leader of its partition fails, in a cluster of three nodes.
-type failoverSuite struct{}
-
-func (s *failoverSuite) flags(f *flag.FlagSet, o *options) {
-	o.scenarios = []scenario{
-		{"pause", warmCluster, []string{ours, rival}, s.measurePause},
-		{"rolling", warmCluster, []string{ours, rival}, s.measureRollingRestart},
-		{"kill", warmCluster, []string{ours, rival}, s.measureKill},
-	}
-	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case; a slow failover gets fewer")
-}
-
-func (s *failoverSuite) check(o *options, quick bool) error {
-	if quick {
-		o.warmGB = 0.005
-	}
-	return nil
-}
-
-func (s *failoverSuite) contenders() []contender { return the(ours, rival) }
 
 // Settings of the failover cases: the role of the partition's leader.
 const (
@@ -47,7 +24,7 @@ const (
 	afterFault = 2 * time.Second
 	// faultCaseTime is the time after which a failover case begins no further round. A failover that takes longer is
 	// governed by a time-out, and varies little.
-	faultCaseTime = 12 * time.Second
+	faultCaseTime = 25 * time.Second
 )
 
 // fault is a disturbance of the leader of a partition.
@@ -63,19 +40,19 @@ func (n *nodes) signaler(s syscall.Signal) func(context.Context, int32) error {
 	return func(_ context.Context, id int32) error { return n.signal(id, s) }
 }
 
-func (s *failoverSuite) measureKill(ctx context.Context, n *nodes) error {
+func measureKill(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "kill", inject: n.signaler(syscall.SIGKILL), repair: n.startAgain}
-	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
+	return measureFault(ctx, n, f, leaderOnly, leaderAndController)
 }
 
-func (s *failoverSuite) measurePause(ctx context.Context, n *nodes) error {
+func measurePause(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "pause", requestTimeout: pausedTimeout, inject: n.signaler(syscall.SIGSTOP), repair: n.signaler(syscall.SIGCONT)}
-	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
+	return measureFault(ctx, n, f, leaderOnly, leaderAndController)
 }
 
-func (s *failoverSuite) measureRollingRestart(ctx context.Context, n *nodes) error {
+func measureRollingRestart(ctx context.Context, n *nodes) error {
 	f := fault{scenario: "rolling", inject: n.restartInTurn, repair: func(context.Context, int32) error { return nil }}
-	return s.measureFault(ctx, n, f, leaderOnly)
+	return measureFault(ctx, n, f, leaderOnly)
 }
 
 // restartInTurn stops and starts each node, beginning with id, and waits for its replicas before it stops the next.
@@ -95,11 +72,15 @@ func (n *nodes) restartInTurn(ctx context.Context, id int32) error {
 	return nil
 }
 
-func (s *failoverSuite) measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
+// measureFault measures how long a producer waits when the leader of its partition fails, in a cluster of three nodes.
+func measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
+	if n.o.quick {
+		roles = roles[:1]
+	}
 	for _, role := range roles {
 		began := time.Now()
 		for round := 1; round <= n.o.rounds && time.Since(began) < faultCaseTime; round++ {
-			if err := s.faultRound(ctx, n, f, role, round); err != nil {
+			if err := faultRound(ctx, n, f, role, round); err != nil {
 				return fmt.Errorf("%s: %w", role, err)
 			}
 		}
@@ -108,7 +89,7 @@ func (s *failoverSuite) measureFault(ctx context.Context, n *nodes, f fault, rol
 }
 
 // faultRound injects the fault once while a producer writes to a new partition, and leaves a healthy cluster.
-func (s *failoverSuite) faultRound(ctx context.Context, n *nodes, f fault, role string, round int) error {
+func faultRound(ctx context.Context, n *nodes, f fault, role string, round int) error {
 	controller, err := n.controller(ctx)
 	if err != nil {
 		return err
@@ -121,7 +102,7 @@ func (s *failoverSuite) faultRound(ctx context.Context, n *nodes, f fault, role 
 	if err := n.createOn(ctx, topic, 1, leader, nextNode(leader), nextNode(nextNode(leader))); err != nil {
 		return err
 	}
-	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
+	w := replicated("produce", 1, int64(pacedRate*shortTime.Seconds()))
 	w.rate, w.cut, w.backoff, w.requestTimeout = pacedRate, true, clientBackoff, f.requestTimeout
 	unwatched := *n.peer
 	unwatched.processes = nil // the client cannot measure processes that end
@@ -168,24 +149,6 @@ func (n *nodes) awaitRoles(ctx context.Context, topic string, leader, controller
 func replicated(mode string, partitions int, records int64) work {
 	return work{
 		mode: mode, partitions: partitions, records: records, size: recordBytes,
-		replicas: nodeCount, verify: true, maxTime: scenarioTime,
+		replicas: nodeCount, verify: true, maxTime: shortTime,
 	}
-}
-
-func (s *failoverSuite) print(w io.Writer, _ *rows) {
-	fmt.Fprint(w, "Three nodes, RF 3, acks=all, min.insync.replicas=2. Millrace flushes on every replica, and Kafka does not.\n\n")
-}
-
-func (s *failoverSuite) tables(*rows) []table {
-	longestGap := figure{of: func(x row) float64 { return x.LongestGapMs }}
-	gap := func(name, scenario, role string, factor float64) target {
-		return target{"longest gap, " + name + ", ms", cellOf(scenario, "produce", 1).in(role), longestGap, atMost(factor, rival)}
-	}
-	return []table{{beside: rival, targets: []target{
-		gap("kill -9 of the leader", "kill", leaderOnly, 0.1),
-		gap("kill -9 of the leader and controller", "kill", leaderAndController, 0.1),
-		gap("SIGSTOP of the leader", "pause", leaderOnly, 1.0/3),
-		gap("SIGSTOP of the leader and controller", "pause", leaderAndController, 1.0/3),
-		gap("rolling restart", "rolling", leaderOnly, 1),
-	}}}
 }

@@ -13,33 +13,23 @@ import (
 	"millrace/bench/load/histogram"
 	"millrace/bench/load/pace"
 	"millrace/bench/load/proc"
-	"millrace/bench/load/result"
 )
 
 // describeMachine returns a one-line description of the machine and of the disk that holds dir. It takes about five seconds.
 func describeMachine(dir string) string {
-	s := proc.DescribeMachine() + ", " + runtime.Version()
+	s := fmt.Sprintf("%s, %.0f GiB of memory, %s", proc.DescribeMachine(), float64(memoryMiB())/1024, runtime.Version())
 	diskMBPerS, ms, err := probeDisk(dir, 1<<30)
 	if err != nil {
 		return s + fmt.Sprintf("; failed to measure the disk: %v", err)
 	}
-	return s + fmt.Sprintf("; sequential durable writes: %.0f MB/s with 4 MiB writes; 4 KiB writes at 1,000/s take p50 %.2f ms, p99 %.2f, p99.9 %.2f",
-		diskMBPerS, ms["p50"], ms["p99"], ms["p99.9"])
+	return s + fmt.Sprintf(". The disk's limit for durable writes: %.0f MB/s; 4 KiB take %.2f ms (p50) and %.2f ms (p99)",
+		diskMBPerS, ms["p50"], ms["p99"])
 }
 
-// bareWrite is the contender in the rows of durable writes without a broker.
-const bareWrite = "bare-write"
-
-// nearBareWrite is the goal for the median end-to-end latency of one node, in milliseconds.
-var nearBareWrite = goal{factor: 1, than: bareWrite, plus: 0.15}
-
-// keepBareWrite records the latency of small durable writes as a round of a latency trial.
-func (b *bench) keepBareWrite(t trial, round int) error {
-	_, ms, err := probeDisk(b.o.dir, 16<<20)
-	if err != nil {
-		return fmt.Errorf("measure the disk: %w", err)
-	}
-	return b.keep(t, &peer{contender: contender{name: bareWrite}}, round)(result.Phase{Phase: "e2e", Partitions: 1, Rate: pacedRate, E2EMs: ms})
+func memoryMiB() uint64 {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // fails only for a bad address
+	return uint64(info.Totalram) * uint64(info.Unit) >> 20
 }
 
 // probeDisk measures durable direct writes without a broker: the speed of large ones that fill a file, and the latency

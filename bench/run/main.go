@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"millrace/bench/load/launch"
 	"millrace/bench/program"
@@ -14,14 +16,10 @@ func main() {
 	program.Main("bench", parseOptions, func(ctx context.Context, o *options) error { return o.run(ctx, os.Stdout) })
 }
 
-// run runs the suite and prints its tables and verdicts. After an error it still prints the rows measured so far.
+// run measures, unless --from is set, and writes the report. After an error it still reports the rows measured so far.
 func (o *options) run(ctx context.Context, w io.Writer) error {
 	if o.from != "" {
-		rows, err := readRows(o.from)
-		if err != nil {
-			return err
-		}
-		return o.report(w, rows, nil)
+		return o.report(w, o.from)
 	}
 	if _, err := os.Stat(launch.Script); err != nil {
 		return fmt.Errorf("must be run from the root of the checkout: %w", err)
@@ -37,34 +35,35 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	defer rows.file.Close()
-	b := &bench{o: o, rows: rows}
-	defer func() {
-		for _, p := range b.peers {
-			if err := p.stop(); err != nil {
-				fmt.Fprintln(os.Stderr, "bench:", err)
-			}
-		}
-	}()
+	if err := setKafkaHeap(o.quick); err != nil {
+		return err
+	}
 	rows.machine = describeMachine(o.dir)
-	err = b.run(ctx)
-	fmt.Fprintf(w, "\n%s; raw rows in %s\n\n", rows.machine, rows.file.Name())
-	return o.report(w, rows, err)
+	fmt.Fprintln(os.Stderr, rows.machine)
+	err = (&bench{o: o, rows: rows}).run(ctx)
+	return errors.Join(err, o.report(w, rows.file.Name()))
 }
 
-// report prints the tables and verdicts. It returns err, which is the error of measuring, unless that is nil.
-func (o *options) report(w io.Writer, rows *rows, err error) error {
-	o.print(w, rows)
-	rows.printNotes(w)
-	rows.printDisturbed(w)
-	if !o.sideBySide() {
-		w = io.Discard // the tables have the verdicts
+// report writes the report beside a file of rows, and prints it or the comparison that --compare asks for.
+// It reads the file even after measuring, so that a report cannot depend on anything else.
+func (o *options) report(w io.Writer, path string) error {
+	r, err := readRows(path)
+	if err != nil {
+		return err
 	}
-	missed := printVerdicts(w, judge(o.suite, rows))
-	if d, ok := o.suite.(drawer); ok && err == nil {
-		err = d.draw(rows)
+	files := r.report()
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(filepath.Dir(path), name), content, 0o644); err != nil {
+			return err
+		}
 	}
-	if err == nil && missed > 0 && o.strict {
-		err = fmt.Errorf("missed %d targets", missed)
+	if o.compare == "" {
+		fmt.Fprintf(w, "%s\nThe rows, the report and its plots are in %s\n", files[reportFile], filepath.Dir(path))
+		return nil
 	}
-	return err
+	other, err := readRows(o.compare)
+	if err != nil {
+		return err
+	}
+	return compareRuns(w, r, other)
 }

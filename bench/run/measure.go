@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -25,10 +27,8 @@ type trial struct {
 	together bool
 	// openEnded phases are meant to end at their time limit or on request, and so do not count as cut short.
 	openEnded bool
-	// bareWrite adds durable writes without a broker to each round.
-	bareWrite bool
-	// rising means that Kafka was still getting faster at the end of the warm-up.
-	rising bool
+	// rising lists the contenders that were not steady at the end of their warm-up.
+	rising []string
 }
 
 // phase is one invocation of a load client within a trial.
@@ -60,12 +60,6 @@ func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error
 				return err
 			}
 		}
-		if t.bareWrite {
-			b.awaitIdle(ctx)
-			if err := b.keepBareWrite(t, round); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }
@@ -94,7 +88,8 @@ func (b *bench) keep(t trial, p *peer, round int) func(result.Phase) error {
 		fmt.Fprintf(os.Stderr, "%s, %s, round %d, %s: %s\n", t.scenario, caseText(x.Partitions, t.setting), round, p.name, brief(x))
 		return b.rows.add(row{
 			Scenario: t.scenario, Setting: t.setting, Peer: p.name, Round: round, Time: time.Now(), Together: t.together,
-			Rising: t.rising, Machine: b.rows.machine, Broker: p.product, Phase: x,
+			Rising: slices.Contains(t.rising, p.name), Quick: b.o.quick,
+			Machine: b.rows.machine, CPUs: runtime.NumCPU(), Broker: p.product, Settings: p.settings(), Phase: x,
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,14 +20,16 @@ type nodes struct {
 	*bench
 	// peer is nil while no cluster runs.
 	*peer
-	setup setup
 	// position selects the ports, among clusters that run at the same time.
 	position int
 }
 
 // start starts an empty cluster. The caller must call discard even after an error.
 func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
-	n.peer, n.setup = n.o.newPeer(n.position, c), s
+	n.peer = n.o.newPeer(n.position, c)
+	if n.renewed {
+		return nil // each measurement starts it
+	}
 	if s == uncachedNodesInTurn && n.program == ours {
 		n.sets = append(n.sets, "log.cache.bytes=0")
 	}
@@ -37,7 +40,10 @@ func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
 	if err := n.launch(ctx, nodeCount); err != nil {
 		return err
 	}
-	return n.awaitInSync(ctx)
+	if err := n.awaitInSync(ctx); err != nil || s != warmCluster {
+		return err
+	}
+	return n.warmUp(ctx, []*peer{n.peer}, produceAndRead(n.o.warmGB, nodeCount)...)
 }
 
 // discard kills the nodes and deletes their data.
@@ -90,15 +96,10 @@ func (n *nodes) startAgain(ctx context.Context, id int32) error {
 	return launch.AwaitPeer(ctx, p)
 }
 
-func (n *nodes) warmWith(ctx context.Context, w work) error {
-	w.verify = false
-	return n.warmUp(ctx, []*peer{n.peer}, phase{work: w})
-}
-
 // resultFile returns the path of a file beside the run's raw rows. words describe its contents.
 func (n *nodes) resultFile(words ...string) string {
 	name := strings.Join(strings.Fields(strings.Join(words, " ")), "-")
-	return strings.TrimSuffix(n.rows.file.Name(), ".jsonl") + "-" + n.name + "-" + name
+	return filepath.Join(filepath.Dir(n.rows.file.Name()), n.name+"-"+name)
 }
 
 // saveLogs copies the logs of all nodes into one file, and returns its path or the reason for its absence.

@@ -23,13 +23,13 @@ type options struct {
 	rounds   int
 	warmGB   float64
 	profile  time.Duration
-	strict   bool
+	quick    bool
 	prebuilt bool
 	dir      string
 	results  string
 	basePort int
-	// from lists files of raw rows that take the place of measuring.
-	from string
+	// from is a file of rows that takes the place of measuring, and compare that of another run.
+	from, compare string
 }
 
 // parseOptions parses the optional suite name and the flags that follow it.
@@ -45,15 +45,14 @@ func parseOptions(args []string) (*options, error) {
 	o.suite = make()
 	all := o.suite.contenders()
 	var peers, scenarios string
-	var quick bool
 	f := flag.NewFlagSet("run "+o.name, flag.ContinueOnError)
-	f.StringVar(&peers, "peers", strings.Join(namesOf(all, true), ","),
-		fmt.Sprintf("comma-separated brokers to measure, from: %s", strings.Join(namesOf(all, false), ", ")))
-	f.BoolVar(&quick, "quick", false, "run one short round of each case as a smoke test; the figures are meaningless")
-	f.BoolVar(&o.strict, "strict", false, "exit with an error when a target is missed")
+	f.StringVar(&peers, "peers", strings.Join(namesOf(all), ","), "comma-separated brokers to measure")
+	f.BoolVar(&o.quick, "quick", false, "run one short round of each case as a smoke test; the figures are meaningless")
+	f.StringVar(&o.from, "from", "", "write the report beside this `file` of rows instead of measuring")
+	f.StringVar(&o.compare, "compare", "", "fail unless the rows in this `file` have the same winners, and ratios within a quarter")
 	f.BoolVar(&o.prebuilt, "prebuilt", false, "use the load clients loadgen and mqload that are in --dir instead of building them")
 	f.StringVar(&o.dir, "dir", ".cache/bench", "directory for broker data and binaries; must support direct I/O")
-	f.StringVar(&o.results, "results", "bench/results", "directory for the raw result rows")
+	f.StringVar(&o.results, "results", "bench/results", "directory in which each run gets a directory for its rows and report")
 	f.IntVar(&o.basePort, "base-port", 17100, "first of the 200 ports used")
 	f.Float64Var(&o.warmGB, "warm-gb", 0.5, "GB of record values to send as a warm-up before each case")
 	f.Func("set", "broker setting as PEER:KEY=VALUE; may be repeated", func(s string) error {
@@ -67,16 +66,11 @@ func parseOptions(args []string) (*options, error) {
 	o.suite.flags(f, o)
 	var names []string
 	for _, sc := range o.scenarios {
-		if sc.name != "" {
-			names = append(names, sc.name)
-		}
+		names = append(names, sc.name)
 	}
-	if names != nil {
-		f.StringVar(&scenarios, "scenarios", strings.Join(names, ","), "comma-separated scenarios to run")
-	}
-	if !o.sideBySide() && !o.inTurn() {
-		f.DurationVar(&o.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
-	}
+	byDefault := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(onRequest, name) })
+	f.StringVar(&scenarios, "scenarios", strings.Join(byDefault, ","), "comma-separated scenarios to run, from: "+strings.Join(names, ", "))
+	f.DurationVar(&o.profile, "profile", 0, "save a CPU profile of this length of each Millrace node in each failover or queue case")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -92,7 +86,7 @@ func parseOptions(args []string) (*options, error) {
 			return nil, fmt.Errorf("--set: %q is not among --peers", name)
 		}
 	}
-	if quick {
+	if o.quick {
 		o.rounds, o.warmGB = 1, 0.05
 	}
 	if o.rounds < 1 {
@@ -100,24 +94,16 @@ func parseOptions(args []string) (*options, error) {
 	}
 	selected := strings.Split(scenarios, ",")
 	for _, name := range selected {
-		if names != nil && !slices.Contains(names, name) {
+		if !slices.Contains(names, name) {
 			return nil, fmt.Errorf("--scenarios: unknown scenario %q; want one of %v", name, names)
 		}
 	}
-	o.scenarios = slices.DeleteFunc(o.scenarios, func(sc scenario) bool { return sc.name != "" && !slices.Contains(selected, sc.name) })
+	o.scenarios = slices.DeleteFunc(o.scenarios, func(sc scenario) bool { return !slices.Contains(selected, sc.name) })
 	if o.dir, err = filepath.Abs(o.dir); err != nil {
 		return nil, err
 	}
-	return o, o.suite.check(o, quick)
+	return o, o.suite.check(o, o.quick)
 }
-
-func (o *options) has(name string) bool {
-	return slices.ContainsFunc(o.scenarios, func(sc scenario) bool { return sc.name == name })
-}
-
-func (o *options) sideBySide() bool { return o.scenarios[0].setup == sideBySide }
-
-func (o *options) inTurn() bool { return o.scenarios[0].setup.inTurn() }
 
 // parseInts reads comma-separated positive numbers.
 func parseInts(flag, text string) ([]int, error) {

@@ -67,6 +67,15 @@ func (o *options) restart(ctx context.Context, p *peer) error {
 	return o.start(ctx, p)
 }
 
+// settings returns what differs from the defaults of bench/peers.
+func (p *peer) settings() string {
+	text := strings.Join(p.sets, " ")
+	if p.program == rival {
+		text += " " + os.Getenv(kafkaHeapVariable)
+	}
+	return text
+}
+
 func (p *peer) pidList() string {
 	var text []string
 	for _, process := range p.processes {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -188,25 +187,4 @@ func (n *nodes) keepWarm(scenario string, round int) func(result.Phase) error {
 		}
 		return n.keep(trial{scenario: scenario}, n.peer, round)(x)
 	}
-}
-
-func (s *queuesSuite) tables(*rows) []table {
-	of := func(scenario, phase string) cell { return cellOf(scenario, phase, queuePartitions) }
-	late, job, waiting := of("lateness", "lateness"), cellOf("latency", "e2e", 1), withCommas(int(s.waiting))+" waiting, "
-	return []table{{beside: rocketmq, targets: []target{
-		{"delayed messages accepted/s", of("delay", "produce"), recordRate, atLeast(3, rocketmq)},
-		{"delayed messages released/s", of("delay", "release"), recordRate, atLeast(3, rocketmq)},
-		{waiting + "lateness p50, ms", late, figure{of: publishMs("p50"), places: 1}, shown},
-		{waiting + "lateness p99, ms", late, publishP99.to(1), atMost(0.1, rocketmq)},
-		{waiting + "early deliveries", late, figure{of: func(x row) float64 { return float64(x.Early) }}, shown},
-		{waiting + "RSS, MiB", late, memory, shown},
-	}}, {beside: rabbit, targets: []target{
-		{"one job at a time, send to receipt, p50, ms", job, endToEnd("p50"), atMost(1, rabbit)},
-		{"one job at a time, send to receipt, p99, ms", job, endToEnd("p99"), atMost(1, rabbit)},
-		{fmt.Sprintf("messages/s, %d workers", shareWorkers), cellOf("share", "share", 1), recordRate, atLeast(5, rabbit)},
-	}}}
-}
-
-func (s *queuesSuite) print(w io.Writer, _ *rows) {
-	fmt.Fprint(w, "One node, 100-byte messages. Millrace and RabbitMQ's quorum queues flush, and RocketMQ does not.\n\n")
 }

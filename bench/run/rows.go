@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"millrace/bench/load/result"
@@ -23,11 +22,16 @@ type row struct {
 	Time    time.Time `json:"time"`
 	// Together is set if another load client was deliberately running at the same time.
 	Together bool `json:"together,omitempty"`
-	// Rising is set if Kafka was still getting faster at the end of the warm-up.
+	// Rising is set if the warm-up reached its time limit before the broker was steady.
 	Rising bool `json:"rising,omitempty"`
-	// Machine and Broker let a plot state its conditions.
-	Machine string `json:"machine,omitempty"`
-	Broker  string `json:"broker,omitempty"`
+	// Failure is set in a row without figures, which stands for a measurement that failed.
+	Failure string `json:"failure,omitempty"`
+	// The following fields let a report state its conditions.
+	Quick    bool   `json:"quick,omitempty"`
+	Machine  string `json:"machine,omitempty"`
+	CPUs     int    `json:"cpus,omitempty"`
+	Broker   string `json:"broker,omitempty"`
+	Settings string `json:"settings,omitempty"`
 	result.Phase
 }
 
@@ -38,38 +42,38 @@ type rows struct {
 	// lenient allows errors in the rows of brokers other than Millrace, for suites in which failing under load is a
 	// result.
 	lenient bool
-	// notes describe the measurements that failed.
-	notes   []string
 	machine string
 }
 
 // newRows creates the file of raw rows for a new run.
 func newRows(dir, name string) (*rows, error) {
+	dir = filepath.Join(dir, time.Now().UTC().Format("20060102T150405Z")+"-"+name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.Create(filepath.Join(dir, time.Now().UTC().Format("20060102T150405Z")+"-"+name+".jsonl"))
+	f, err := os.Create(filepath.Join(dir, "rows.jsonl"))
 	if err != nil {
 		return nil, err
 	}
 	return &rows{file: f}, nil
 }
 
-// readRows returns the rows in a comma-separated list of files.
-func readRows(paths string) (*rows, error) {
+// readRows returns the rows in a file, which must have some.
+func readRows(path string) (*rows, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
 	r := new(rows)
-	for path := range strings.SplitSeq(paths, ",") {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
+	for line := range bytes.Lines(text) {
+		var x row
+		if err := json.Unmarshal(line, &x); err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
 		}
-		for line := range bytes.Lines(text) {
-			var x row
-			if err := json.Unmarshal(line, &x); err != nil {
-				return nil, fmt.Errorf("read %s: %w", path, err)
-			}
-			r.all = append(r.all, x)
-		}
+		r.all = append(r.all, x)
+	}
+	if r.all == nil {
+		return nil, fmt.Errorf("%s has no rows", path)
 	}
 	return r, nil
 }
@@ -90,16 +94,16 @@ func (r *rows) add(x row) error {
 	return nil
 }
 
-// mayFail reports whether the run continues after a failure of the given contender.
+// mayFail reports whether the run continues after a failure of the given contender. A slow disk can overload a Kafka that flushes.
 func (r *rows) mayFail(peer string) bool {
-	return r.lenient && peer != ours
+	return peer == rivalFlushed || r.lenient && peer != ours
 }
 
 // note records a failed measurement and prints it immediately.
-func (r *rows) note(format string, args ...any) {
+func (r *rows) note(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	fmt.Fprintln(os.Stderr, text)
-	r.notes = append(r.notes, text)
+	return r.add(row{Time: time.Now(), Machine: r.machine, Failure: text})
 }
 
 // cell identifies the rows that differ only in their round.
@@ -112,14 +116,6 @@ type cell struct {
 
 func (x row) cell() cell { return cell{x.Scenario, x.Phase.Phase, x.Partitions, x.Setting, x.Peer} }
 
-// cellOf returns a case without a setting or a contender.
-func cellOf(scenario, phase string, partitions int) cell {
-	return cell{scenario, phase, partitions, "", ""}
-}
-
-// in returns the same case with another setting.
-func (c cell) in(setting string) cell { c.setting = setting; return c }
-
 // with returns the same case for another contender.
 func (c cell) with(peer string) cell { c.peer = peer; return c }
 
@@ -128,27 +124,12 @@ func (r *rows) of(c cell) []row {
 	return slices.DeleteFunc(slices.Clone(r.all), func(x row) bool { return x.cell() != c })
 }
 
-// withoutFailedCells returns the rows of the cells in which no round had errors.
-func (r *rows) withoutFailedCells() *rows {
-	failed, rest := r.cells(func(x row) bool { return x.Errors > 0 }), *r
-	rest.all = slices.DeleteFunc(slices.Clone(r.all), func(x row) bool { return slices.Contains(failed, x.cell()) })
-	return &rest
-}
-
-// cells returns the cells that have wanted rows, in order of first appearance, with the contenders of each case
-// adjacent.
-func (r *rows) cells(want func(row) bool) []cell {
-	var out []cell
+// cases returns the cells of a phase without their contenders, in order of first appearance.
+func (r *rows) cases(scenario, phase string) (out []cell) {
 	for _, x := range r.all {
-		if c := x.cell(); want(x) && !slices.Contains(out, c) {
+		if c := x.cell().with(""); c.scenario == scenario && c.phase == phase && !slices.Contains(out, c) {
 			out = append(out, c)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b cell) int { return r.firstOf(a) - r.firstOf(b) })
 	return out
-}
-
-// firstOf returns the index of the first row of a case, for any contender.
-func (r *rows) firstOf(c cell) int {
-	return slices.IndexFunc(r.all, func(x row) bool { return x.cell().with("") == c.with("") })
 }

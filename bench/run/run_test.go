@@ -18,57 +18,13 @@ func TestSpread(t *testing.T) {
 		want   spread
 		text   string
 	}{
-		{nil, spread{}, "0.0"},
-		{[]float64{3}, spread{3, 3, 3}, "3.0"},
-		{[]float64{3, 1, 2}, spread{2, 1, 3}, "2.0 (1.0-3.0)"},
-		{[]float64{4, 1, 2, 3}, spread{2.5, 1, 4}, "2.5 (1.0-4.0)"},
+		{nil, spread{}, "0 ms"},
+		{[]float64{3}, spread{3, 3, 3}, "3 ms"},
+		{[]float64{3, 1, 2}, spread{2, 1, 3}, "2 ms"},
+		{[]float64{4, 1, 2, 3}, spread{2.5, 1, 4}, "2.5 ms"},
 	} {
-		if got := spreadOf(tc.values); got != tc.want || got.format(1) != tc.text {
-			t.Errorf("%v: %+v, %q", tc.values, got, got.format(1))
-		}
-	}
-}
-
-// measured makes rows of a read in which the other broker has figures of 100 and 10, and Millrace's are as given.
-func measured(other string, own result.Phase) *rows {
-	r := &rows{}
-	for peer, x := range map[string]result.Phase{other: {MBPerS: 100, BrokerCPUGB: 10}, ours: own} {
-		x.Phase, x.Partitions = firstPass, bulkPartitions
-		r.all = append(r.all, row{Scenario: singleBulk, Peer: peer, Round: 1, Phase: x})
-	}
-	return r
-}
-
-func TestVerdicts(t *testing.T) {
-	for name, tc := range map[string]struct {
-		rows           *rows
-		judged, missed int
-	}{
-		"on the bound":       {measured(rival, result.Phase{MBPerS: 100, BrokerCPUGB: 10}), 2, 0},
-		"too slow":           {measured(rival, result.Phase{MBPerS: 99, BrokerCPUGB: 10}), 2, 1},
-		"slow and costly":    {measured(rival, result.Phase{MBPerS: 99, BrokerCPUGB: 10.1}), 2, 2},
-		"with errors":        {measured(rival, result.Phase{MBPerS: 100, Errors: 1}), 0, 0},
-		"nothing to compare": {measured(rabbit, result.Phase{}), 0, 0},
-	} {
-		var out bytes.Buffer
-		verdicts := judge(new(workloadsSuite), tc.rows)
-		if got := printVerdicts(&out, verdicts); got != tc.missed || len(verdicts) != tc.judged {
-			t.Errorf("%s: %d of %d missed, want %d of %d:\n%s", name, got, len(verdicts), tc.missed, tc.judged, &out)
-		}
-	}
-}
-
-func TestTablesShowTheRatioToEveryOtherBroker(t *testing.T) {
-	for other, args := range map[string][]string{rival: nil, rivalFlushed: nil, oursBefore: {"--before", os.Args[0]}} {
-		o, err := parseOptions(args)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var out bytes.Buffer
-		o.print(&out, measured(other, result.Phase{MBPerS: 250}))
-		text := strings.Join(strings.Fields(out.String()), " ")
-		if !strings.Contains(text, "millrace "+other+" ratio") || !strings.Contains(text, "MB/s 250 100 2.50") {
-			t.Errorf("the ratio to %s is missing in\n%s", other, &out)
+		if got := spreadOf(tc.values); got != tc.want || withUnit(got.median, "ms") != tc.text {
+			t.Errorf("%v: %+v, %q", tc.values, got, withUnit(got.median, "ms"))
 		}
 	}
 }
@@ -118,17 +74,20 @@ func TestEverySuiteHasOneShortRoundWhenQuick(t *testing.T) {
 	}
 }
 
-func TestOptionalContendersDoNotTakePartByDefault(t *testing.T) {
-	o, err := parseOptions([]string{"workloads"})
+func TestAPlainRunHasEveryLoadAndBeforeReplacesTheOtherContenders(t *testing.T) {
+	o, err := parseOptions(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := namesOf(o.peers, false)
-	if slices.Contains(names, rivalFlushed) || !slices.Contains(names, rival) {
-		t.Errorf("those who take part are %v", names)
+	var names []string
+	for _, sc := range o.scenarios {
+		names = append(names, sc.name)
 	}
-	if o, err = parseOptions([]string{"--peers", "kafka-flushed,millrace"}); err != nil || len(o.peers) != 2 || o.peers[0].program != "kafka" {
-		t.Errorf("those who take part are %+v, %v", o.peers, err)
+	if got := strings.Join(names, " "); got != "keyed rates bulk topics catch-up pause kill" || len(o.peers) != 4 {
+		t.Errorf("%v run %s", namesOf(o.peers), got)
+	}
+	if o, err = parseOptions([]string{"--before", os.Args[0]}); err != nil || !slices.Equal(namesOf(o.peers), []string{ours, oursBefore}) {
+		t.Errorf("options are %+v, %v", o, err)
 	}
 }
 
@@ -173,5 +132,32 @@ func TestEvictedFilesKeepTheirBytes(t *testing.T) {
 	}
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d bytes, %v", len(got), err)
+	}
+}
+
+func TestLenientSuitesAllowErrorsOfOtherBrokers(t *testing.T) {
+	r, err := newRows(t.TempDir(), "topics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.file.Close()
+	r.lenient = true
+	failed := result.Phase{Phase: "warm", Errors: 3, FirstError: "broken"}
+	if err := r.add(row{Peer: rival, Phase: failed}); err != nil {
+		t.Error(err)
+	}
+	if err := r.add(row{Peer: ours, Phase: failed}); err == nil {
+		t.Error("errors of Millrace do not end the run")
+	}
+	if got := strings.Join(r.warnings(), ""); !strings.Contains(got, "2 of 2 phases the client had errors") {
+		t.Errorf("warnings are %q", got)
+	}
+}
+
+func TestCommas(t *testing.T) {
+	for n, want := range map[int]string{1: "1", 999: "999", 1000: "1,000", 10240: "10,240", 1234567: "1,234,567"} {
+		if got := withCommas(n); got != want {
+			t.Errorf("%d is %q, want %q", n, got, want)
+		}
 	}
 }

@@ -2,19 +2,21 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 )
 
 // scenarioTime bounds one scenario, with its warm-ups.
-const scenarioTime = 20 * time.Minute
+const scenarioTime = 2 * time.Hour
 
-// scenario is one step of a suite. One without a name always runs.
+// scenario is one step of a suite.
 type scenario struct {
 	name  string
 	setup setup
-	// peers are the contenders that take part, unless they run side by side or in turn.
+	// peers are the contenders that take part. The build of --before always does.
 	peers   []string
 	measure func(context.Context, *nodes) error
 }
@@ -23,10 +25,9 @@ type scenario struct {
 type setup int
 
 const (
-	sideBySide  setup = iota // all contenders run until the benchmark ends; a suite has no other setup beside this one
-	warmCluster              // has carried load, so that the JVM has compiled its hot code
+	warmCluster setup = iota // has carried load, so that the JVM has compiled its hot code
 	singleNode
-	nodesInTurn         // a single node of each contender; a suite has no other setups beside this one and the following
+	nodesInTurn         // a single node of each contender
 	uncachedNodesInTurn // the same without Millrace's cache of recent data, which evict cannot empty
 	clustersInTurn      // a cluster of each contender
 )
@@ -40,73 +41,72 @@ type bench struct {
 	topics int
 }
 
-// run measures the scenarios for all contenders at once, or for one contender at a time.
-func (b *bench) run(ctx context.Context) error {
-	if b.o.sideBySide() {
-		for i, c := range b.o.peers {
-			p := b.o.newPeer(i, c)
-			b.peers = append(b.peers, p)
-			if p.renewed {
-				continue // each measurement starts it
-			}
-			if err := b.o.start(ctx, p); err != nil {
-				return err
-			}
+// run measures each series of scenarios with the same setup, for all contenders in turn or for one at a time.
+func (b *bench) run(ctx context.Context) (err error) {
+	for rest := b.o.scenarios; len(rest) > 0; {
+		n, together := 1, 1
+		for n < len(rest) && rest[n].setup == rest[0].setup {
+			n++
 		}
-		return b.runScenarios(ctx, contender{})
-	}
-	if b.o.inTurn() {
-		b.runInTurn(ctx)
-		return b.failure(ctx)
-	}
-	for _, c := range b.o.peers {
-		if err := b.runScenarios(ctx, c); err != nil {
-			return err
+		if rest[0].setup.inTurn() {
+			together = len(b.o.peers)
 		}
+		for contenders := range slices.Chunk(b.o.peers, together) {
+			err = errors.Join(err, b.runSeries(ctx, rest[:n], contenders))
+		}
+		rest = rest[n:]
 	}
-	return b.failure(ctx)
+	if ctx.Err() != nil {
+		return errors.Join(ctx.Err(), b.rows.note("the run was interrupted"))
+	}
+	return err
 }
 
-// failure returns an error if a scenario has failed or the run was canceled.
-func (b *bench) failure(ctx context.Context) error {
-	if n := len(b.rows.notes); n > 0 {
-		return fmt.Errorf("failed scenarios: %d", n)
+// runSeries keeps the brokers from one scenario to the next, so that they stay warm. After a failure it continues on new ones.
+func (b *bench) runSeries(ctx context.Context, series []scenario, contenders []contender) (failures error) {
+	clusters := make([]*nodes, len(contenders))
+	for i := range clusters {
+		clusters[i] = &nodes{bench: b, position: i}
+		defer clusters[i].discard()
 	}
-	return ctx.Err()
-}
-
-// runScenarios ends at a failure of brokers that run side by side. Otherwise it continues on a new cluster of c.
-func (b *bench) runScenarios(ctx context.Context, c contender) error {
-	n := &nodes{bench: b}
-	defer n.discard()
-	for _, sc := range b.o.scenarios {
-		if sc.setup == sideBySide {
-			if err := sc.measure(ctx, n); err != nil {
-				return err
-			}
-		} else if slices.Contains(sc.peers, c.name) && ctx.Err() == nil {
-			if err := n.runScenario(ctx, c, sc); err != nil && ctx.Err() == nil {
-				b.rows.note("%s: failed to measure %s: %v; node logs: %s", sc.name, c.name, err, n.saveLogs(sc.name))
-				n.discard()
-			}
+	for _, sc := range series {
+		err := b.runScenario(ctx, sc, contenders, clusters)
+		if err == nil || ctx.Err() != nil {
+			continue
 		}
+		for _, n := range clusters {
+			fmt.Fprintln(os.Stderr, "node logs:", n.saveLogs(sc.name))
+			n.discard()
+		}
+		err = fmt.Errorf("failed to measure %s of %v: %w", sc.name, namesOf(contenders), err)
+		failures = errors.Join(failures, err, b.rows.note("%v", err))
 	}
-	return nil
+	return failures
 }
 
-func (n *nodes) runScenario(ctx context.Context, c contender, sc scenario) error {
+// runScenario measures with the contenders of the scenario as b.peers, and stops the others.
+func (b *bench) runScenario(ctx context.Context, sc scenario, contenders []contender, clusters []*nodes) error {
 	ctx, cancel := context.WithTimeout(ctx, scenarioTime)
 	defer cancel()
-	if n.peer == nil || n.setup != sc.setup {
-		n.discard()
-		if err := n.start(ctx, c, sc.setup); err != nil {
-			return err
+	b.peers = nil
+	for i, c := range contenders {
+		n := clusters[i]
+		if takesPart := slices.Contains(sc.peers, c.name) || c.name == oursBefore; !takesPart {
+			n.discard()
+			continue
 		}
-		if sc.setup == warmCluster {
-			if err := n.warmWith(ctx, replicated("produce", 16, recordsOf(2*n.o.warmGB, recordBytes))); err != nil {
+		if n.peer == nil {
+			if err := n.start(ctx, c, sc.setup); err != nil {
 				return err
 			}
 		}
+		if err := n.identify(ctx); err != nil {
+			return err
+		}
+		b.peers = append(b.peers, n.peer)
 	}
-	return sc.measure(ctx, n)
+	if b.peers == nil {
+		return nil
+	}
+	return sc.measure(ctx, clusters[0])
 }

@@ -21,48 +21,19 @@ func spreadOf(values []float64) spread {
 	return spread{m, s[0], s[len(s)-1]}
 }
 
-func (s spread) format(places int) string {
-	if s.low == s.high {
-		return fmt.Sprintf("%.*f", places, s.median)
+// withUnit formats a value with three significant digits, or as a whole number if it has more.
+func withUnit(v float64, unit string) string {
+	if v < 100 {
+		return fmt.Sprintf("%.3g %s", v, unit)
 	}
-	return fmt.Sprintf("%.*f (%.*f-%.*f)", places, s.median, places, s.low, places, s.high)
+	return withCommas(int(v+0.5)) + " " + unit
 }
 
-// spread returns the spread of one figure over the rows of a cell. ok is false if the cell has no rows.
-func (r *rows) spread(c cell, figure func(row) float64) (s spread, ok bool) {
-	var values []float64
-	for _, x := range r.of(c) {
-		values = append(values, figure(x))
+// withCommas formats 10000 as 10,000.
+func withCommas(n int) string {
+	s := fmt.Sprint(n)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
 	}
-	return spreadOf(values), len(values) > 0
+	return s
 }
-
-// figure is a value of a row and its format. Tables with columns use places, and lines of text use unit.
-type figure struct {
-	of     func(row) float64
-	places int
-	unit   string
-}
-
-// The figures that several suites have targets for.
-var (
-	throughput = figure{mbPerS, 0, "MB/s"}
-	cpuCost    = figure{cpuPerGB, 2, "broker CPU s/GB"}
-	recordRate = figure{of: func(x row) float64 { return x.RecordsPerS }}
-	memory     = figure{of: rssMiB}
-	publishP99 = figure{publishMs("p99"), 2, "ms"}
-)
-
-func endToEnd(q string) figure { return figure{endToEndMs(q), 2, "ms"} }
-
-// to returns the figure with another number of decimal places.
-func (f figure) to(places int) figure { f.places = places; return f }
-
-func mbPerS(x row) float64    { return x.MBPerS }
-func cpuPerGB(x row) float64  { return x.BrokerCPUGB }
-func userPerGB(x row) float64 { return x.BrokerUserS / max(x.GB(), 1e-9) }
-func sysPerGB(x row) float64  { return x.BrokerSysS / max(x.GB(), 1e-9) }
-func rssMiB(x row) float64    { return x.BrokerRSSMiB }
-
-func publishMs(q string) func(row) float64  { return func(x row) float64 { return x.LatencyMs[q] } }
-func endToEndMs(q string) func(row) float64 { return func(x row) float64 { return x.E2EMs[q] } }

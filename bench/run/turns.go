@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,53 +19,11 @@ func (s setup) inTurn() bool {
 	return s == nodesInTurn || s == uncachedNodesInTurn || s == clustersInTurn
 }
 
-// runInTurn measures each scenario with all contenders as b.peers. After a failure it continues on new brokers.
-func (b *bench) runInTurn(ctx context.Context) {
-	var running []*nodes
-	discard := func() {
-		for _, n := range running {
-			n.discard()
-		}
-		running, b.peers = nil, nil
-	}
-	defer discard()
-	measure := func(sc scenario) error {
-		ctx, cancel := context.WithTimeout(ctx, scenarioTime)
-		defer cancel()
-		for i := len(running); i < len(b.o.peers); i++ {
-			n := &nodes{bench: b, position: i}
-			running = append(running, n)
-			if err := n.start(ctx, b.o.peers[i], sc.setup); err != nil {
-				return err
-			}
-			if err := n.identify(ctx); err != nil {
-				return err
-			}
-			b.peers = append(b.peers, n.peer)
-		}
-		return sc.measure(ctx, &nodes{bench: b})
-	}
-	for _, sc := range b.o.scenarios {
-		if running != nil && running[0].setup != sc.setup {
-			discard()
-		}
-		err := measure(sc)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			var logs []string
-			for _, n := range running {
-				logs = append(logs, n.saveLogs(sc.name))
-			}
-			b.rows.note("failed to measure %s: %v; node logs: %v", sc.name, err, logs)
-			discard()
-		}
-	}
-}
-
 // identify asks the first node for the name and version of the product.
 func (n *nodes) identify(ctx context.Context) error {
+	if n.client != kafkaClient {
+		return nil
+	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.addrOf(1, 0)))
 	if err != nil {
 		return err
@@ -74,7 +34,21 @@ func (n *nodes) identify(ctx context.Context) error {
 		return fmt.Errorf("identify %s: %w", n.name, err)
 	}
 	n.product = cluster.Name()
+	if n.program == ours {
+		n.product += " with " + engineOf(n.processes[0].PID())
+	}
 	return nil
+}
+
+// engineOf returns the engine that a node really uses. Millrace falls back to pwritev2 where the kernel refuses io_uring.
+func engineOf(pid int) string {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	for _, path := range descriptors {
+		if target, _ := os.Readlink(path); target == "anon_inode:[io_uring]" {
+			return "io_uring"
+		}
+	}
+	return "pwritev2"
 }
 
 // awaitIdle waits a few seconds at most until the brokers that run side by side use little CPU time. A JVM goes on

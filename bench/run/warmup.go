@@ -13,12 +13,14 @@ const (
 	// significantGain is the factor by which a speed must exceed its earlier best to count as rising.
 	significantGain = 1.05
 	// steadyPasses is how many passes in a row must be without such a gain. A single one may be slow by chance.
-	steadyPasses = 2
+	steadyPasses = 3
+	// nativePasses is the warm-up of Millrace, which only has to allocate its memory.
+	nativePasses = 2
 )
 
 // progress follows the speeds of a broker through the passes of a warm-up.
 type progress struct {
-	best   map[string]float64 // by phase
+	best   map[string]float64 // by phase, at the last gain, so that small gains add up
 	steady int                // passes since the last gain
 }
 
@@ -34,33 +36,26 @@ func (p *progress) add(pass []result.Phase) {
 			speed = 1 / x.LatencyMs["p50"]
 		}
 		if speed > significantGain*p.best[x.Phase] {
-			p.steady = 0
+			p.best[x.Phase], p.steady = speed, 0
 		}
-		p.best[x.Phase] = max(p.best[x.Phase], speed)
 	}
 }
 
-// warmUntilSteady repeats the phases on all peers in turn until Kafka stops getting faster, but begins no pass after the
-// limit. All peers get the same passes, because their use of memory depends on the load that they have carried. rising
-// reports that the last pass was still a gain.
-func (b *bench) warmUntilSteady(ctx context.Context, limit time.Duration, peers []*peer, t trial) (rising bool, err error) {
-	var kafka progress
-	for pass, began := 1, time.Now(); kafka.steady < steadyPasses && time.Since(began) < limit; pass++ {
-		var kafkaPass []result.Phase
-		for _, p := range peers {
-			err := b.measure(ctx, p, trial{phases: t.warm}, func(x result.Phase) error {
-				fmt.Fprintf(os.Stderr, "%s, warm-up %d, %s: %s\n", t.scenario, pass, p.name, brief(x))
-				if p.name == rival {
-					kafkaPass = append(kafkaPass, x)
-				}
-				return nil
-			})
-			if err != nil {
-				return false, err
-			}
+// warmUntilSteady repeats t.warm until the broker stops getting faster. It reports false if the time limit came first.
+func (b *bench) warmUntilSteady(ctx context.Context, limit time.Duration, p *peer, t trial) (steady bool, err error) {
+	var speeds progress
+	for pass, began := 1, time.Now(); !steady && time.Since(began) < limit; pass++ {
+		var phases []result.Phase
+		err := b.measure(ctx, p, trial{phases: t.warm}, func(x result.Phase) error {
+			fmt.Fprintf(os.Stderr, "%s, warm-up %d, %s: %s\n", t.scenario, pass, p.name, brief(x))
+			phases = append(phases, x)
+			return nil
+		})
+		if err != nil {
+			return false, err
 		}
-		kafka.add(kafkaPass)
-		rising = kafka.steady == 0
+		speeds.add(phases)
+		steady = speeds.steady == steadyPasses || p.program == ours && pass == nativePasses
 	}
-	return rising, nil
+	return steady, nil
 }

@@ -9,23 +9,26 @@ import (
 	"millrace/bench/load/result"
 )
 
-func TestAllBrokersAreWarmedUpUntilKafkaStopsGettingFaster(t *testing.T) {
+func TestKafkaIsWarmedUpUntilItStopsGettingFaster(t *testing.T) {
 	b, _ := recorder(t)
-	// The nth call that produces reports the nth rate. Kafka's are the even ones, and its third pass is slow by chance.
+	// The nth call that produces reports the nth rate. The third pass is slow by chance, and two small gains add up in the sixth.
 	script := `#!/bin/sh
 case "$*" in *'--mode delete'*) exit ;; esac
 echo >>"$0.calls"
-set -- 1 100 2 200 3 150 4 300 5 310 6 305 7 999
+set -- 100 200 150 300 310 320 315 321 322 999
 shift $(($(wc -l <"$0.calls") - 1))
 echo "{\"phase\":\"produce\",\"size\":1,\"records_per_s\":$1}"
 `
 	if err := os.WriteFile(b.o.program("loadgen"), []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	peers := []*peer{{contender: contender{name: ours}, dir: b.o.dir}, {contender: contender{name: rival}, dir: b.o.dir}}
-	rising, err := b.warmUntilSteady(t.Context(), time.Hour, peers, trial{warm: phasesOf(work{}, "produce")})
-	if err != nil || rising || b.topics != 12 || len(b.rows.all) != 0 {
-		t.Errorf("got %d passes, %d rows, rising=%t and the error %v; want six passes of each broker", b.topics, len(b.rows.all), rising, err)
+	p, warm := b.o.newPeer(0, the(rivalFlushed)[0]), trial{warm: phasesOf(work{}, "produce")}
+	if steady, err := b.warmUntilSteady(t.Context(), 0, p, warm); steady || err != nil {
+		t.Errorf("without time, got steady=%t and the error %v", steady, err)
+	}
+	steady, err := b.warmUntilSteady(t.Context(), time.Hour, p, warm)
+	if err != nil || !steady || b.topics != 9 || len(b.rows.all) != 0 {
+		t.Errorf("got %d passes, %d rows, steady=%t and the error %v; want nine passes", b.topics, len(b.rows.all), steady, err)
 	}
 }
 

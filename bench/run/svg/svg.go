@@ -7,74 +7,54 @@ import (
 	"strings"
 )
 
-// Figure is a grid of panels, with a legend above it and paragraphs of notes below it.
+// Figure is a grid of panels, with paragraphs of notes below it.
 type Figure struct {
-	// Legend names the first and the second bar of every pair.
-	Legend [2]string
 	Panels []Panel
 	Notes  []string
 }
 
 // Panel is a set of bars on one linear scale, which begins at zero.
 type Panel struct {
-	Title string
-	Pairs []Pair
+	Title, Subtitle string
+	Bars            []Bar
 }
-
-// Pair compares its first bar with its second.
-type Pair struct {
-	Name    string
-	Bars    [2]Bar
-	Verdict string
-	Outcome Outcome
-}
-
-// Outcome selects the color of a verdict.
-type Outcome string
-
-// The outcomes for the first bar of a pair.
-const (
-	Win  Outcome = "win"
-	Tie  Outcome = "tie"
-	Loss Outcome = "loss"
-)
 
 // Bar is a value with its range.
 type Bar struct {
 	Value, Low, High float64
-	Text             string
+	Name, Text       string
+	Highlighted      bool
 }
 
 // Lengths in pixels.
 const (
-	width       = 480
-	margin      = 12
-	gap         = 16
+	width       = 840
+	margin      = 16
+	gap         = 32
 	columns     = 2
 	columnWidth = (width - 2*margin + gap) / columns
-	nameWidth   = 88
-	valueWidth  = 40
+	nameWidth   = 116
+	valueWidth  = 108
 	barWidth    = columnWidth - gap - nameWidth - valueWidth
 	barHeight   = 11
-	titleHeight = 19
-	pairHeight  = 32
+	titleHeight = 38
+	rowHeight   = 18
 	lineHeight  = 13
 )
 
 // lineCharacters is the length of a line of notes that fits the width even in a wide font.
-const lineCharacters = 84
+const lineCharacters = 145
 
 // longestRange limits a panel's scale to this multiple of its largest value, so that one outlier does not shrink all bars.
 const longestRange = 1.5
 
 const style = `<style>
-text { font: 11px system-ui, -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1b222b }
-.title { font-size: 12px; font-weight: 600 } .note { font-size: 10px; fill: #4d5763 } .value { text-anchor: end }
-.win, .tie, .loss { font-weight: 600 } .win { fill: #116b36 } .loss { fill: #c62828 }
-.card { fill: #fff; stroke: #d8dee4 } .bar0 { fill: #0b93a5 } .bar1 { fill: #b4bdc7 } .range { stroke: #1b222b; fill: none }
+text { font: 12px system-ui, -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill: #1b222b }
+.title { font-size: 13px; font-weight: 600 } .note { font-size: 10px; fill: #4d5763 } .value { text-anchor: end }
+.card { fill: #fff; stroke: #d8dee4 } .highlighted { fill: #0b93a5 } .plain { fill: #b4bdc7 } .range { stroke: #1b222b; fill: none }
 @media (prefers-color-scheme: dark) {
-  text { fill: #e4e8ed } .note { fill: #a5afba } .win { fill: #5fd08a } .loss { fill: #ff8078 }
-  .card { fill: #151c23; stroke: #303a45 } .bar0 { fill: #2aa9ba } .bar1 { fill: #5b6875 } .range { stroke: #e4e8ed }
+  text { fill: #e4e8ed } .note { fill: #a5afba }
+  .card { fill: #151c23; stroke: #303a45 } .highlighted { fill: #2aa9ba } .plain { fill: #5b6875 } .range { stroke: #e4e8ed }
 }
 </style>
 `
@@ -85,27 +65,17 @@ func (c *canvas) text(x, y float64, class, text string) {
 	fmt.Fprintf(c, `<text x="%.1f" y="%.1f" class="%s">%s</text>`+"\n", x, y, class, html.EscapeString(text))
 }
 
-// bar draws a rectangle in the color of the first or the second bar of a pair.
-func (c *canvas) bar(which int, x, y, length float64) {
-	fmt.Fprintf(c, `<rect class="bar%d" x="%.1f" y="%.1f" width="%.1f" height="%d" rx="1"/>`+"\n", which, x, y, length, barHeight)
-}
-
 // Draw returns the image.
 func (f Figure) Draw() []byte {
 	var c canvas
-	for i, name := range f.Legend {
-		x := float64(margin + i*columnWidth)
-		c.bar(i, x, margin, barHeight)
-		c.text(x+barHeight+5, margin+10, "", name)
-	}
-	bottom := float64(margin + 2*barHeight)
+	bottom := float64(margin)
 	top := bottom
 	for i, p := range f.Panels {
 		if i%columns == 0 {
 			top = bottom
 		}
 		c.panel(p, float64(margin+i%columns*columnWidth), top)
-		bottom = max(bottom, top+float64(titleHeight+len(p.Pairs)*pairHeight+4))
+		bottom = max(bottom, top+float64(titleHeight+len(p.Bars)*rowHeight+14))
 	}
 	for _, note := range f.Notes {
 		for _, line := range wrap(note) {
@@ -121,31 +91,31 @@ func (f Figure) Draw() []byte {
 
 func (c *canvas) panel(p Panel, x, y float64) {
 	c.text(x, y+12, "title", p.Title)
+	c.text(x, y+28, "note", p.Subtitle)
 	largest, highest := 1e-9, 1e-9
-	for _, pair := range p.Pairs {
-		for _, b := range pair.Bars {
-			largest, highest = max(largest, b.Value), max(highest, b.High)
-		}
+	for _, b := range p.Bars {
+		largest, highest = max(largest, b.Value), max(highest, b.High)
 	}
 	most, zero := min(highest, longestRange*largest), x+nameWidth
 	at := func(v float64) float64 { return zero + min(v, most)/most*barWidth }
 	y += titleHeight
-	for _, pair := range p.Pairs {
-		c.text(x, y+10, string(pair.Outcome), pair.Verdict) // beside the bar that it describes
-		c.text(x, y+22, "", pair.Name)
-		for i, b := range pair.Bars {
-			top := y + float64(i*(barHeight+2))
-			c.bar(i, zero, top, max(at(b.Value)-zero, 1))
-			end := "m0 -2.5v5"
-			if b.High > most {
-				end = "m-3 -2.5l3 2.5l-3 2.5" // an arrow: the range goes on
-			}
-			if b.Low < b.High {
-				fmt.Fprintf(c, `<path class="range" d="M%.1f %.1fv5m0 -2.5H%.1f%s"/>`+"\n", at(b.Low), top+3, at(b.High), end)
-			}
-			c.text(zero+barWidth+valueWidth, top+10, "value", b.Text)
+	for _, b := range p.Bars {
+		class := "plain"
+		if b.Highlighted {
+			class = "highlighted"
 		}
-		y += pairHeight
+		c.text(x, y+10, "", b.Name)
+		fmt.Fprintf(c, `<rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%d"/>`+"\n",
+			class, zero, y, max(at(b.Value)-zero, 1), barHeight)
+		end := "m0 -2.5v5"
+		if b.High > most {
+			end = "m-3 -2.5l3 2.5l-3 2.5" // an arrow: the range goes on
+		}
+		if b.Low < b.High {
+			fmt.Fprintf(c, `<path class="range" d="M%.1f %.1fv5m0 -2.5H%.1f%s"/>`+"\n", at(b.Low), y+3, at(b.High), end)
+		}
+		c.text(zero+barWidth+valueWidth, y+10, "value", b.Text)
+		y += rowHeight
 	}
 }
 
