@@ -169,7 +169,7 @@ define test.upgrade
 $(if $(OLD_BIN),,$(if $(FROM),$(build-from),$(error there is no tag to upgrade from; set FROM=COMMIT or OLD_BIN=PATH)))
 $(call need,faults) && $(RUN_SUITE) cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 endef
-##   grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
+##   grow: grow and shrink a cluster under load with the tutorial's commands; then again with kills during the moves
 test.grow = $(RUN_SUITE) grow $(ARGS)
 ##   site-loss: kill one of two mirrored clusters under load, fail over and fail back, with kills meanwhile (replay: ARGS="--seed N")
 test.site-loss = $(RUN_SUITE) site-loss $(ARGS)

@@ -132,7 +132,7 @@ func TestTheExamplesOfTheCommandLineDocumentWork(t *testing.T) {
 	t.Parallel()
 	sh := shellWithBroker(t)
 	all := codeBlocks(t, "docs/cli.md", "# The command line", "sh")
-	secured := codeBlocks(t, "docs/cli.md", "## Manage users, rights and quotas", "sh") // run with the README's secure set-up
+	secured := codeBlocks(t, "docs/cli.md", "## Manage users, rights and quotas", "sh") // run with the tutorial's secure set-up
 	for _, script := range all[:len(all)-len(secured)] {
 		sh.run(script)
 	}

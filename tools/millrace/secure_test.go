@@ -96,13 +96,13 @@ func (c *secureCluster) checkConsole() {
 	}
 }
 
-func TestTheSecureSetUpOfTheReadmeWorks(t *testing.T) {
+func TestTheSecureSetUpOfTheTutorialWorks(t *testing.T) {
 	t.Parallel()
 	c := &secureCluster{shell: newShell(t), network: fmt.Sprintf("127.%d.%d.", 1+rand.N(250), rand.N(250))}
 	c.env = append(c.env, "XDG_CONFIG_HOME="+t.TempDir())
-	steps := c.steps("README.md", "## Run it securely on three machines")
+	steps := c.steps("docs/first-cluster.md", "## Run it securely on three machines")
 	if len(steps) != 3 {
-		t.Fatalf("the test knows three steps, and the README has %d", len(steps))
+		t.Fatalf("the test knows three steps, and the tutorial has %d", len(steps))
 	}
 	c.run(steps[0])
 	for id := 1; id <= 3; id++ {

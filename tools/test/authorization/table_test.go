@@ -263,11 +263,11 @@ func linesNotIn(lines, others []string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(others, line) }), "\n")
 }
 
-func TestEveryAPIOfKafkaIsServedOrNamedInTheREADME(t *testing.T) {
-	served, readme := startMillrace(t).announcedAPIs(), readFile(t, "../../../README.md")
+func TestEveryAPIOfKafkaIsServedOrNamedAmongTheLimits(t *testing.T) {
+	served, limits := startMillrace(t).announcedAPIs(), readFile(t, "../../../docs/limits.md")
 	for _, name := range strings.Fields(readFile(t, kafkaAPIsFile)) {
-		if !slices.Contains(served, name) && !strings.Contains(readme, name) {
-			t.Errorf("Kafka announces %s, which Millrace does not serve and the README does not name", name)
+		if !slices.Contains(served, name) && !strings.Contains(limits, name) {
+			t.Errorf("Kafka announces %s, which Millrace does not serve and docs/limits.md does not name", name)
 		}
 	}
 }

@@ -198,7 +198,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	return c.security.admitWorkload(ctx, c)
 }
 
-// grow forms the cluster with the commands of the README.
+// grow forms the cluster with the commands of the tutorial.
 func (c *cluster) grow(ctx context.Context) error {
 	commandsAfter := map[int32][]string{
 		1: {"topic create events"},

@@ -57,7 +57,7 @@ func (j job) choices(o options) (c choices, leftOut []string) {
 	for _, t := range topologies {
 		switch {
 		case o.topology != "" && t.name != o.topology, o.everything && t != threeNodes:
-		case t.grown && (!j.Namespaces || o.secure): // the README's commands give a node one plaintext port
+		case t.grown && (!j.Namespaces || o.secure): // the tutorial's commands give a node one plaintext port
 			leftOut = append(leftOut, "topology "+t.name)
 		default:
 			c.topologies = append(c.topologies, t)

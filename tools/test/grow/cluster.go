@@ -18,7 +18,7 @@ import (
 
 var readyBanner = regexp.MustCompile(`, node (\d+), ready in `)
 
-// cluster is the nodes that have been started and not been drained. The README's commands start them.
+// cluster is the nodes that have been started and not been drained. The tutorial's commands start them.
 type cluster struct {
 	rig.Cluster
 	draining *rig.Broker // the node that is expected to exit, or nil

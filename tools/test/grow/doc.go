@@ -1,7 +1,7 @@
-// Package grow runs the section "Grow it" of the README with real processes under load. `make test SUITE=grow` runs it from the
+// Package grow runs the section "Grow it" of docs/first-cluster.md with real processes under load. `make test SUITE=grow` runs it from the
 // root of the repository.
 //
-// It starts the node of `make run` and a rig.Workload, and then executes the README's commands one by one. Only the ports
+// It starts the node of `make run` and a rig.Workload, and then executes the tutorial's commands one by one. Only the ports
 // are changed. Each command must succeed at the first attempt. The program checks that:
 //
 //   - the cluster has five brokers at its largest, all with replicas of the workload's topic;

@@ -54,7 +54,7 @@ func run(ctx context.Context, o options) error {
 	})
 }
 
-// enter makes a new working directory, in which the README's relative paths work. It is also the nodes' state directory.
+// enter makes a new working directory, in which the tutorial's relative paths work. It is also the nodes' state directory.
 func enter(dir, binary string) error {
 	if err := os.MkdirAll(filepath.Join(dir, "bin"), 0o755); err != nil {
 		return err

@@ -81,7 +81,7 @@ func (t *trial) execute(ctx context.Context, command string) error {
 	verb, ok := strings.CutPrefix(command, "bin/millrace ")
 	switch {
 	case !ok:
-		return errors.New("the README may need no program but bin/millrace")
+		return errors.New("the tutorial may need no program but bin/millrace")
 	case strings.HasPrefix(verb, "serve "):
 		return t.cluster.add(ctx, command)
 	case strings.HasPrefix(verb, "cluster drain "):

@@ -24,7 +24,7 @@ def checked_load(c, topic):
 
 
 def by_hand(c):
-    """The README's secured cluster, and a cluster without security."""
+    """The tutorial's secured cluster, and a cluster without security."""
     c.erase()
     for machine in c.machines:
         machine.receive(c.new_deb)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[4]
 # A page with a heading counts only in that section.
-PAGES = ["README.md#Run it securely on three machines", "OPERATIONS.md"] + [
+PAGES = ["docs/first-cluster.md#Run it securely on three machines", "OPERATIONS.md"] + [
     f"docs/{name}.md"
     for name in "cluster growing security production-checklist profiling benchmarking sizing quotas bare-metal".split()]
 # Code within a sentence is a command if it is a program's name with arguments. Other code of several words, such as a message,

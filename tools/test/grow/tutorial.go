@@ -19,7 +19,7 @@ var (
 	address    = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 )
 
-// script is what a reader of the README enters, with free ports in the place of the README's.
+// script is what a reader of the tutorial enters, with free ports in the place of the tutorial's.
 type script struct {
 	first    string // the command of `make run`
 	commands []string
@@ -28,11 +28,11 @@ type script struct {
 }
 
 func readScript() (s script, err error) {
-	readme, err := os.ReadFile("README.md")
+	page, err := os.ReadFile("docs/first-cluster.md")
 	if err != nil {
 		return s, err
 	}
-	_, section, _ := strings.Cut(string(readme), "\n## Grow it\n")
+	_, section, _ := strings.Cut(string(page), "\n## Grow it\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 
 	free := map[string]*string{}
@@ -60,7 +60,7 @@ func readScript() (s script, err error) {
 		}
 	}
 	if len(s.commands) == 0 {
-		return s, errors.New(`README.md has no commands under "Grow it"`)
+		return s, errors.New(`docs/first-cluster.md has no commands under "Grow it"`)
 	}
 
 	printed, err := exec.Command("make", "--just-print", "--no-print-directory", "--old-file=build", "run",
