@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -10,13 +9,6 @@ import (
 )
 
 type offsets = records.Offsets
-
-// listOffsets is records.ListOffsets within the session's timeout.
-func (s *session) listOffsets(q records.OffsetQuery, timestamp int64) (offsets, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-	return records.ListOffsets(ctx, s.client, q, timestamp)
-}
 
 // logRangeOf looks up a topic and returns the range of the wanted partitions, or of all if none is wanted. It fails at once
 // if one of them is offline.

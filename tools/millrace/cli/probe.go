@@ -23,7 +23,7 @@ func (c *consumer) hasRecords(s *session, t admin.Topic, partition int32, offset
 		}, fetched, kgo.DefaultDecompressor(), nil)
 		switch {
 		case errors.Is(p.Err, kerr.OffsetOutOfRange):
-			starts, err := s.listOffsets(records.OffsetQuery{Topic: t.Name, Partitions: []int32{partition}}, records.Earliest)
+			starts, err := records.ListOffsets(s.ctx, s.client, records.OffsetQuery{Topic: t.Name, Partitions: []int32{partition}}, records.Earliest)
 			if next = starts[partition]; err != nil || next <= offset {
 				return false, cmp.Or(err, p.Err)
 			}
