@@ -214,9 +214,9 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 }
 
 func (v *bench) measure(s *session, t suite.Target) (suite.Result, error) {
-	p := benchProgress{s: s, label: t.Label, recordBytes: v.plan.RecordBytes}
+	p := benchProgress{s: s, label: t.Label, recordBytes: v.plan.RecordBytes, bar: &progress{}}
 	r, err := suite.Run(s.ctx, t, v.plan, p.update)
-	p.clear()
+	p.bar.clear()
 	r.Client.Version = cmp.Or(v.cmd.Root().Version, "millrace")
 	if left, ok := errors.AsType[*suite.LeftTopicError](err); ok {
 		s.notef("Failed to delete the topic: %v\nDelete it from %s with `millrace topic delete %s`.", left.Cause, t.Cluster.Address, left.Topic)
@@ -247,7 +247,7 @@ type benchProgress struct {
 func (p *benchProgress) update(x suite.Progress) {
 	title := p.label + ", " + x.Step
 	if x.Elapsed == 0 {
-		p.clear()
+		p.bar.clear()
 		p.bar, p.printed = p.s.progress(x.Step), 0
 		p.s.notef("%s: started", title)
 		return
@@ -258,11 +258,5 @@ func (p *benchProgress) update(x suite.Progress) {
 	if !isTerminal(p.s.errOut) && x.Elapsed-p.printed >= lineInterval {
 		p.printed = x.Elapsed
 		p.s.notef("%s: %.0f%%  %s", title, 100*x.Fraction, detail)
-	}
-}
-
-func (p *benchProgress) clear() {
-	if p.bar != nil {
-		p.bar.clear()
 	}
 }

@@ -100,10 +100,10 @@ func (s *session) readConnection(cmd *cobra.Command) (c connection, err error) {
 	if err != nil {
 		return c, err
 	}
-	if profile == "" || c.brokers == nil { // a variable left in the shell must not redirect --profile to another cluster
+	if profile == "" || len(c.brokers) == 0 { // a variable left in the shell must not redirect --profile to another cluster
 		brokers = cmp.Or(brokers, os.Getenv(brokersVariable))
 	}
-	if brokers != "" || c.brokers == nil {
+	if brokers != "" || len(c.brokers) == 0 {
 		c.brokers = splitBrokers(cmp.Or(brokers, defaultBrokers))
 	}
 	if err := c.applyTLSFlags(cmd); err != nil {

@@ -68,17 +68,15 @@ func printGroup(s *session, g *admin.Group, waiting []queues.WaitingDeadLetters)
 	for t, m := range sectionOf(s, g.Members, "MEMBER", "CLIENT", "HOST") {
 		t.row(m.ID, m.Client, m.Host)
 	}
-	if len(g.Partitions) > 0 {
-		position, member := "COMMITTED", "MEMBER"
-		if g.Type == admin.ShareGroup {
-			position, member = "START", "MEMBERS"
-		}
-		for t, p := range sectionOf(s, g.Partitions, "TOPIC", "PARTITION", position, "END", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", member) {
-			behind, lastCommit, catchUp := timingCells(p.Timing)
-			t.row(p.Topic, p.Partition, p.Committed, p.End, p.Lag, behind, lastCommit, catchUp, strings.Join(p.Members, ","))
-		}
-		printStuck(s, g)
+	position, member := "COMMITTED", "MEMBER"
+	if g.Type == admin.ShareGroup {
+		position, member = "START", "MEMBERS"
 	}
+	for t, p := range sectionOf(s, g.Partitions, "TOPIC", "PARTITION", position, "END", "LAG", "BEHIND", "LAST-COMMIT", "CATCH-UP", member) {
+		behind, lastCommit, catchUp := timingCells(p.Timing)
+		t.row(p.Topic, p.Partition, p.Committed, p.End, p.Lag, behind, lastCommit, catchUp, strings.Join(p.Members, ","))
+	}
+	printStuck(s, g)
 	printBeyondEnd(s, g)
 }
 

@@ -195,11 +195,9 @@ func convert[T, R any](items []T, f func(T) R) []R {
 	return converted
 }
 
-// sortedIDs returns a sorted copy that is never null in JSON.
+// sortedIDs returns a sorted copy.
 func sortedIDs(ids []int32) []int32 {
-	sorted := append([]int32{}, ids...)
-	slices.Sort(sorted)
-	return sorted
+	return slices.Sorted(slices.Values(ids))
 }
 
 type optional = display.Optional

@@ -73,9 +73,7 @@ func loadProfile(nameOrFile string) (connection, error) {
 
 // parseConnection ignores the keys that do not concern the connection, since the file may be an application's.
 func parseConnection(props map[string]string) (c connection, err error) {
-	if brokers := splitBrokers(props["bootstrap.servers"]); len(brokers) > 0 {
-		c.brokers = brokers
-	}
+	c.brokers = splitBrokers(props["bootstrap.servers"])
 	c.tls, c.login, err = clientlogin.Parse(props)
 	return c, err
 }
