@@ -85,8 +85,8 @@ func parseConnectionFilters(args []string) (q connections.Query, err error) {
 }
 
 func printClientConnections(s *session, found connections.Listing) {
-	t := s.table("ID", "USER", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "AGE", "IDLE", "REQUESTS/S", "IN/S", "OUT/S", "THROTTLED", "TOPICS")
-	for _, c := range found.Connections {
+	for t, c := range tableOf(s, found.Connections,
+		"ID", "USER", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "AGE", "IDLE", "REQUESTS/S", "IN/S", "OUT/S", "THROTTLED", "TOPICS") {
 		throttled := none
 		if c.Throttled {
 			throttled = optional(c.ThrottledMs)
@@ -94,7 +94,6 @@ func printClientConnections(s *session, found connections.Listing) {
 		t.row(c.ID, c.User, c.ClientID, c.Address(), c.Listener, c.Library(), inSeconds(optional(c.AgeMs)), inSeconds(optional(c.IdleMs)),
 			fmt.Sprintf("%.1f", c.Requests), size(c.BytesIn), size(c.BytesOut), inSeconds(throttled), c.Topics())
 	}
-	t.flush()
 	if len(found.Connections) < found.Total {
 		s.notef("These are the busiest %d of %d connections; `millrace client list --summary` counts all.", len(found.Connections), found.Total)
 	}

@@ -30,8 +30,7 @@ func clusterSelfTestCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		const usualReplicationFactor = 3
-		r := selfTestReport{result, result.Estimate(usualReplicationFactor)}
+		r := selfTestReport{result, result.Estimate(usualReplicas)}
 		return s.show(r, func() { s.printSelfTest(r) })
 	})
 }

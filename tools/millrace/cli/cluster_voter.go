@@ -89,9 +89,8 @@ func (s *session) changeVoters(args []string, change func(context.Context, admin
 			voters = append(voters, m.Node)
 		}
 	}
-	return s.show(map[string][]int32{"voters": voters}, func() {
-		s.printf("Voters: %s. The quorum tolerates %s.", joinIDs(voters), plural((len(voters)-1)/2, "failure"))
-	})
+	return s.showLine(map[string][]int32{"voters": voters},
+		"Voters: %s. The quorum tolerates %s.", joinIDs(voters), plural((len(voters)-1)/2, "failure"))
 }
 
 // removeVoter also has the quorum forget a voter that is down, unless it is still a registered broker.

@@ -94,9 +94,8 @@ func (v *groupCopyOffsets) run(s *session, args []string) error {
 			return fmt.Errorf("set the offsets of group %s: %w", target.Group, err)
 		}
 	}
-	return s.show(movedGroup{target.Group, moves, !s.dryRun}, func() {
-		s.printf("%s %s to group %s.", s.tense("Copied", "copy"), plural(len(moves), "offset"), target.Group)
-	})
+	return s.showLine(movedGroup{target.Group, moves, !s.dryRun},
+		"%s %s to group %s.", s.tense("Copied", "copy"), plural(len(moves), "offset"), target.Group)
 }
 
 // settledGroup describes a group again once no transaction has its offsets in the topics, or in any if none is named. Until then

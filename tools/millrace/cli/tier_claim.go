@@ -52,8 +52,7 @@ func tierClaimCommand() *cobra.Command {
 		if _, err := s.runTierCommand(tiers.Command{Verb: tiers.Claim}); err != nil {
 			return err
 		}
-		return s.show(claimedDirectory{status.URL, status.Directory}, func() {
-			s.printf("This cluster now owns %s. Make a new backup. `millrace tier status TOPIC` says what a tiered topic needs first.", what)
-		})
+		return s.showLine(claimedDirectory{status.URL, status.Directory},
+			"This cluster now owns %s. Make a new backup. `millrace tier status TOPIC` says what a tiered topic needs first.", what)
 	})
 }

@@ -108,9 +108,8 @@ func (s *session) printTopicTier(name string, described tiers.Topic) {
 		return
 	}
 	s.printf("Topic %s has %s on its leaders' disks and %s in the store.\n", name, size(total.LocalBytes), size(total.RemoteBytes))
-	t := s.table("PARTITION", "START", "TIERED-END", "LOCAL-START", "END", "LOCAL-SIZE", "REMOTE-SIZE", "UPLOAD-LAG", "WAITED")
-	for _, p := range described.Partitions {
+	for t, p := range tableOf(s, described.Partitions,
+		"PARTITION", "START", "TIERED-END", "LOCAL-START", "END", "LOCAL-SIZE", "REMOTE-SIZE", "UPLOAD-LAG", "WAITED") {
 		t.row(p.Index, p.LogStart, p.TieredEnd, p.LocalStart, p.LogEnd, size(p.LocalBytes), size(p.RemoteBytes), size(p.LagBytes), display.Duration(p.LagMs))
 	}
-	t.flush()
 }

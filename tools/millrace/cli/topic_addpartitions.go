@@ -42,7 +42,6 @@ func addPartitions(s *session, name, countText string) error {
 	if err := queues.GrowTopic(s.ctx, s.client, name, result.After, s.dryRun); err != nil {
 		return err
 	}
-	return s.show(result, func() {
-		s.printf("%s %s to topic %s, for a total of %d.", s.tense("Added", "add"), plural(int(count), "partition"), name, result.After)
-	})
+	return s.showLine(result,
+		"%s %s to topic %s, for a total of %d.", s.tense("Added", "add"), plural(int(count), "partition"), name, result.After)
 }
