@@ -48,10 +48,6 @@ func profileNames() (names []string) {
 	return names
 }
 
-func unknownProfile(name string) error {
-	return unknown("profile", name, profileNames(), "list the profiles with `millrace connection list`, or name a file, such as ./"+name)
-}
-
 func loadProfile(nameOrFile string) (connection, error) {
 	path, err := profilePath(nameOrFile)
 	if err != nil {
@@ -59,7 +55,8 @@ func loadProfile(nameOrFile string) (connection, error) {
 	}
 	props, err := config.ReadProperties(path)
 	if errors.Is(err, fs.ErrNotExist) && path != nameOrFile {
-		return connection{}, unknownProfile(nameOrFile)
+		return connection{}, unknown("profile", nameOrFile, profileNames(),
+			"list the profiles with `millrace connection list`, or name a file, such as ./"+nameOrFile)
 	}
 	if err != nil {
 		return connection{}, fmt.Errorf("read the profile: %w", err)

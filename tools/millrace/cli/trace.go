@@ -11,10 +11,8 @@ import (
 	"millrace/tools/client/queues"
 )
 
-type traceVerb struct{ search }
-
 func traceCommand() *cobra.Command {
-	var v traceVerb
+	var v search
 	cmd := &cobra.Command{
 		Use:   "trace TOPIC [PARTITION:OFFSET]",
 		Short: "Show what has become of a record",
@@ -24,10 +22,10 @@ func traceCommand() *cobra.Command {
 		Args:    arguments(1, 2),
 	}
 	v.addFlags(cmd, 5)
-	return onlineFor(oneTopic, cmd, v.run)
+	return onlineFor(oneTopic, cmd, v.trace)
 }
 
-func (v *traceVerb) run(s *session, args []string) error {
+func (v *search) trace(s *session, args []string) error {
 	places, err := v.places(s, args)
 	if err != nil {
 		return err
@@ -56,7 +54,7 @@ func (v *traceVerb) run(s *session, args []string) error {
 }
 
 // places returns the records to trace.
-func (v *traceVerb) places(s *session, args []string) (places []place, err error) {
+func (v *search) places(s *session, args []string) (places []place, err error) {
 	if v.given() == (len(args) == 2) {
 		return nil, errors.New("give either PARTITION:OFFSET, or --key or --header")
 	}
