@@ -74,16 +74,11 @@ func registeredBrokers(im *meta.Image, l *server.Listener) []broker {
 		if n.Rack != "" {
 			b.rack = &n.Rack
 		}
-		switch {
-		case n.ID == im.NodeID && l != nil:
+		if n.ID == im.NodeID {
 			// Use the bound address, not the registered one: the port may have been chosen at bind time.
 			b.host, b.port = l.AdvertisedHost, l.AdvertisedPort
-		default:
-			name := ""
-			if l != nil {
-				name = l.Name
-			}
-			host, port, ok := im.EndPoint(n.ID, name)
+		} else {
+			host, port, ok := im.EndPoint(n.ID, l.Name)
 			if !ok {
 				continue
 			}
@@ -98,7 +93,7 @@ func registeredBrokers(im *meta.Image, l *server.Listener) []broker {
 // a client that adopts an empty list has nobody left to ask.
 func liveBrokers(im *meta.Image, l *server.Listener) []broker {
 	live := slices.DeleteFunc(registeredBrokers(im, l), broker.fenced)
-	if len(live) > 0 || l == nil {
+	if len(live) > 0 {
 		return live
 	}
 	self := broker{id: im.NodeID, host: l.AdvertisedHost, port: l.AdvertisedPort, status: election.Fenced}
@@ -108,14 +103,11 @@ func liveBrokers(im *meta.Image, l *server.Listener) []broker {
 	return []broker{self}
 }
 
-// controllerID returns the broker that clients should send admin requests to, or -1. Clients cannot reach the real
+// controllerID returns the broker that clients should send admin requests to. Clients cannot reach the real
 // controller, and any broker forwards to it. Kafka picks a random broker for each response. The lowest active one is
 // the same in the answers of all brokers, so clients see no change until it stops. A broker that does not answer this
 // one is passed over: it stays active while it reaches the controller, even if it accepts no connections.
 func (a *Admin) controllerID(live []broker) int32 {
-	if len(live) == 0 {
-		return -1
-	}
 	unreachable := a.unreachable()
 	for _, b := range live {
 		if b.status == election.Active && !slices.Contains(unreachable, b.id) {

@@ -13,9 +13,6 @@ import (
 // withoutListener returns the brokers that lack the listener l, as some do while a new listener is rolled out. Its clients
 // cannot reach them.
 func withoutListener(im *meta.Image, l *server.Listener) (ids []int32) {
-	if l == nil {
-		return nil
-	}
 	for _, n := range im.Brokers {
 		if _, _, ok := im.EndPoint(n.ID, l.Name); !ok && n.ID != im.NodeID {
 			ids = append(ids, n.ID)
