@@ -22,7 +22,15 @@ type LogDirs interface {
 // DescribeLogDirs handles the DescribeLogDirs request (key 35, versions 1-5).
 func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
-	wanted := wantedPartitions(req)
+	named := make(map[meta.TopicPartition]bool)
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			named[meta.TopicPartition{Topic: t.Topic, Partition: p}] = true
+		}
+	}
+	wanted := func(p replica.PartitionSize) bool {
+		return req.Topics == nil || named[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
+	}
 	for _, d := range a.dirs.LogDirs() {
 		out := kmsg.DescribeLogDirsResponseDir{Dir: d.Path, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes}
 		out.IsCordoned = d.Cordoned
@@ -34,22 +42,6 @@ func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsReques
 		resp.Dirs = append(resp.Dirs, out)
 	}
 	return resp
-}
-
-// wantedPartitions returns a function that reports whether the request asks for a partition.
-func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(replica.PartitionSize) bool {
-	if req.Topics == nil {
-		return func(replica.PartitionSize) bool { return true }
-	}
-	set := make(map[meta.TopicPartition]bool)
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			set[meta.TopicPartition{Topic: t.Topic, Partition: p}] = true
-		}
-	}
-	return func(p replica.PartitionSize) bool {
-		return set[meta.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
-	}
 }
 
 // dirTopics returns the wanted partitions, sorted and grouped by topic.
