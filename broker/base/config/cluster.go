@@ -41,7 +41,7 @@ type Cluster struct {
 
 // MayReplaceAMember reports whether other machines may know this node's address, or whether it is its own bootstrap server.
 func (b *Broker) MayReplaceAMember() bool {
-	l := b.listener(b.Cluster.InterBrokerListener)
+	l := b.InterBroker()
 	return b.Cluster.listsItself || l != nil && !isLoopback(l.AdvertisedHost)
 }
 

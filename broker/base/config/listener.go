@@ -39,9 +39,12 @@ func (b *Broker) listener(name string) *Listener {
 	return nil
 }
 
+// InterBroker returns the inter-broker listener, or nil if the node is not a broker.
+func (b *Broker) InterBroker() *Listener { return b.listener(b.Cluster.InterBrokerListener) }
+
 // InterBrokerEndpoint returns where other nodes reach the inter-broker listener. The host is empty and the port 0 if not known.
 func (b *Broker) InterBrokerEndpoint() (host string, port int32) {
-	if l := b.listener(b.Cluster.InterBrokerListener); l != nil {
+	if l := b.InterBroker(); l != nil {
 		return l.AdvertisedHost, cmp.Or(l.AdvertisedPort, l.Port)
 	}
 	return "", 0

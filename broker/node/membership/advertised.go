@@ -14,25 +14,24 @@ const resolveTimeout = 2 * time.Second
 // CheckAdvertisedHost rejects an inter-broker listener that is advertised as localhost or 0.0.0.0 although a voter runs
 // on another machine. The broker would register, but no other node could replicate from it.
 func (n *Node) CheckAdvertisedHost(ctx context.Context) error {
-	for _, l := range n.config.Listeners {
-		if l.Name != n.config.Cluster.InterBrokerListener || !l.AdvertisedLocally() {
-			continue
+	l := n.config.InterBroker()
+	if l == nil || !l.AdvertisedLocally() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	for _, v := range n.config.Cluster.Voters {
+		if v.ID != n.config.NodeID && onOtherMachine(ctx, v.Address) {
+			return fmt.Errorf("listener %s is advertised as %s, which node %d at %s cannot reach from its machine; set "+
+				"listeners and advertised.listeners to an address of this machine that the other nodes can reach",
+				l.Name, l.AdvertisedHost, v.ID, v.Address)
 		}
-		ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-		defer cancel()
-		for _, v := range n.config.Cluster.Voters {
-			if v.ID != n.config.NodeID && onOtherMachine(ctx, v.Address) {
-				return fmt.Errorf("listener %s is advertised as %s, which node %d at %s cannot reach from its machine; set "+
-					"listeners and advertised.listeners to an address of this machine that the other nodes can reach",
-					l.Name, l.AdvertisedHost, v.ID, v.Address)
-			}
-		}
-		for _, address := range n.config.Cluster.Join {
-			if onOtherMachine(ctx, address) {
-				return fmt.Errorf("listener %s is advertised as %s, which the node at %s cannot reach from its machine; set --listen, "+
-					"or listeners and advertised.listeners, to an address of this machine that the other nodes can reach",
-					l.Name, l.AdvertisedHost, address)
-			}
+	}
+	for _, address := range n.config.Cluster.Join {
+		if onOtherMachine(ctx, address) {
+			return fmt.Errorf("listener %s is advertised as %s, which the node at %s cannot reach from its machine; set --listen, "+
+				"or listeners and advertised.listeners, to an address of this machine that the other nodes can reach",
+				l.Name, l.AdvertisedHost, address)
 		}
 	}
 	return nil

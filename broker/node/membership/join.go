@@ -239,10 +239,8 @@ func (n *Node) wantedNodeID(d cluster.Description, member string) int32 {
 
 // nodeAddresses returns where other nodes reach a node.
 func nodeAddresses(cfg *config.Broker) (addresses []string) {
-	for _, l := range cfg.Listeners {
-		if l.Name == cfg.Cluster.InterBrokerListener {
-			addresses = append(addresses, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))))
-		}
+	if l := cfg.InterBroker(); l != nil {
+		addresses = append(addresses, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))))
 	}
 	if cfg.Cluster.ControllerAddress != "" {
 		addresses = append(addresses, cfg.Cluster.ControllerAddress)

@@ -46,10 +46,8 @@ func newMemberRecord(o Options) memberRecord {
 // interBrokerPort returns the configured port of the inter-broker listener. It is 0 if the system chooses the port, and -1
 // if the node has no such listener.
 func interBrokerPort(cfg *config.Broker) int32 {
-	for _, l := range cfg.Listeners {
-		if l.Name == cfg.Cluster.InterBrokerListener {
-			return l.Port
-		}
+	if l := cfg.InterBroker(); l != nil {
+		return l.Port
 	}
 	return -1
 }
