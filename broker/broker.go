@@ -137,9 +137,6 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 }
 
 func (o Options) withDefaults() Options {
-	if o.Disk == nil {
-		o.Disk = func(string) segment.Disk { return nil }
-	}
 	if o.Pending == nil {
 		o.Pending = func() bool { return false }
 	}

@@ -120,11 +120,3 @@ func (b *Broker) stopControllerClients(ctx context.Context) {
 		b.log.Warn("closed connections to the controller listener with unsent responses at shutdown", "err", err)
 	}
 }
-
-// running returns the server, or nil if no client has connected. c may be nil.
-func (c *controllerClients) running() *server.Server {
-	if c == nil {
-		return nil
-	}
-	return c.Server()
-}

@@ -157,7 +157,7 @@ func (b *Broker) settings() map[string]string {
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		SnapshotBytes: b.memory.MetadataLog / 4, RetainedBytes: b.memory.MetadataLog,
-		Dir: b.dirs.Metadata, Disk: o.Disk(b.dirs.Metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+		Dir: b.dirs.Metadata, Disk: o.files().InjectedDisk(b.dirs.Metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
 		RestartWait: quorum.DefaultRestartWait, RolledBack: b.dirs.RecordRollback, OnHeld: b.dirs.MetadataHeld,
 	}
 }

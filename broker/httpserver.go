@@ -83,7 +83,7 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address
 	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
-	o.Node, o.RecentLog = b.identity(b.version), b.recentLog.Lines
+	o.Node, o.RecentLog = b.identity(), b.recentLog.Lines
 	o.MayAdminister = func(id gateway.Identity) bool { return callers.MayAdminister(id.Client()) }
 	o.WriteLogin = web.WriteLogin
 	o.Logins.Cluster = &login.Cluster{

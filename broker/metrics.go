@@ -87,9 +87,9 @@ func (b *Broker) startStatus() {
 	}
 }
 
-func (b *Broker) identity(version string) status.Identity {
+func (b *Broker) identity() status.Identity {
 	id := status.Identity{
-		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: version, Engine: b.dirs.Describe((*segment.Dir).Engine),
+		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: b.version, Engine: b.dirs.Describe((*segment.Dir).Engine),
 		PID: os.Getpid(), PIDNamespace: status.PIDNamespace(),
 	}
 	for _, d := range b.dirs.Opened {

@@ -88,7 +88,10 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 // servers returns those that are running of the servers for Kafka clients, for HTTP callers and for the admin clients of
 // the controller listener.
 func (b *Broker) servers() []*server.Server {
-	all := []*server.Server{b.server, b.controllerClients.Load().running()}
+	all := []*server.Server{b.server}
+	if c := b.controllerClients.Load(); c != nil {
+		all = append(all, c.Server())
+	}
 	if l := b.httpRouter.Listener.Load(); l != nil {
 		all = append(all, l.Server())
 	}

@@ -32,10 +32,11 @@ type Files struct {
 
 // DiskOf returns the disk of a log dir.
 func (f Files) DiskOf(dir string) segment.Disk {
-	return cmp.Or[segment.Disk](f.injectedDisk(dir), segment.RealDisk{})
+	return cmp.Or[segment.Disk](f.InjectedDisk(dir), segment.RealDisk{})
 }
 
-func (f Files) injectedDisk(dir string) segment.Disk {
+// InjectedDisk returns the disk that a test has set for dir, or nil.
+func (f Files) InjectedDisk(dir string) segment.Disk {
 	if f.Disk == nil {
 		return nil
 	}

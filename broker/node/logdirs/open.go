@@ -53,7 +53,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFi
 			RecoveryThreads:        int(s.config.RecoveryThreads),
 
 			HighWatermarkCheckpointInterval: s.config.Cluster.HighWatermarkCheckpointInterval,
-			Disk:                            s.opts.Files.injectedDisk(path),
+			Disk:                            s.opts.Files.InjectedDisk(path),
 			Dirs:                            len(paths),
 			EmergencyReserve:                true,
 			SideFilePrefixes:                sideFilePrefixes,
