@@ -16,9 +16,6 @@ type InvalidError struct {
 }
 
 func (e *InvalidError) Error() string {
-	if e.Reason == "" {
-		return fmt.Sprintf("Invalid value %s for configuration %s", e.Value, e.Name)
-	}
 	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Reason)
 }
 
