@@ -110,8 +110,9 @@ func (x *file) persistLocked() error {
 	return nil
 }
 
-// persist writes all entries to the file, so that the index can be reopened with more room.
-func (x *file) persist() error {
+// Persist writes all entries to the file, so that the index can be reopened with more room. Lookups in x still work
+// after that, but the caller must not append to both.
+func (x *file) Persist() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {

@@ -9,7 +9,7 @@
 // # Stored and buffered entries
 //
 // Offset and Time are sparse. Append only adds an entry to a buffer in memory, so event loops may call it. Flush, Seal
-// and Larger write the buffer to the file, which is preallocated so that a full disk is met when the index is created.
+// and Persist write the buffer to the file, which is preallocated so that a full disk is met when the index is created.
 // Lookups read the stored entries through a read-only memory map, and the rest from the buffer.
 //
 //	file    [ e0 | e1 | ... | ek-1 ][ preallocated zeros ............ ]

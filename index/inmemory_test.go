@@ -73,8 +73,8 @@ func TestAnInMemoryIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *t
 	if err := os.Mkdir(x.path, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := x.Larger(1 << 14); err == nil {
-		t.Error("it has grown without a file")
+	if err := x.Persist(); err == nil {
+		t.Error("it was persisted without a file")
 	}
 	mustAppend(t, x, 20, 200)
 	if err := x.Seal(); err == nil {

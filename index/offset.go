@@ -57,15 +57,6 @@ func ReopenOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) 
 	return openOffset(path, baseOffset, access{appends: true, maxBytes: maxBytes})
 }
 
-// Larger returns the same index with room for maxBytes/8 entries. Lookups in x still work, but the caller must not
-// append to both.
-func (x *Offset) Larger(maxBytes int) (*Offset, error) {
-	if err := x.persist(); err != nil {
-		return nil, err
-	}
-	return ReopenOffset(x.path, x.base, maxBytes)
-}
-
 func openOffset(path string, baseOffset int64, a access) (*Offset, error) {
 	x := &Offset{file: file{path: path, entry: offsetEntry, base: baseOffset}}
 	var last uint64

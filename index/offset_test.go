@@ -371,7 +371,10 @@ func TestOffsetMatchesModel(t *testing.T) {
 				}
 			},
 			"enlarge": func(t *rapid.T) {
-				y, err := x.Larger(256)
+				if err := x.Persist(); err != nil {
+					t.Fatal(err)
+				}
+				y, err := ReopenOffset(x.path, base, 256)
 				if err != nil {
 					t.Fatal(err)
 				}

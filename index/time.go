@@ -55,15 +55,6 @@ func ReopenTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	return openTime(path, baseOffset, access{appends: true, maxBytes: maxBytes, spare: minEntries})
 }
 
-// Larger returns the same index with room for maxBytes/12 entries. Lookups in x still work, but the caller must not
-// append to both.
-func (x *Time) Larger(maxBytes int) (*Time, error) {
-	if err := x.persist(); err != nil {
-		return nil, err
-	}
-	return ReopenTime(x.path, x.base, maxBytes)
-}
-
 func newTime(path string, base int64) *Time {
 	x := &Time{file: file{path: path, entry: timeEntry, base: base}}
 	x.lastTs.Store(-1)

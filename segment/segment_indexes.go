@@ -115,17 +115,14 @@ func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
 }
 
 // larger returns the same indexes with more room. Lookups in x still work, but x must get no more entries.
-func (x *indexes) larger(bytes int) (*indexes, error) {
-	offsets, err := x.offsets.Larger(bytes)
-	if err != nil {
+func (x *indexes) larger(seg *segment, bytes int) (*indexes, error) {
+	if err := x.offsets.Persist(); err != nil {
 		return nil, err
 	}
-	times, err := x.times.Larger(timeIndexBytes(bytes))
-	if err != nil {
-		offsets.Release() // as in reopenIndexes
+	if err := x.times.Persist(); err != nil {
 		return nil, err
 	}
-	return &indexes{offsets, times}, nil
+	return reopenIndexes(seg.path, seg.baseOffset, bytes)
 }
 
 // growIndexes enlarges the indexes for their current and pending entries. It runs on the file worker. Entries that are
@@ -136,7 +133,6 @@ func (l *Log) growIndexes(seg *segment) {
 	bytes := indexBytesFor(entries, &l.cfg)
 	skip := x == nil || seg.idle() || seg.sealed() || seg.dropped || !l.canModify() || bytes <= seg.indexBytes
 	seg.growing = !skip
-	path := seg.path
 	if skip {
 		seg.growAt = 2 * entries
 	}
@@ -147,7 +143,7 @@ func (l *Log) growIndexes(seg *segment) {
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
 		return l.dir.space.Admit(l.files.priority, func() (err error) {
-			larger, err = x.larger(bytes)
+			larger, err = x.larger(seg, bytes)
 			return err
 		})
 	})
@@ -155,7 +151,7 @@ func (l *Log) growIndexes(seg *segment) {
 	defer l.mu.Unlock()
 	if err != nil {
 		// Keep the old indexes and retry later. Once they are full, lookups scan from their last entry.
-		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", path, "err", err)
+		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", seg.path, "err", err)
 		seg.takeIndexes(x, seg.indexBytes)
 		seg.growAt = 2 * entries
 		return
