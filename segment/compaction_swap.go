@@ -292,11 +292,9 @@ func (r *logRecovery) redoSwap(path string, base int64, entries []os.DirEntry) e
 	}
 	r.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
 	disk := r.dir.disk
-	for _, e := range entries {
-		stem, suffix := splitName(e.Name())
-		at, err := strconv.ParseInt(stem, 10, 64)
-		if err == nil && suffix == logSuffix && at > base && at < next {
-			if err := removeSegmentFiles(disk, filepath.Join(r.path, stem)); err != nil {
+	for _, at := range offsetsIn(entries, logSuffix) {
+		if at > base && at < next {
+			if err := removeSegmentFiles(disk, filepath.Join(r.path, baseName(at))); err != nil {
 				return err
 			}
 		}

@@ -113,14 +113,6 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 	return &preparedFile{path: path, out: newFile(fd, lf.dir.files), read: read, allocated: to}, nil
 }
 
-func (lf *logFiles) createEmptyFile(seg *segment) error {
-	fd, err := lf.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
-	if err == nil {
-		unix.Close(fd)
-	}
-	return err
-}
-
 // openForWriting opens a segment file of the given size. It also returns the file's last, partial block, which the next
 // direct write has to repeat.
 func (lf *logFiles) openForWriting(path string, size int64) (out *file, partial []byte, err error) {

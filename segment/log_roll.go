@@ -270,7 +270,7 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs it
 				return err
 			}
-			if err = l.dir.space.RetryWithReserve(func() error { return l.files.createEmptyFile(next) }); err != nil {
+			if err = l.dir.space.RetryWithReserve(func() error { return vfs.Create(l.dir.disk, next.path+logSuffix, nil, false) }); err != nil {
 				unix.Close(out)
 			}
 			return err

@@ -117,10 +117,8 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 // the segment must be scanned.
 func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err error) {
 	seg := r.seg
-	bytes := maxIndexBytes(&r.cfg)
-	if entries := fileSize/r.cfg.IndexStride() + 2; entries*8 < int64(bytes) {
-		bytes = int(entries * 8)
-	}
+	entries := fileSize/r.cfg.IndexStride() + 2
+	bytes := min(int(entries*8), maxIndexBytes(&r.cfg))
 	// An unreadable first batch is left for readers to report.
 	if first, err := r.scan.BatchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
 		seg.firstTimestamp = first.MaxTimestamp()

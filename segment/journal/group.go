@@ -210,8 +210,7 @@ func parseGroup(b []byte) (t parsedGroup, ok bool) {
 	if n < groupHeader || n > int64(len(b)) {
 		return t, false
 	}
-	crc, sum := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[36:])
-	if crc32.Checksum(b[12:groupHeader], castagnoli) != crc || crc32.Checksum(b[groupHeader:n], castagnoli) != sum {
+	if !validHeader(b) || crc32.Checksum(b[groupHeader:n], castagnoli) != binary.LittleEndian.Uint32(b[36:]) {
 		return t, false
 	}
 	t.sequence = sequenceIn(b)
