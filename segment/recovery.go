@@ -241,7 +241,6 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	// be older than the roll, so this file may still have its preallocated tail.
 	last := i == len(r.segments)-1
 	seg.suspect.Store(seg.hasCorruptMarker())
-	seg.scrubRequested.Store(false) // Truncate calls this function too
 	if !last && r.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
 			return r.dropEmptySegment(i, rp)

@@ -188,22 +188,23 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 
 // replaySegment replays the entries of one segment. It overwrites the slice.
 func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []journal.Entry, flush func(fd int) error) error {
-	fd, end := -1, int64(0)
 	entries = slices.DeleteFunc(entries, func(e journal.Entry) bool { return e.TopicID != id || e.End <= recovered })
+	if len(entries) == 0 {
+		return nil
+	}
+	file := filepath.Join(dir, baseName(entries[0].Segment)+logSuffix)
+	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+		return nil // retention deleted the segment
+	}
+	fd, err := d.disk.Open(file, unix.O_RDWR)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	var end int64
 	for len(entries) > 0 {
 		var e journal.Entry
 		e, entries = joinAdjacent(entries)
-		if fd < 0 {
-			file := filepath.Join(dir, baseName(e.Segment)+logSuffix)
-			if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
-				return nil // retention deleted the segment
-			}
-			var err error
-			if fd, err = d.disk.Open(file, unix.O_RDWR); err != nil {
-				return err
-			}
-			defer unix.Close(fd)
-		}
 		for at, b := range replayable(&e) {
 			if e.Suspect && containsBatch(fd, e.Position+at, b) {
 				continue
@@ -214,9 +215,6 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 			d.stats.ReplayedBytes.Add(int64(len(b)))
 		}
 		end = max(end, e.End)
-	}
-	if fd < 0 {
-		return nil
 	}
 	d.replayed.add(filepath.Base(dir), end)
 	if err := flush(fd); err != nil {

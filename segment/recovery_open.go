@@ -34,9 +34,7 @@ func (r *logRecovery) open() error {
 		return err
 	}
 	r.loadDamage()
-	if start, ok := r.dir.startOffsets.Get(r.topic, r.partition); ok {
-		r.start = start
-	}
+	r.start, _ = r.dir.startOffsets.Get(r.topic, r.partition)
 	r.replayedTo = max(r.dir.replayed.end(r.name), r.acknowledgedEnd())
 	if err := r.recover(); err != nil {
 		return err

@@ -160,7 +160,6 @@ func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok boo
 	if err != nil || b == nil || b.LastOffset() != entry {
 		return 0, 0, false
 	}
-	r.epoch = math.MinInt32 // the epoch of this batch is checked like any other
 	least = b.BaseOffset()
 	if x.offsets.Truncate(entry+1) != nil || x.times.Truncate(entry+1) != nil {
 		return 0, 0, false
@@ -194,9 +193,7 @@ func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 
 // walk accepts batches from pos on, and returns the position and offset at which the segment ends.
 func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err error) {
-	if r.x == nil || r.x.offsets.Entries() == 0 {
-		r.epoch = math.MinInt32
-	}
+	r.epoch = math.MinInt32 // the epoch of the first batch is checked like any other
 	for pos < fileSize {
 		b, err := r.scan.BatchAt(pos, least, r.epoch, false)
 		if err != nil {

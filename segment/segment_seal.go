@@ -18,7 +18,7 @@ func (l *Log) sealWhenWritten(seg *segment) {
 func (l *Log) seal(seg *segment) {
 	l.mu.Lock()
 	out := seg.retainOut()
-	skip := seg.dropped || !l.canModify() || out == nil
+	skip := seg.dropped || !l.canModify()
 	l.mu.Unlock()
 	if out == nil {
 		return
