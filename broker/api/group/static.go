@@ -16,15 +16,12 @@ func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
 	oldLeader := g.leader
 	m := g.swapStatic(old, id)
 	j.updateMember(g, m)
-	switch {
-	case g.state == Stable && g.selectProtocol() == g.protocol:
+	if g.state == Stable && g.selectProtocol() == g.protocol {
 		j.persistReplacement(g, old, m, oldLeader)
-	case g.state == Stable || g.state == CompletingRebalance:
-		// In CompletingRebalance the leader may be assigning partitions to the old ID.
-		g.prepareRebalance("static member " + id + " rejoined")
-	default:
-		g.completeJoinIfAll()
+		return
 	}
+	// In CompletingRebalance the leader may be assigning partitions to the old ID.
+	g.rebalance("static member " + id + " rejoined")
 }
 
 // swapStatic replaces old with a copy that has the given member ID.
@@ -36,10 +33,9 @@ func (g *classicGroup) swapStatic(old *member, id string) *member {
 		sessionMs: old.sessionMs, rebalanceMs: old.rebalanceMs, protocols: old.protocols,
 		assignment: old.assignment, standby: old.standby, isNew: old.isNew, unknownToClient: true}
 	_, unsynced := g.unsynced[old.id]
-	seq, next := old.seq, g.nextSeq
 	g.remove(old)
 	g.add(m)
-	m.seq, g.nextSeq = seq, next
+	m.seq = old.seq
 	if unsynced {
 		g.unsynced[id] = struct{}{}
 	}
@@ -53,11 +49,7 @@ func (g *classicGroup) swapStatic(old *member, id string) *member {
 // ID becomes valid again, because that is the ID in the log.
 func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader string) {
 	parked := m.join
-	assignments := map[string][]byte{}
-	for _, x := range g.members {
-		assignments[x.id] = x.assignment
-	}
-	g.persist(assignments, func(err *kerr.Error) {
+	g.persist(nil, func(err *kerr.Error) {
 		if g.members[m.id] != m || m.join != parked {
 			return // already answered: the member was replaced again, removed or disconnected
 		}
