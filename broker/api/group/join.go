@@ -186,8 +186,6 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 		g.fillGeneration(j.resp, m)
 		g.resetSession(m)
 		j.send(g.sh)
-	case g.state == Empty || g.state == Dead:
-		j.reject(g.sh, req.MemberID, kerr.UnknownMemberID)
 	default:
 		// The member has new metadata, or it is the leader and may have seen new partitions.
 		j.updateMember(g, m)

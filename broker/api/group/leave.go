@@ -72,10 +72,7 @@ func (g *classicGroup) membersLeft() {
 }
 
 func (g *classicGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
-	if memberID == "" {
-		if instance == nil {
-			return kerr.UnknownMemberID
-		}
+	if memberID == "" && instance != nil {
 		memberID = g.static[*instance]
 	} else if p := g.pending[memberID]; p != nil {
 		g.removePending(p)

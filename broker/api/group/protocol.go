@@ -25,12 +25,9 @@ func (g *classicGroup) accepts(protocolType string, ps []kmsg.JoinGroupRequestPr
 func (g *classicGroup) allSupport(name string) bool { return g.supported[name] == len(g.members) }
 
 // selectProtocol returns the protocol that most members prefer among those that all support. A tie goes to the
-// preference of the oldest member, so that the same members always get the same result.
+// preference of the oldest member, so that the same members always get the same result. The group must have members.
 func (g *classicGroup) selectProtocol() string {
 	members := g.membersInJoinOrder()
-	if len(members) == 0 {
-		return ""
-	}
 	votes := map[string]int{}
 	for _, m := range members {
 		if i := slices.IndexFunc(m.protocols, func(p protocol) bool { return g.allSupport(p.name) }); i >= 0 {
