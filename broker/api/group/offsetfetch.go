@@ -169,13 +169,8 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	}
 	left, withLogEpochs := g.offsetCount()+wire.MaxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
-		name, id, missing := t.Topic, [16]byte{}, (*kerr.Error)(nil)
-		if byID {
-			name, id, missing = resolveTopic(s.opts.Topics, true, "", t.TopicID)
-		} else {
-			id, _ = s.opts.Topics.TopicID(name)
-		}
-		if missing != nil {
+		name, id, missing := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
+		if byID && missing != nil { // an unknown name is not an error
 			out.Topics = append(out.Topics, missingOffsets(t, missing.Code))
 			continue
 		}
