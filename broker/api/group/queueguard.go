@@ -29,9 +29,6 @@ func (s *Service) isQueueGroup(id string) bool {
 // isRedriveOfQueue reports whether a group stores the redrive progress of a queue that exists. Deleting its offsets would bring back
 // dead letters that have been sent or discarded.
 func (s *Service) isRedriveOfQueue(id string) bool {
-	if !naming.IsRedriveGroup(id) {
-		return false
-	}
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
 	return ok && s.isQueueGroup(queue)
 }
