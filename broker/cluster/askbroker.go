@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,18 +36,14 @@ func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Respon
 	if _, err := conn.Write(formatter.AppendRequest(nil, req, 0)); err != nil {
 		return nil, err
 	}
-	var header [9]byte // size(4) correlation ID(4) no tagged fields(1)
-	if _, err := io.ReadFull(conn, header[:]); err != nil {
+	const headerBytes = 5 // correlation ID(4) no tagged fields(1)
+	frame, err := peer.ReadFrame(conn, nil, headerBytes+maxAnswerBytes)
+	if err != nil {
 		return nil, err
 	}
-	size := int64(binary.BigEndian.Uint32(header[:])) - int64(len(header)-4)
-	if size < 0 || size > maxAnswerBytes {
-		return nil, fmt.Errorf("the response has the invalid size %d", size)
-	}
-	body := make([]byte, size)
-	if _, err := io.ReadFull(conn, body); err != nil {
-		return nil, err
+	if len(frame) < headerBytes {
+		return nil, fmt.Errorf("the response has the invalid size %d", len(frame))
 	}
 	resp := req.ResponseKind()
-	return resp, wire.Guard(func() error { return resp.ReadFrom(body) })
+	return resp, wire.Guard(func() error { return resp.ReadFrom(frame[headerBytes:]) })
 }
