@@ -44,11 +44,8 @@ func (c *Controller) AdmitNode(wanted int32) (int32, error) {
 func highestNodeID(im *meta.Image) int32 {
 	reserved, _ := strconv.ParseInt(im.Overrides(nodeIDs)[highestNodeIDKey], 10, 32) // 0 before the first join
 	highest := int32(reserved)
-	for _, v := range im.Voters() {
-		highest = max(highest, int32(v.ID))
-	}
-	for _, n := range im.Brokers {
-		highest = max(highest, n.ID)
+	for _, id := range im.NodeIDs() {
+		highest = max(highest, id)
 	}
 	for _, t := range im.Topics() {
 		for i := range t.Partitions {

@@ -47,9 +47,6 @@ func (d *draft) applyWith(decision election.Decision, registered *meta.BrokerInf
 
 // advance makes im and state include all changes so far.
 func (d *draft) advance() error {
-	if d.included == len(d.changes) {
-		return nil
-	}
 	im, err := d.im.With(d.changes[d.included:])
 	if err != nil {
 		return err
