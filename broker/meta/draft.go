@@ -59,7 +59,7 @@ func newDraft(base *Image) *draft {
 
 // place puts a whole topic into the draft.
 func (d *draft) place(t *Topic) {
-	dt := &draftTopic{topic: t, ownsPartitions: true, ownsOverrides: true}
+	dt := &draftTopic{topic: t, ownsPartitions: true}
 	d.topics[t.ID], d.names[t.Name] = dt, dt
 	for i := range t.Partitions {
 		d.countHosted(nil, t.Partitions[i].Replicas)
@@ -127,7 +127,6 @@ func (r *TopicRecord) apply(d *draft) error {
 		return fmt.Errorf("topic %q cannot have ID %s, which is zero or already in use", r.Name, r.ID)
 	}
 	d.place(&Topic{Name: r.Name, ID: r.ID, Internal: IsInternal(r.Name)})
-	d.topics[r.ID].ownsOverrides = false
 	d.topics[r.ID].resolve = true
 	return nil
 }

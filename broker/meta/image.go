@@ -136,10 +136,8 @@ func (p *Partition) Target() []int32 {
 
 // Directory returns the ID of the log dir that holds the replica on broker, or the zero ID if it is unknown.
 func (p *Partition) Directory(broker int32) ID {
-	for i, id := range p.Replicas {
-		if id == broker && i < len(p.Directories) {
-			return p.Directories[i]
-		}
+	if i := slices.Index(p.Replicas, broker); i >= 0 && i < len(p.Directories) {
+		return p.Directories[i]
 	}
 	return ID{}
 }
