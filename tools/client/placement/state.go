@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,36 +72,26 @@ func readPartitions(ctx context.Context, client *kgo.Client) (partitions []balan
 func (p *State) askBrokers(ctx context.Context, client *kgo.Client) error {
 	briefly, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	var (
-		asking  sync.WaitGroup
-		mu      sync.Mutex
-		logDirs = map[int32]*kmsg.DescribeLogDirsResponse{}
-		configs []kmsg.DescribeConfigsResponseResource
-		failure error = kerr.BrokerNotAvailable
-	)
-	for _, b := range p.Brokers {
-		if b.Status != balance.Up {
-			continue
+	up := slices.DeleteFunc(slices.Clone(p.Brokers), func(b balance.Broker) bool { return b.Status != balance.Up })
+	type answer struct{ goals, dirs kmsg.Response }
+	answers, errs := admin.AskEach(up, func(b balance.Broker) (a answer, err error) {
+		broker := client.Broker(int(b.ID))
+		a.goals, err = broker.RetriableRequest(briefly, health.GoalsRequest(b.ID))
+		if err == nil {
+			a.dirs, err = broker.RetriableRequest(briefly, kmsg.NewPtrDescribeLogDirsRequest())
 		}
-		asking.Go(func() {
-			broker := client.Broker(int(b.ID))
-			var dirs kmsg.Response
-			goals, err := broker.RetriableRequest(briefly, health.GoalsRequest(b.ID))
-			if err == nil {
-				dirs, err = broker.RetriableRequest(briefly, kmsg.NewPtrDescribeLogDirsRequest())
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failure = err
-				return
-			}
-			logDirs[b.ID], configs = dirs.(*kmsg.DescribeLogDirsResponse), append(configs, goals.(*kmsg.DescribeConfigsResponse).Resources...)
-		})
+		return a, err
+	})
+	logDirs := map[int32]*kmsg.DescribeLogDirsResponse{}
+	var configs []kmsg.DescribeConfigsResponseResource
+	for i, a := range answers {
+		if errs[i] == nil {
+			logDirs[up[i].ID] = a.dirs.(*kmsg.DescribeLogDirsResponse)
+			configs = append(configs, a.goals.(*kmsg.DescribeConfigsResponse).Resources...)
+		}
 	}
-	asking.Wait()
 	if len(logDirs) == 0 {
-		return fmt.Errorf("describe the log dirs: %w", failure)
+		return fmt.Errorf("describe the log dirs: %w", cmp.Or(append(errs, kerr.BrokerNotAvailable)...))
 	}
 	for _, r := range configs { // without the goals, the cluster would look like Apache Kafka
 		if r.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
