@@ -158,7 +158,7 @@ func describeACLs(ctx context.Context, broker kmsg.Requestor, principal *string)
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Principal, req.Operation, req.PermissionType = principal, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := checked(req.RequestWith(ctx, broker))
+	resp, err := Checked(req.RequestWith(ctx, broker))
 	if err != nil {
 		return nil, fmt.Errorf("list ACLs: %w", err)
 	}

@@ -33,7 +33,7 @@ func Versions(ctx context.Context, client kmsg.Requestor) (resp *kmsg.ApiVersion
 
 // FeatureLevel returns the level that one broker knows, or 0 if the broker lacks the feature.
 func FeatureLevel(ctx context.Context, client *kgo.Client, name string) (int16, error) {
-	resp, err := checked(Versions(ctx, client))
+	resp, err := Checked(Versions(ctx, client))
 	if err != nil {
 		return 0, fmt.Errorf("read the feature level: %w", err)
 	}
@@ -55,7 +55,7 @@ func (c *Client) SetFeatureLevel(ctx context.Context, name string, from, to int1
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis, req.ValidateOnly = int32(c.timeout.Milliseconds()), validateOnly
 	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: to, UpgradeType: kind}}
-	_, err := checked(req.RequestWith(ctx, c.kafka))
+	_, err := Checked(req.RequestWith(ctx, c.kafka))
 	if refusal, ok := errors.AsType[*wire.Error](err); ok { // Kafka's wording begins with two sentences that say nothing new
 		if _, reason, found := strings.Cut(refusal.Message, name+". "); found {
 			refusal.Message = reason
@@ -80,7 +80,7 @@ func Mechanisms(ctx context.Context, broker kmsg.Requestor) ([]string, error) {
 func DescribeCluster(ctx context.Context, from kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := checked(req.RequestWith(ctx, from))
+	resp, err := Checked(req.RequestWith(ctx, from))
 	if err != nil {
 		return nil, fmt.Errorf("list the brokers: %w", err)
 	}
@@ -109,6 +109,6 @@ func BrokerIDs(ctx context.Context, from kmsg.Requestor) (ids []int32, _ error) 
 
 // UnregisterBroker removes a broker of Apache Kafka, which has no drain.
 func (c *Client) UnregisterBroker(ctx context.Context, id int32) error {
-	_, err := checked((&kmsg.UnregisterBrokerRequest{BrokerID: id}).RequestWith(ctx, c.kafka))
+	_, err := Checked((&kmsg.UnregisterBrokerRequest{BrokerID: id}).RequestWith(ctx, c.kafka))
 	return err
 }

@@ -27,8 +27,8 @@ func ResponseError(code int16, message *string) error {
 	return WithMessage(kerr.ErrorForCode(code), *cmp.Or(message, new("")))
 }
 
-// checked takes the result of a request, and turns the ErrorCode of the whole response into an error. Package kmsg has no interface for it.
-func checked[R kmsg.Response](resp R, err error) (R, error) {
+// Checked takes the result of a request, and turns the ErrorCode of the whole response into an error. Package kmsg has no interface for it.
+func Checked[R kmsg.Response](resp R, err error) (R, error) {
 	if err != nil {
 		return resp, err
 	}

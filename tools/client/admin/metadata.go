@@ -52,7 +52,7 @@ func Topics(ctx context.Context, from kmsg.Requestor, names ...string) (all []To
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := checked(req.RequestWith(ctx, from))
+	resp, err := Checked(req.RequestWith(ctx, from))
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}

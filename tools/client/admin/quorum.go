@@ -21,7 +21,7 @@ func DescribeQuorum(ctx context.Context, from kmsg.Requestor) (*Quorum, []kmsg.D
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	first := make([]kmsg.DescribeQuorumRequestTopicPartition, 1)
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: first}}
-	resp, err := checked(req.RequestWith(ctx, from))
+	resp, err := Checked(req.RequestWith(ctx, from))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,18 +88,18 @@ func (c *Client) AddVoter(ctx context.Context, m QuorumMember) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
 	req.TimeoutMillis = int32(min(c.timeout, time.Hour).Milliseconds())
-	_, err := checked(req.RequestWith(ctx, Seed(c.kafka)))
+	_, err := Checked(req.RequestWith(ctx, Seed(c.kafka)))
 	return err
 }
 
 // UnregisterController has the quorum forget a node that is no voter.
 func (c *Client) UnregisterController(ctx context.Context, node int32) error {
-	_, err := checked((&kmsg.UnregisterControllerRequest{ControllerID: node}).RequestWith(ctx, Seed(c.kafka)))
+	_, err := Checked((&kmsg.UnregisterControllerRequest{ControllerID: node}).RequestWith(ctx, Seed(c.kafka)))
 	return err
 }
 
 // RemoveVoter makes a voter an observer.
 func (c *Client) RemoveVoter(ctx context.Context, m QuorumMember) error {
-	_, err := checked((&kmsg.RemoveRaftVoterRequest{VoterID: m.Node, VoterDirectoryID: m.directory}).RequestWith(ctx, Seed(c.kafka)))
+	_, err := Checked((&kmsg.RemoveRaftVoterRequest{VoterID: m.Node, VoterDirectoryID: m.directory}).RequestWith(ctx, Seed(c.kafka)))
 	return err
 }

@@ -118,7 +118,7 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 }
 
 func describeQuotas(ctx context.Context, broker kmsg.Requestor) ([]Quota, error) {
-	resp, err := checked(kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, broker))
+	resp, err := Checked(kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, broker))
 	if err != nil {
 		return nil, fmt.Errorf("list quotas: %w", err)
 	}

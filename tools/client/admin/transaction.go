@@ -153,13 +153,10 @@ func (c *Client) FenceProducer(ctx context.Context, id string, startMs int64) er
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &txn.TxnID, txn.TimeoutMillis
 	return c.Retry(ctx, func() error {
-		resp, err := req.RequestWith(ctx, c.kafka)
-		if err != nil {
-			return err
-		}
-		if resp.ErrorCode == kerr.ConcurrentTransactions.Code { // franz-go does not count this code as temporary
+		_, err := Checked(req.RequestWith(ctx, c.kafka))
+		if errors.Is(err, kerr.ConcurrentTransactions) { // franz-go does not count this code as temporary
 			return WithMessage(kerr.RequestTimedOut, "the abort has begun, but some partitions lack their marker")
 		}
-		return kerr.ErrorForCode(resp.ErrorCode)
+		return err
 	})
 }

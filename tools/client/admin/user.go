@@ -35,7 +35,7 @@ func (u Users) Mechanisms(user string) (names []string) {
 func (c *Client) Users(ctx context.Context) (Users, error) { return describeUsers(ctx, Seed(c.kafka)) }
 
 func describeUsers(ctx context.Context, broker kmsg.Requestor) (Users, error) {
-	resp, err := checked(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker))
+	resp, err := Checked(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, broker))
 	if err != nil {
 		return nil, fmt.Errorf("list users: %w", err)
 	}

@@ -81,11 +81,8 @@ func joinAndLeave(ctx context.Context, client *kgo.Client, topic, group string) 
 	member := naming.NewID().String()
 	heartbeat := func(ctx context.Context, epoch int32, topics ...string) error {
 		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: topics}
-		resp, err := req.RequestWith(ctx, client)
-		if err != nil {
-			return err
-		}
-		return admin.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+		_, err := admin.Checked(req.RequestWith(ctx, client))
+		return err
 	}
 	err := heartbeat(ctx, 0, topic)
 	// The member may have joined despite an error. Partitions that are assigned to it would wait for its session timeout.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/naming"
+	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
 )
 
@@ -183,10 +184,7 @@ func (w *writer) endWithoutRecords(ctx context.Context) (err error) {
 		return err
 	}
 	return records.Retry(ctx, func() error {
-		resp, err := req.RequestWith(ctx, w.client)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
+		_, err := admin.Checked(req.RequestWith(ctx, w.client))
+		return err
 	})
 }
