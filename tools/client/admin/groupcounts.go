@@ -80,9 +80,6 @@ func CountLag(ctx context.Context, client *kgo.Client, moves []OffsetMove) {
 			names, asked = append(names, m.Topic), append(asked, &moves[i])
 		}
 	}
-	if len(asked) == 0 {
-		return
-	}
 	leaders, _ := records.LookUpAll(ctx, client, names) // after a failure every question gets an error
 	for i, a := range leaders.Count(ctx, client, query) {
 		if a.Err == nil {

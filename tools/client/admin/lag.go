@@ -74,7 +74,11 @@ func addPositions(ctx context.Context, client *kgo.Client, groups map[string]*Gr
 			committing = append(committing, name)
 		}
 	}
-	addCommittedOffsets(ctx, client, groups, committing)
+	for name, r := range kadm.NewClient(client).FetchManyOffsets(ctx, committing...) {
+		g := groups[name]
+		g.Err = r.Err
+		r.Fetched.Each(func(o kadm.OffsetResponse) { g.addPosition(o.Topic, o.Partition, position{o.At, display.None}, o.Err) })
+	}
 	return addStartOffsets(ctx, client, groups, sharing)
 }
 
@@ -88,17 +92,6 @@ func (g *Group) addPosition(topic string, partition int32, p position, err error
 	}
 	g.positions[topic][partition] = p
 	g.subscribed.Add(topic, partition)
-}
-
-func addCommittedOffsets(ctx context.Context, client *kgo.Client, groups map[string]*Group, names []string) {
-	if len(names) == 0 {
-		return
-	}
-	for name, r := range kadm.NewClient(client).FetchManyOffsets(ctx, names...) {
-		g := groups[name]
-		g.Err = r.Err
-		r.Fetched.Each(func(o kadm.OffsetResponse) { g.addPosition(o.Topic, o.Partition, position{o.At, display.None}, o.Err) })
-	}
 }
 
 func addStartOffsets(ctx context.Context, client *kgo.Client, groups map[string]*Group, names []string) error {
