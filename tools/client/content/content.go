@@ -39,13 +39,17 @@ func (p Part) Header() string { return [...]string{framing.KeyHeader, framing.Va
 
 // split is framing.Split for a part of a record.
 func (p Part) split(r *kgo.Record) (schema.ID, schema.Data, bool) {
-	var header []byte
+	return framing.Split(p.Of(r), p.HeaderOf(r))
+}
+
+// HeaderOf returns the value of the last header with the part's schema ID, or nil.
+func (p Part) HeaderOf(r *kgo.Record) (header []byte) {
 	for i := range r.Headers {
 		if r.Headers[i].Key == p.Header() {
 			header = r.Headers[i].Value
 		}
 	}
-	return framing.Split(p.Of(r), header)
+	return header
 }
 
 // Format says how a key or a value has been read.

@@ -134,7 +134,7 @@ func editForm(e edited, d *content.Decoder) produceForm {
 
 func readOriginal(r *kgo.Record, p content.Part, d *content.Decoder) originalPart {
 	c, raw, limit := d.Decode(r, p), p.Of(r), maxEditedBytes[p]
-	o := originalPart{content: c, format: inOriginal, idHeader: lastHeader(r, p.Header())}
+	o := originalPart{content: c, format: inOriginal, idHeader: p.HeaderOf(r)}
 	o.content.Text = nil
 	switch {
 	case raw == nil && p == content.Value:

@@ -77,25 +77,25 @@ func (f produceForm) setPart(r *kgo.Record, p content.Part, d *content.Decoder) 
 	case f.Original != nil && (format == inOriginal || format == old.format && text == old.text):
 		data = p.Of(f.Original.Record)
 		if old.idHeader != nil {
-			setHeader(r, p.Header(), old.idHeader)
+			setHeader(r, p, old.idHeader)
 		}
 	case format == inSubject && p == content.Key && text == "": // no key
-		setHeader(r, p.Header(), nil)
+		setHeader(r, p, nil)
 	case format == inSubject:
 		data, err = encode(d, p, content.Choice{Subject: f.subject(p), Message: strings.TrimSpace(f.Form.Get(p.String() + "_message"))}, text)
-		setHeader(r, p.Header(), nil)
+		setHeader(r, p, nil)
 	case format == inSchema && old.content.HasSchemaID():
 		data, err = encode(d, p, content.Choice{ID: old.content.SchemaID, Message: old.content.Message}, text)
 		var header []byte
 		data, header = old.placeID(data)
-		setHeader(r, p.Header(), header)
+		setHeader(r, p, header)
 	default:
 		if old.crlf && (format == inText || format == inJSON) {
 			text = strings.ReplaceAll(text, "\n", "\r\n")
 		}
 		data, err = parseText(p, format, text)
 		if old.idHeader != nil && format != old.format && format != inHex && format != inBase64 {
-			setHeader(r, p.Header(), nil)
+			setHeader(r, p, nil)
 		}
 	}
 	if p == content.Key {
@@ -132,24 +132,15 @@ func (o originalPart) placeID(data []byte) (_, header []byte) {
 	return payload, o.idHeader
 }
 
-// setHeader makes a value the one that counts for a name, which is the last. nil removes the headers with that name.
-func setHeader(r *kgo.Record, name string, value []byte) {
-	if value != nil && bytes.Equal(lastHeader(r, name), value) {
+// setHeader makes value the part's last schema ID header, which is the one that counts. nil removes all of those headers.
+func setHeader(r *kgo.Record, p content.Part, value []byte) {
+	if value != nil && bytes.Equal(p.HeaderOf(r), value) {
 		return
 	}
-	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == name })
+	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == p.Header() })
 	if value != nil {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: value})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: p.Header(), Value: value})
 	}
-}
-
-func lastHeader(r *kgo.Record, name string) (value []byte) {
-	for _, h := range r.Headers {
-		if h.Key == name {
-			value = h.Value
-		}
-	}
-	return value
 }
 
 // parseText returns nil for a tombstone, and for a key that is an empty text.
