@@ -69,13 +69,9 @@ func (f *Filter) decode(r *kgo.Record, p Part, parts *decodedParts) (*Content, e
 		*c = f.decoder.decode(r, p, forResult)
 	}
 	if c.Err != nil && IsUndecided(c.Err) {
-		return c, undecided(r, p, c.Err)
+		return c, fmt.Errorf("cannot filter the %s at offset %d of %s-%d: %w", p, r.Offset, r.Topic, r.Partition, c.Err)
 	}
 	return c, nil
-}
-
-func undecided(r *kgo.Record, p Part, err error) error {
-	return fmt.Errorf("cannot filter the %s at offset %d of %s-%d: %w", p, r.Offset, r.Topic, r.Partition, err)
 }
 
 func (f *Filter) selects(r *kgo.Record, parts *decodedParts) (bool, error) {

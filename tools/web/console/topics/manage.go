@@ -30,14 +30,10 @@ func managePage(r *ui.Request, t topic, form *ui.Form) ui.Page {
 		data.Contents = readContents(r, t)
 	}
 	if t.DeadLetters {
-		data.LetterUsers = letterUsers(r, t)
+		users, _ := queues.LetterUsers(r.Briefly(), r.Client()) // the page also warns without their names
+		data.LetterUsers = slices.Sorted(slices.Values(users[t.Name]))
 	}
 	return t.page("Manage", "manage.html", form.Status(), data)
-}
-
-func letterUsers(r *ui.Request, t topic) []string {
-	users, _ := queues.LetterUsers(r.Briefly(), r.Client()) // the page also warns without their names
-	return slices.Sorted(slices.Values(users[t.Name]))
 }
 
 // addPartitions takes the new total, so that a form that is sent twice adds only once.
