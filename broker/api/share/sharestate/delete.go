@@ -33,15 +33,15 @@ var deleteAPI = api{
 func (s *Service) DeleteShareGroupState(_ server.Client, req *kmsg.DeleteShareGroupStateRequest, reply func(*kmsg.DeleteShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupStateResponse)
 	var deleted []Key
-	r := s.newResponse(func() { s.invalidate(deleted, func() { reply(resp) }) })
-	defer r.Release()
+	pending := coordinator.NewCountdown(func() { s.invalidate(deleted, func() { reply(resp) }) })
+	defer pending.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
 			out.Partition = p.Partition
-			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+			s.run(pending, k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				if !sh.exists(k) {
 					return unknownPartition // the state goes with the topic
 				}

@@ -41,15 +41,15 @@ var initializeAPI = api{
 func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.InitializeShareGroupStateRequest, reply func(*kmsg.InitializeShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.InitializeShareGroupStateResponse)
 	var replaced []Key
-	r := s.newResponse(func() { s.invalidate(replaced, func() { reply(resp) }) })
-	defer r.Release()
+	pending := coordinator.NewCountdown(func() { s.invalidate(replaced, func() { reply(resp) }) })
+	defer pending.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.InitializeShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.InitializeShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
 			out.Partition = p.Partition
-			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+			s.run(pending, k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				was := sh.partitions[k]
 				refused := sh.initialize(k, ownerOf(&p.UnknownTags), p.StateEpoch, max(p.StartOffset, NoOffset), done)
 				if was != nil && was != sh.partitions[k] {

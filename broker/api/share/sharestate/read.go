@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/net/server"
 )
 
@@ -47,15 +48,15 @@ var readAPI = api{
 // ReadShareGroupState handles the request with key 84 (version 0).
 func (s *Service) ReadShareGroupState(_ server.Client, req *kmsg.ReadShareGroupStateRequest, reply func(*kmsg.ReadShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateResponse)
-	r := s.newResponse(func() { reply(resp) })
-	defer r.Release()
+	pending := coordinator.NewCountdown(func() { reply(resp) })
+	defer pending.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.ReadShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.ReadShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
 			out.Partition = p.Partition
-			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+			s.run(pending, k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				return sh.read(k, p.LeaderEpoch, truncationOf(&p.UnknownTags), out, done)
 			})
 		}

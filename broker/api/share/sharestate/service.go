@@ -84,17 +84,6 @@ var (
 	fencedState       = &refusal{code: kerr.FencedStateEpoch}
 )
 
-// response runs the operations of one request, which may belong to different shards, and replies when all have ended. The handler
-// must release it.
-type response struct {
-	*coordinator.Countdown
-	svc *Service
-}
-
-func (s *Service) newResponse(reply func()) response {
-	return response{coordinator.NewCountdown(reply), s}
-}
-
 // invalidate calls Options.Invalidate if there is a need, and otherwise done.
 func (s *Service) invalidate(keys []Key, done func()) {
 	if len(keys) == 0 || s.opts.Invalidate == nil {
@@ -106,28 +95,31 @@ func (s *Service) invalidate(keys []Key, done func()) {
 
 // run calls op under the lock of k's shard, and stores the outcome in code and message. op either returns a refusal or
 // has done called once, under the lock.
-func (r response) run(k Key, code *int16, message **string, op func(sh *shard, done func(*kerr.Error)) *refusal) {
-	sh, refused := r.svc.lockShard(k)
+//
+// pending counts the operations of one request, which may belong to different shards, and replies when all have ended. The
+// handler must release it.
+func (s *Service) run(pending *coordinator.Countdown, k Key, code *int16, message **string, op func(sh *shard, done func(*kerr.Error)) *refusal) {
+	sh, refused := s.lockShard(k)
 	if refused == nil {
 		defer sh.Unlock()
-		r.Add()
+		pending.Add()
 		refused = op(sh, func(err *kerr.Error) {
 			if err != nil {
 				*code = err.Code
 			}
-			sh.AfterUnlock(r.Release)
+			sh.AfterUnlock(pending.Release)
 		})
 		if refused == nil {
 			return
 		}
-		r.Release()
+		pending.Release()
 	}
 	*code, *message = refused.code.Code, &refused.code.Description
 	if refused.message != "" {
 		*message = &refused.message
 	}
 	if refused == fencedLeader || refused == fencedState {
-		r.svc.fenced.Add(1)
+		s.fenced.Add(1)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -106,8 +107,8 @@ var summaryAPI = api{
 // ReadShareGroupStateSummary handles the request with key 87 (versions 0-1).
 func (s *Service) ReadShareGroupStateSummary(_ server.Client, req *kmsg.ReadShareGroupStateSummaryRequest, reply func(*kmsg.ReadShareGroupStateSummaryResponse)) {
 	resp := req.ResponseKind().(*kmsg.ReadShareGroupStateSummaryResponse)
-	r := s.newResponse(func() { reply(resp) })
-	defer r.Release()
+	pending := coordinator.NewCountdown(func() { reply(resp) })
+	defer pending.Release()
 	var inspected atomic.Int64
 	for _, t := range req.Topics {
 		results := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.Partitions))
@@ -116,7 +117,7 @@ func (s *Service) ReadShareGroupStateSummary(_ server.Client, req *kmsg.ReadShar
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
 			out.Default()
 			out.Partition = p.Partition
-			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+			s.run(pending, k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				if wire.TaggedField(&req.UnknownTags, batchesTag) != nil {
 					sh.addBatches(k, out, &inspected)
 				}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/api/coordinator"
 	"millrace/net/server"
 )
 
@@ -45,15 +46,15 @@ var writeAPI = api{
 // WriteShareGroupState handles the request with key 85 (versions 0-1).
 func (s *Service) WriteShareGroupState(_ server.Client, req *kmsg.WriteShareGroupStateRequest, reply func(*kmsg.WriteShareGroupStateResponse)) {
 	resp := req.ResponseKind().(*kmsg.WriteShareGroupStateResponse)
-	r := s.newResponse(func() { reply(resp) })
-	defer r.Release()
+	pending := coordinator.NewCountdown(func() { reply(resp) })
+	defer pending.Release()
 	for _, t := range req.Topics {
 		results := make([]kmsg.WriteShareGroupStateResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.WriteShareGroupStateResponseTopic{TopicID: t.TopicID, Partitions: results})
 		for i, p := range t.Partitions {
 			k, out := Key{req.GroupID, t.TopicID, p.Partition}, &results[i]
 			out.Partition = p.Partition
-			r.run(k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
+			s.run(pending, k, &out.ErrorCode, &out.ErrorMessage, func(sh *shard, done func(*kerr.Error)) *refusal {
 				change := State{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, Batches: make([]Batch, len(p.StateBatches))}
 				for i, b := range p.StateBatches {
 					change.Batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
