@@ -2,6 +2,7 @@ package sharestate
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -65,16 +66,14 @@ func (s *State) finishedInAllLevels() (n int64) {
 		return 0
 	}
 	for offset := s.StartOffset; ; {
-		first, last := offset, int64(-1)
+		first, last := offset, int64(math.MaxInt64)
 		for i := range s.Levels {
 			from, to, ok := s.Levels[i].nextFinished(offset)
 			if !ok {
 				return n
 			}
 			first = max(first, from)
-			if i == 0 || to < last {
-				last = to
-			}
+			last = min(last, to)
 		}
 		n, offset = n+max(last-first+1, 0), max(first, last+1)
 	}
