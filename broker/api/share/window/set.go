@@ -111,10 +111,11 @@ func (s *Set) Bytes() int64 {
 
 // SkipBelow finishes the offsets below the log start offset, and reports whether there were any.
 func (s *Set) SkipBelow(logStart int64) (skipped bool) {
-	if s.Start() < logStart {
+	if skipped = s.Start() < logStart; skipped {
 		s.noteRemoved(logStart, outcome.Deleted, outcome.DeletedOrAccepted)
 	}
-	return s.skipBelow(logStart)
+	s.skipBelow(logStart)
+	return skipped
 }
 
 // Purge is SkipBelow for purged offsets. It also finishes the records that are acquired or archiving.
@@ -135,17 +136,13 @@ func (s *Set) Purge(below int64) (skipped bool) {
 	return true
 }
 
-func (s *Set) skipBelow(logStart int64) (skipped bool) {
+func (s *Set) skipBelow(logStart int64) {
 	for _, w := range s.windows {
-		if start := w.Start(); start < logStart {
-			w.Skip(start, logStart-1)
-			skipped = true
-		}
+		w.Skip(w.Start(), logStart-1)
 	}
 	if s.order != nil { // a deleted record that is still locked or archiving cannot be read for its key
 		s.order.known = max(s.order.known, logStart)
 	}
-	return skipped
 }
 
 // ReleaseAll releases the records that owner holds.
