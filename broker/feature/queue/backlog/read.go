@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -117,10 +118,7 @@ func (r *reading) readHeaders() (err error) {
 		}
 		return stopped == nil
 	})
-	if err != nil {
-		return err
-	}
-	return stopped
+	return cmp.Or(err, stopped)
 }
 
 func hasGaps(h batch.Batch) bool { return h.Count() != h.LastOffsetDelta()+1 }
