@@ -65,7 +65,7 @@ func (x *Index) AddInTransaction(producerID int64, e Entry) {
 // EndTransaction commits or aborts a producer's messages, if it has any.
 func (x *Index) EndTransaction(producerID int64, commit bool) {
 	if set := x.uncommitted[producerID]; set != nil && commit {
-		for source := range set.all() {
+		for source := range set.all {
 			x.waiting.add(source)
 		}
 	}
@@ -98,7 +98,7 @@ func (x *Index) AddUnread(offset int64) { x.unread.add(offset) }
 
 // NextUnread returns the first such offset that is at least from, or false if there is none.
 func (x *Index) NextUnread(from int64) (int64, bool) {
-	for offset := range x.unread.all() {
+	for offset := range x.unread.all {
 		if offset >= from {
 			return offset, true
 		}
@@ -122,7 +122,7 @@ func (x *Index) Len() int64 { return x.waiting.len }
 func (x *Index) Has(source int64) bool { return x.waiting.has(source) }
 
 // Sources yields the sources of the waiting messages in ascending order.
-func (x *Index) Sources() iter.Seq[int64] { return x.waiting.all() }
+func (x *Index) Sources() iter.Seq[int64] { return x.waiting.all }
 
 // CountBelow returns the number of waiting messages whose source is below offset.
 func (x *Index) CountBelow(offset int64) int64 { return x.waiting.countBelow(offset) }

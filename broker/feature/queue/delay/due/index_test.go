@@ -293,7 +293,7 @@ func FuzzCheckpoint(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for source := range s.waiting.all() {
+		for source := range s.waiting.all {
 			if !s.known(source) {
 				t.Fatalf("the set yields %d but does not have it", source)
 			}

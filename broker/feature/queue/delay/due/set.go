@@ -1,7 +1,6 @@
 package due
 
 import (
-	"iter"
 	"math/bits"
 	"slices"
 	"sort"
@@ -99,14 +98,12 @@ func (s *offsetSet) clone() offsetSet {
 }
 
 // all yields the offsets in ascending order.
-func (s *offsetSet) all() iter.Seq[int64] {
-	return func(yield func(int64) bool) {
-		for i := range s.chunks {
-			for j, w := range s.chunks[i].words {
-				for ; w != 0; w &= w - 1 {
-					if !yield(s.chunks[i].base + int64(j*64+bits.TrailingZeros64(w))) {
-						return
-					}
+func (s *offsetSet) all(yield func(int64) bool) {
+	for i := range s.chunks {
+		for j, w := range s.chunks[i].words {
+			for ; w != 0; w &= w - 1 {
+				if !yield(s.chunks[i].base + int64(j*64+bits.TrailingZeros64(w))) {
+					return
 				}
 			}
 		}
@@ -115,7 +112,7 @@ func (s *offsetSet) all() iter.Seq[int64] {
 
 // firstBelow returns the lowest offset, or limit if none is below it.
 func (s *offsetSet) firstBelow(limit int64) int64 {
-	for offset := range s.all() {
+	for offset := range s.all {
 		return min(offset, limit)
 	}
 	return limit
