@@ -202,8 +202,7 @@ func HandshakeLimit() int {
 
 // Handshakes holds accepted connections until their handshakes end. Any goroutine may use it.
 type Handshakes struct {
-	mu    sync.Mutex
-	conns fair.Pending[netip.Addr, *net.TCPConn]
+	conns boundedSet[netip.Addr]
 }
 
 // Begin makes room by closing an old connection, preferably from an address that has many. It does not block. Call end
@@ -214,18 +213,28 @@ func (h *Handshakes) Begin(nc net.Conn) (end func()) {
 		c = newConn(nc)
 	}
 	from, _ := c.TCP.RemoteAddr().(*net.TCPAddr)
-	limit := HandshakeLimit()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.conns.Len() >= limit {
-		victim := h.conns.Victim()
-		h.conns.Remove(victim)
-		go victim.Value.Close() // Close waits for the reader to notice
+	return h.conns.add(from.AddrPort().Addr(), HandshakeLimit(), func() { go c.Close() }) // Close waits for the reader to notice
+}
+
+// boundedSet holds operations in progress by their source. Any goroutine may use it.
+type boundedSet[S comparable] struct {
+	mu      sync.Mutex
+	cancels fair.Pending[S, func()]
+}
+
+// add adds an operation, and cancels an old one if the set already has limit of them. cancel must not block.
+func (s *boundedSet[S]) add(source S, limit int, cancel func()) (remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cancels.Len() >= limit {
+		victim := s.cancels.Victim()
+		s.cancels.Remove(victim)
+		victim.Value()
 	}
-	entry := h.conns.Add(from.AddrPort().Addr(), c.TCP)
+	entry := s.cancels.Add(source, cancel)
 	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.conns.Remove(entry)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cancels.Remove(entry)
 	}
 }

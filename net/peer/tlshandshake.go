@@ -93,30 +93,17 @@ var handshakeTurns = sync.OnceValue(func() *turns {
 // turns lets addresses take turns at the processors.
 type turns struct {
 	processors *fair.Semaphore
-
-	mu sync.Mutex
 	// waiting is bounded like Handshakes, because a waiter does not notice that its connection has been closed.
-	waiting fair.Pending[fair.User, context.CancelFunc]
+	waiting boundedSet[fair.User]
 }
 
 // acquire waits for a processor. It returns net.ErrClosed if newer waiters have displaced this one.
 func (t *turns) acquire(source fair.User) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	t.mu.Lock()
-	if t.waiting.Len() >= MaxHandshakes {
-		victim := t.waiting.Victim()
-		t.waiting.Remove(victim)
-		victim.Value()
-	}
-	entry := t.waiting.Add(source, cancel)
-	t.mu.Unlock()
-
-	err := t.processors.Acquire(ctx, source, 1)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.waiting.Remove(entry)
-	if err != nil {
+	remove := t.waiting.add(source, MaxHandshakes, cancel)
+	defer remove()
+	if t.processors.Acquire(ctx, source, 1) != nil {
 		return net.ErrClosed
 	}
 	return nil
