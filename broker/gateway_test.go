@@ -48,7 +48,7 @@ func TestAnUnauthenticatedNodeGainsNoRightsByNamingAUser(t *testing.T) {
 	try := func(listener int, p server.Principal, want string) {
 		t.Helper()
 		_, address, _ := strings.Cut(n.Report().Listeners[listener], "://")
-		c, err := peer.Dial(t.Context(), address, peer.Identity{ClusterID: cluster.Cluster, NodeID: 9}, 1, peer.Gateway)
+		c, err := peer.Dialer(nil).Dial(t.Context(), address, peer.Identity{ClusterID: cluster.Cluster, NodeID: 9}, 1, peer.Gateway)
 		if err == nil {
 			defer c.Close()
 			err = gateway.Introduce(c, gateway.Identity{Principal: p, Host: netip.MustParseAddr("127.0.0.1")})

@@ -117,7 +117,7 @@ func (c *cluster) start(id int32, dir *segment.Dir) *broker {
 		ID: id, Cluster: c, Propose: c.propose, Timeouts: timeouts, Logger: b.log.logger(),
 		Dial: func(ctx context.Context, to int32, purpose peer.Purpose) (*peer.Conn, error) {
 			if remote := c.broker(to); remote != nil {
-				return peer.Dial(ctx, remote.listener.Addr().String(), self, to, purpose)
+				return peer.Dialer(nil).Dial(ctx, remote.listener.Addr().String(), self, to, purpose)
 			}
 			return nil, net.ErrClosed
 		},

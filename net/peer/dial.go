@@ -24,16 +24,11 @@ type Credentials struct {
 // Dialer holds the ways to connect, which it tries in order. An empty Dialer uses plaintext.
 type Dialer []Credentials
 
-// Dial connects in plaintext. See Dialer.Dial.
-func Dial(ctx context.Context, addr string, self Identity, remoteID int32, purpose Purpose) (*Conn, error) {
-	return Credentials{}.dial(ctx, addr, hello{purpose: purpose, to: remoteID, from: self})
-}
-
 // Dial connects to node remoteID at addr. ctx bounds only the dial and the handshake. If the port is closed, the error
 // matches syscall.ECONNREFUSED.
 func (d Dialer) Dial(ctx context.Context, addr string, self Identity, remoteID int32, purpose Purpose) (*Conn, error) {
 	if len(d) == 0 {
-		return Dial(ctx, addr, self, remoteID, purpose)
+		d = Dialer{Credentials{}}
 	}
 	var failure error
 	for _, credentials := range d {

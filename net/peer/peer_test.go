@@ -39,7 +39,7 @@ func TestBothSidesLearnTheOutcomeOfTheHandshake(t *testing.T) {
 				}
 				accepted <- err
 			}()
-			conn, err := Dial(t.Context(), ln.Addr().String(), c.from, c.to, c.purpose)
+			conn, err := Dialer(nil).Dial(t.Context(), ln.Addr().String(), c.from, c.to, c.purpose)
 			if theirs := <-accepted; !errors.Is(err, c.want) || !errors.Is(theirs, c.want) {
 				t.Fatalf("Dial: %v; Accept: %v; want %v", err, theirs, c.want)
 			}

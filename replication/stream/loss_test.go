@@ -101,7 +101,7 @@ func TestDialingStopsWithoutSubscriptions(t *testing.T) {
 // rawStream opens a stream to the leader by hand, and returns its tail and catch-up connections.
 func (p *pair) rawStream(id uint64) (conns [2]*peer.Conn) {
 	for i, purpose := range []peer.Purpose{peer.ReplicaTail, peer.ReplicaCatchUp} {
-		c := must(peer.Dial(context.Background(), p.leaderAddr, identity(followerID), leaderID, purpose))
+		c := must(peer.Dialer(nil).Dial(context.Background(), p.leaderAddr, identity(followerID), leaderID, purpose))
 		p.t.Cleanup(func() { c.Close() })
 		writeRecord(c, record{typ: helloRecord, streamID: id, bytes: 1 << 30})
 		conns[i] = c

@@ -147,7 +147,7 @@ func frameFrom(id int32, size int) []byte {
 // rawDial opens a control connection to voter 1 that sends nothing by itself.
 func (nw *network) rawDial(id int32) *peer.Conn {
 	nw.t.Helper()
-	pc, err := peer.Dial(testContext(nw.t), nw.voters[0].Address, peer.Identity{ClusterID: testCluster, NodeID: id}, 1, peer.Control)
+	pc, err := peer.Dialer(nil).Dial(testContext(nw.t), nw.voters[0].Address, peer.Identity{ClusterID: testCluster, NodeID: id}, 1, peer.Control)
 	if err != nil {
 		nw.t.Fatal(err)
 	}

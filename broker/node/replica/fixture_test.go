@@ -198,7 +198,7 @@ func (b *testBroker) accept() {
 }
 
 func (b *testBroker) dial(ctx context.Context, id int32, purpose peer.Purpose) (*peer.Conn, error) {
-	return peer.Dial(ctx, b.cluster.brokers[id].listener.Addr().String(), peer.Identity{ClusterID: "c", NodeID: b.id}, id, purpose)
+	return peer.Dialer(nil).Dial(ctx, b.cluster.brokers[id].listener.Addr().String(), peer.Identity{ClusterID: "c", NodeID: b.id}, id, purpose)
 }
 
 // load runs the part of a start that precedes the registration.

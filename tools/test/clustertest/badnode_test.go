@@ -238,7 +238,7 @@ func TestGarbageAndSilenceOnTheClusterPortsDoNoHarm(t *testing.T) {
 				raw, err := net.Dial("tcp", addr)
 				send(raw, err, size)
 				self.NodeID++
-				conn, err := peer.Dial(t.Context(), addr, self, n.ID, purpose)
+				conn, err := peer.Dialer(nil).Dial(t.Context(), addr, self, n.ID, purpose)
 				send(conn, err, size)
 			}
 		}

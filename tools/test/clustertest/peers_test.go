@@ -18,7 +18,7 @@ func TestOnlyARegisteredBrokerCanHoldAReplicationStream(t *testing.T) {
 	var conn *peer.Conn
 	for _, purpose := range []peer.Purpose{peer.ReplicaTail, peer.ReplicaCatchUp} {
 		var err error
-		conn, err = peer.Dial(t.Context(), n.Addr, self, n.ID, purpose)
+		conn, err = peer.Dialer(nil).Dial(t.Context(), n.Addr, self, n.ID, purpose)
 		Must(t, err)
 		defer conn.Close()
 		_, _ = conn.Write(hello) // the broker may have closed the connection already

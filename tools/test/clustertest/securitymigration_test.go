@@ -43,7 +43,7 @@ func TestAnUnauthenticatedNodeNamesNoPrincipalDuringAMigration(t *testing.T) {
 	})
 
 	self := peer.Identity{ClusterID: *old.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).ClusterID, NodeID: old.ID}
-	conn, err := peer.Dial(t.Context(), c.addr(migrated, clientPorts), self, migrated.ID, peer.Gateway)
+	conn, err := peer.Dialer(nil).Dial(t.Context(), c.addr(migrated, clientPorts), self, migrated.ID, peer.Gateway)
 	Must(t, err)
 	defer conn.Close()
 	superUser := gateway.Identity{Principal: server.Principal{Name: "User:admin", Mechanism: "PLAIN"}, Host: netip.MustParseAddr("127.0.0.1")}
