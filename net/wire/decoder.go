@@ -216,8 +216,11 @@ func (d *decoder) endTag(field *decoder) {
 	}
 }
 
-// skipTags skips tagged fields.
-func (d *decoder) skipTags() {
+// skipTags skips tagged fields, which only flexible versions have.
+func (d *decoder) skipTags(flexible bool) {
+	if !flexible {
+		return
+	}
 	left := d.uvarint()
 	for ok := left > 0; ok; {
 		_, _, ok = d.nextTag(&left)

@@ -111,9 +111,7 @@ func (r *FetchRequest) decodeTopics(d *decoder, version int16, flexible bool) {
 		for j := range t.Partitions {
 			t.Partitions[j].decode(d, version)
 		}
-		if flexible {
-			d.skipTags()
-		}
+		d.skipTags(flexible)
 		if d.err != nil {
 			return
 		}
@@ -169,9 +167,7 @@ func (r *FetchRequest) decodeForgotten(d *decoder, version int16, flexible bool)
 		for j := range t.Partitions {
 			t.Partitions[j] = d.int32()
 		}
-		if flexible {
-			d.skipTags()
-		}
+		d.skipTags(flexible)
 		if d.err != nil {
 			return
 		}

@@ -65,9 +65,7 @@ func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) 
 	// The client ID keeps its 2-byte length in header v2, so that a broker can read it from a request of an unknown
 	// version.
 	h.ClientID = d.nullableString(false)
-	if Flexible(h.APIKey, h.APIVersion) {
-		d.skipTags()
-	}
+	d.skipTags(Flexible(h.APIKey, h.APIVersion))
 	if d.err != nil {
 		return h, nil, fmt.Errorf("request header with API key %d, version %d: %w", h.APIKey, h.APIVersion, d.err)
 	}

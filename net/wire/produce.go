@@ -59,20 +59,14 @@ func (r *ProduceRequest) Decode(version int16, body []byte) error {
 			p.Index = d.int32()
 			p.Records = d.nullableBytes(flexible)
 			p.Null = p.Records == nil
-			if flexible {
-				d.skipTags()
-			}
+			d.skipTags(flexible)
 		}
-		if flexible {
-			d.skipTags()
-		}
+		d.skipTags(flexible)
 		if d.err != nil {
 			break
 		}
 	}
-	if flexible {
-		d.skipTags()
-	}
+	d.skipTags(flexible)
 	if d.err != nil {
 		return fmt.Errorf("decode Produce v%d: %w", version, d.err)
 	}

@@ -88,7 +88,7 @@ func (s *ProduceShortener) element(frame []byte) ([]byte, error) {
 		return max(int(d.int32()), 0)
 	}
 	for ; flexible && s.tags > 0; s.tags-- {
-		d.skipTags()
+		d.skipTags(flexible)
 	}
 	switch {
 	case s.at == 0:
