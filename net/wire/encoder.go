@@ -11,16 +11,13 @@ func appendInt64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint6
 
 func appendUvarint(b []byte, v uint32) []byte { return binary.AppendUvarint(b, uint64(v)) }
 
-// appendCount appends the number of elements of an array; -1 is null.
+// appendCount appends the number of elements of an array, or the length of a byte field; -1 is null.
 func appendCount(b []byte, n int, flexible bool) []byte {
 	if flexible {
 		return appendUvarint(b, uint32(n+1))
 	}
 	return appendInt32(b, int32(n))
 }
-
-// appendLength appends the length of a byte field of 4-byte or compact length; -1 is null.
-func appendLength(b []byte, n int, flexible bool) []byte { return appendCount(b, n, flexible) }
 
 func appendString[S ~string | ~[]byte](b []byte, s S, flexible bool) []byte {
 	if flexible {

@@ -88,7 +88,7 @@ func (w *FetchResponse) Partition(p *FetchPartitionResponse) {
 	if w.version >= 11 {
 		b = appendInt32(b, p.PreferredReadReplica)
 	}
-	b = appendLength(b, max(p.RecordsBytes, -1), w.flexible)
+	b = appendCount(b, max(p.RecordsBytes, -1), w.flexible)
 	if p.RecordsBytes > 0 {
 		w.Splits = append(w.Splits, Split{At: len(b), N: p.RecordsBytes})
 		w.records += p.RecordsBytes

@@ -27,7 +27,7 @@ func AppendShareFetchResponse(dst []byte, correlationID int32, resp *kmsg.ShareF
 			b = appendInt32(b, p.CurrentLeader.LeaderID)
 			b = appendInt32(b, p.CurrentLeader.LeaderEpoch)
 			b = append(b, 0)
-			b = appendLength(b, n, true)
+			b = appendCount(b, n, true)
 			if n > 0 {
 				splits = append(splits, Split{At: len(b), N: n})
 			}
