@@ -46,8 +46,8 @@ func getBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, size), class: class}
 }
 
-// free returns the buffer to its pool. b may be nil.
-func (b *buffer) free() {
+// Release implements Ref. It returns the buffer to its pool. b may be nil.
+func (b *buffer) Release() {
 	if b == nil {
 		return
 	}
@@ -57,9 +57,6 @@ func (b *buffer) free() {
 	}
 	bufferPools[b.class].Put(b)
 }
-
-// Release implements Ref.
-func (b *buffer) Release() { b.free() }
 
 // largeBuffers is the free list for buffers above pooledMax. It holds at most MaxFreeBufferBytes.
 type largeBuffers struct {

@@ -270,7 +270,7 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	bigger := getBuffer(want)
 	if in.frame != nil {
 		copy(bigger.b, in.frame.b[:in.fill])
-		in.frame.free()
+		in.frame.Release()
 	}
 	in.frame = bigger
 	in.charged = want
@@ -339,7 +339,7 @@ func (l *loop) hold(c *Conn, data []byte) error {
 	old, n := c.takeHeld()
 	if old != nil {
 		copy(all.b, old.b[:n])
-		old.free()
+		old.Release()
 	}
 	in.rest, in.restN = all, n+copy(all.b[n:], data)
 	c.chargeHeld(1)
@@ -383,7 +383,7 @@ func (l *loop) consumeHeld(c *Conn) error {
 		return nil
 	}
 	err := l.consume(c, rest.b[:n])
-	rest.free()
+	rest.Release()
 	return err
 }
 
@@ -391,7 +391,7 @@ func (l *loop) consumeHeld(c *Conn) error {
 func (in *input) discard(c *Conn) {
 	c.loop.s.charge(c, -in.charged)
 	c.chargeHeld(-1)
-	in.frame.free()
-	in.rest.free()
+	in.frame.Release()
+	in.rest.Release()
 	*in = input{}
 }

@@ -167,7 +167,7 @@ func TestSizeClasses(t *testing.T) {
 		if len(b.b) < n {
 			t.Fatalf("buffer of %d for %d", len(b.b), n)
 		}
-		b.free()
+		b.Release()
 	}
 }
 

@@ -123,7 +123,7 @@ func (r *Request) ReplyAndClose(b []byte, reason string) {
 // while it waits for the disk. Body and Header.ClientID become invalid. The frame stays charged to the budgets until
 // the reply, because the copy uses memory too.
 func (r *Request) FreeFrame() {
-	r.frame.free()
+	r.frame.Release()
 	r.frame = nil
 	r.Header.ClientID, r.Body = nil, nil
 }
@@ -133,7 +133,7 @@ func (r *Request) FreeFrame() {
 func (r *Request) Hold(n int) {
 	if r.frame != nil {
 		r.Header.ClientID = r.inline[:copy(r.inline[:], r.Header.ClientID)]
-		r.frame.free()
+		r.frame.Release()
 		r.frame = nil
 	}
 	r.Body = nil
@@ -197,7 +197,7 @@ func (r *Request) releaseParts() {
 
 // recycle returns the request to its pool.
 func (r *Request) recycle() {
-	r.frame.free()
+	r.frame.Release()
 	parts := r.parts[:0]
 	if cap(parts) > keepParts {
 		parts = nil

@@ -142,7 +142,7 @@ func (t *tlsSession) heldBytes() int {
 }
 
 func (t *tlsSession) dropOutput() {
-	t.held.free()
+	t.held.Release()
 	t.held, t.buffers.out = nil, nil
 }
 
