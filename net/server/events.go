@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -103,9 +102,6 @@ func (g gnetLog) Fatalf(f string, a ...any) { g.log.Error("gnet: " + fmt.Sprintf
 // fdConn converts a socket to a net.Conn and takes ownership of fd.
 func fdConn(fd int) (net.Conn, error) {
 	f := os.NewFile(uintptr(fd), "socket")
-	if f == nil {
-		return nil, errors.New("invalid socket descriptor")
-	}
 	defer f.Close() // net.FileConn duplicates it
 	c, err := net.FileConn(f)
 	if err != nil {

@@ -22,16 +22,12 @@ const (
 // epollOf finds the epoll descriptor of the loop that owns g.
 func epollOf(g gnet.Conn) (int, error) {
 	v := reflect.ValueOf(g)
-	for _, name := range []string{"loop", "poller"} {
+	for _, name := range []string{"loop", "poller", "fd"} {
 		if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 			return 0, fmt.Errorf("gnet connection has no field %s", name)
 		}
 		v = v.Elem().FieldByName(name)
 	}
-	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-		return 0, errors.New("gnet connection has no poller")
-	}
-	v = v.Elem().FieldByName("fd")
 	if v.Kind() != reflect.Int {
 		return 0, errors.New("gnet poller has no file descriptor")
 	}
