@@ -163,9 +163,9 @@ func (v *validator) checkContent(n *node, x value, m marks) bool {
 	case stringKind:
 		return v.checkString(n, x)
 	case arrayKind:
-		return v.checkSize(n, x, arraySize, x.size()) && v.checkItems(n, x, m) && v.checkContains(n, x, m) && v.checkUnique(n, x)
+		return v.checkSize(x, x.size(), n.sizes[arraySize], "items") && v.checkItems(n, x, m) && v.checkContains(n, x, m) && v.checkUnique(n, x)
 	case objectKind:
-		return v.checkSize(n, x, objectSize, x.size()) && v.checkProperties(n, x, m) && v.checkRequired(n.required, x) &&
+		return v.checkSize(x, x.size(), n.sizes[objectSize], "properties") && v.checkProperties(n, x, m) && v.checkRequired(n.required, x) &&
 			v.checkDependencies(n, x, m)
 	}
 	return true
@@ -187,19 +187,19 @@ func (v *validator) checkNumber(n *node, x value) bool {
 	return true
 }
 
-func (v *validator) checkSize(n *node, x value, measure, size int) bool {
-	switch limits := n.sizes[measure]; {
+func (v *validator) checkSize(x value, size int, limits span, unit string) bool {
+	switch {
 	case size < limits.min:
-		return v.fail(failure{at: x, format: "must have at least %[2]d %[1]s", text: measures[measure].unit, count: limits.min})
+		return v.fail(failure{at: x, format: "must have at least %[2]d %[1]s", text: unit, count: limits.min})
 	case size > limits.max:
-		return v.fail(failure{at: x, format: "must have at most %[2]d %[1]s", text: measures[measure].unit, count: limits.max})
+		return v.fail(failure{at: x, format: "must have at most %[2]d %[1]s", text: unit, count: limits.max})
 	}
 	return true
 }
 
 func (v *validator) checkString(n *node, x value) bool {
 	if limits := n.sizes[stringSize]; limits.min*utf8.UTFMax > x.size() || limits.max < x.size() {
-		if !v.budget.Spend(x.size()/2) || !v.checkSize(n, x, stringSize, utf8.RuneCountInString(x.scalar())) {
+		if !v.budget.Spend(x.size()/2) || !v.checkSize(x, utf8.RuneCountInString(x.scalar()), limits, "characters") {
 			return false
 		}
 	}
@@ -258,13 +258,7 @@ func (v *validator) checkContains(n *node, x value, m marks) bool {
 			return false
 		}
 	}
-	switch limits := n.containsCount; {
-	case count < limits.min:
-		return v.fail(failure{at: x, format: "must have at least %[2]d items that fit the schema of contains", count: limits.min})
-	case count > limits.max:
-		return v.fail(failure{at: x, format: "must have at most %[2]d items that fit the schema of contains", count: limits.max})
-	}
-	return true
+	return v.checkSize(x, count, n.containsCount, "items that fit the schema of contains")
 }
 
 func (v *validator) checkUnique(n *node, x value) bool {
