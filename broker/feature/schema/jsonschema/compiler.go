@@ -90,7 +90,7 @@ func (c *compiler) compile(v value, in *resource) *node {
 	c.identify(b.node, v, in)
 	_, onlyRef := v.get("$ref")
 	onlyRef = onlyRef && b.draft() < 2019
-	for name, argument := range v.properties() {
+	for name, argument := range v.properties {
 		if d, limited := drafts[name]; limited && (b.draft() < d.min || b.draft() > d.max) {
 			continue
 		}
@@ -119,7 +119,7 @@ func (b *builder) annotation(name string, v value) bool {
 	switch name {
 	case "definitions", "$defs":
 		if b.expect(v, objectKind) {
-			for _, definition := range v.properties() {
+			for _, definition := range v.properties {
 				b.compile(definition, b.resource)
 			}
 		}

@@ -3,7 +3,6 @@ package jsonschema
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"math/bits"
 	"slices"
 	"strings"
@@ -116,12 +115,10 @@ func (v value) items(yield func(int, value) bool) {
 func (v value) key(i int) value { return value{v.document, v.keys[int(v.tokens[v.index].from)+i]} }
 
 // properties yields the properties of an object, sorted by name.
-func (v value) properties() iter.Seq2[string, value] {
-	return func(yield func(string, value) bool) {
-		for i := range v.size() {
-			if key := v.key(i); !yield(key.scalar(), key.following()) {
-				return
-			}
+func (v value) properties(yield func(string, value) bool) {
+	for i := range v.size() {
+		if key := v.key(i); !yield(key.scalar(), key.following()) {
+			return
 		}
 	}
 }
