@@ -35,7 +35,6 @@ var versions = map[kmsg.Key][2]int16{
 	kmsg.Metadata:                     {8, 12},
 	kmsg.OffsetFetch:                  {7, 8},
 	kmsg.FindCoordinator:              {1, 4},
-	kmsg.DescribeGroups:               {3, 5},
 	kmsg.ListGroups:                   {1, 5},
 	kmsg.SASLHandshake:                {1, 1},
 	kmsg.ApiVersions:                  {3, 3},
