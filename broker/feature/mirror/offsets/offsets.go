@@ -205,12 +205,10 @@ func (a *attempt) failed(what string, err error, groups ...string) {
 
 func (a *attempt) report() Report {
 	r := a.notes
-	for id := range a.found {
+	for _, id := range slices.Sorted(maps.Keys(a.found)) {
 		if !naming.IsRedriveGroup(id) {
 			r.Groups++
 		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(a.found)) {
 		if a.found[id].active {
 			r.Active = append(r.Active, source.Quote(id))
 		}
