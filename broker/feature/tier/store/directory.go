@@ -24,10 +24,6 @@ type directory struct {
 	calls chan struct{} // a semaphore
 }
 
-func newDirectory(root string) *directory {
-	return &directory{root: root, calls: make(chan struct{}, maxBlockedCalls)}
-}
-
 // call runs f on another goroutine, because a system call cannot be interrupted. f gets the path of the object.
 func call[T any](ctx context.Context, d *directory, name string, f func(root *os.Root, file string) (T, error)) (none T, _ error) {
 	if err := checkName(name); err != nil {

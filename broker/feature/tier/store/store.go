@@ -50,7 +50,7 @@ func Open(rawURL string) (Store, error) {
 	case u.User != nil:
 		return nil, errors.New("it must not have credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
 	case u.Scheme == "file" && u.Host == "" && path.IsAbs(u.Path) && u.RawQuery == "" && u.Fragment == "":
-		return newDirectory(path.Clean(u.Path)), nil
+		return &directory{root: path.Clean(u.Path), calls: make(chan struct{}, maxBlockedCalls)}, nil
 	case u.Scheme == "s3" && u.Host != "" && u.Fragment == "":
 		return newBucket(u)
 	}
