@@ -254,7 +254,7 @@ func (c *Conn) exchange(ctx context.Context, req kmsg.Request, limit int, use fu
 	defer c.memory.give(c.user, frame)
 	r := kbin.Reader{Src: *frame}
 	if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
-		skipTags(&r)
+		kmsg.SkipTags(&r)
 	}
 	if err := use(r.Src); err != nil {
 		return fmt.Errorf("%s at %s: %w", kmsg.NameForKey(req.Key()), c.address, err)
@@ -306,13 +306,6 @@ func describeEOF(err error) error {
 		return errClosedBySource
 	}
 	return err
-}
-
-func skipTags(r *kbin.Reader) {
-	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
-		r.Uvarint()
-		r.Span(int(r.Uvarint()))
-	}
 }
 
 // maxQuotedBytes is the length of the longest topic name.

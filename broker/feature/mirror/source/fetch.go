@@ -66,7 +66,7 @@ func (r *fetchReader) arrayLen() int32 {
 
 func (r *fetchReader) endStruct() {
 	if r.flexible {
-		skipTags(&r.Reader)
+		kmsg.SkipTags(&r.Reader)
 	}
 }
 
