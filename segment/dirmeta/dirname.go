@@ -23,10 +23,10 @@ var (
 	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 )
 
-// ParsePartition splits the name of a partition's directory. ok is false for any other name.
+// ParsePartition splits the name of a partition's directory. ok is false for any other name: an orphan's ends in too large a number.
 func ParsePartition(name string) (topic string, partition int32, ok bool) {
 	i := strings.LastIndexByte(name, '-')
-	if i <= 0 || strings.Contains(name, orphanInfix) {
+	if i <= 0 {
 		return "", 0, false
 	}
 	p, err := strconv.ParseInt(name[i+1:], 10, 32)

@@ -6,7 +6,7 @@ import (
 )
 
 func TestEachKindOfNameFitsAndIsDistinguishable(t *testing.T) {
-	for _, topic := range []string{"orders", "eu.orders-2024", strings.Repeat("t", 249)} {
+	for _, topic := range []string{"orders", "eu.orders-2024", "orders.orphan", "orders-0.orphan-1", "a-delete", "a-future", strings.Repeat("t", 249)} {
 		partition := topic + "-4711"
 		for kind, name := range map[string]string{
 			"partition": partition,

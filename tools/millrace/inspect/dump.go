@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 	"millrace/tools/client/display"
 )
@@ -30,7 +31,7 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 	for _, e := range entries {
 		var err error
 		path := filepath.Join(dir, e.Name())
-		if _, partition := partitionDir(path); e.IsDir() || partition && vfs.IsDir(dir, e) {
+		if _, _, partition := dirmeta.ParsePartition(e.Name()); e.IsDir() || partition && vfs.IsDir(dir, e) {
 			err = dumpDir(w, path, records)
 		} else if f := formats[kindOf(path)]; f.batches || f.dump != nil {
 			if err = dumpFile(w, path, records); err != nil {

@@ -80,16 +80,6 @@ func baseOffset(path string) (int64, bool) {
 	return n, err == nil && n >= 0
 }
 
-// partitionDir parses a directory name of the form TOPIC-PARTITION. Without that form, topic is empty.
-func partitionDir(path string) (topic string, ok bool) {
-	name := filepath.Base(path)
-	i := strings.LastIndexByte(name, '-')
-	if n, err := strconv.ParseInt(name[i+1:], 10, 32); i <= 0 || err != nil || n < 0 {
-		return "", false
-	}
-	return name[:i], true
-}
-
 // sibling returns the path of the same segment's file with another suffix.
 func sibling(path, suffix string) string {
 	name, _, _ := strings.Cut(filepath.Base(path), ".")

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/segment/batch"
+	"millrace/segment/dirmeta"
 	"millrace/tools/client/display"
 )
 
@@ -28,7 +29,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 	if base, ok := baseOffset(path); ok && kindOf(path) == logFile {
 		display.Fprintf(w, "Log starting offset: %d\n", base)
 	}
-	topic, _ := partitionDir(absDir(path))
+	topic, _, _ := dirmeta.ParsePartition(filepath.Base(absDir(path)))
 	if kindOf(path) == metadataSnapshotFile {
 		topic = meta.ClusterMetadata
 	}

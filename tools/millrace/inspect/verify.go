@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/journal"
 	"millrace/segment/vfs"
 )
@@ -53,7 +54,7 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 			checkJournal(child, journal.Scan, r)
 			continue
 		}
-		if _, ok := partitionDir(child); !ok {
+		if _, _, ok := dirmeta.ParsePartition(e.Name()); !ok {
 			continue // lost+found, an orphan, or a partition being deleted
 		}
 		files, err := os.ReadDir(child)
