@@ -1,12 +1,9 @@
 package segment
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"millrace/segment/producer"
 	"millrace/segment/vfs"
@@ -126,7 +123,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		}
 	}
 	err := d.recoveryPoints.Write()
-	if errors.Is(err, unix.ENOSPC) && d.space.Release() {
+	if vfs.IsNoSpace(err) && d.space.Release() {
 		err = d.recoveryPoints.Write()
 	}
 	if err != nil {

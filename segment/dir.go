@@ -290,9 +290,12 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	d.keepHeadroom(&o.Config)
 	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
 	var r *logRecovery
-	err := d.space.RetryWithReserve(func() error {
+	err := d.space.RetryWithReserve(func() (err error) {
 		r = newRecovery(files, o.Config)
-		return r.open()
+		if err = r.open(); err != nil {
+			r.producers.SetBudget(nil)
+		}
+		return err
 	})
 	if vfs.IsNoSpace(err) {
 		d.noteFull()

@@ -393,6 +393,7 @@ func (t *truncation) recover() (*logRecovery, error) {
 	}
 	if err != nil {
 		last.closeIndexes()
+		r.producers.SetBudget(nil)
 	}
 	return r, err
 }

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"math/bits"
@@ -10,6 +9,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads.
@@ -139,7 +139,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 	} else if err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix); err == nil {
 		err = unix.ENOSPC
 	}
-	if errors.Is(err, unix.ENOSPC) {
+	if vfs.IsNoSpace(err) {
 		// A full disk must not keep the log from opening: operators start the broker to read and delete data.
 		r.dir.log.Warn("no disk space for an index; reads scan the segment until it is rebuilt", "file", seg.path, "err", err)
 	} else if err != nil {

@@ -5,8 +5,6 @@ import (
 	"io/fs"
 	"math"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/index"
 	"millrace/segment/batch"
 	"millrace/segment/vfs"
@@ -257,7 +255,7 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 		if !l.dir.space.Released() { // on a full disk this could repeat for every lookup
 			l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 		}
-		if x, err = l.repairIndexes(seg); errors.Is(err, unix.ENOSPC) {
+		if x, err = l.repairIndexes(seg); vfs.IsNoSpace(err) {
 			return nil, nil
 		} else if err != nil {
 			return nil, l.explainOpenError(seg, err)

@@ -1,7 +1,6 @@
 package space
 
 import (
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -75,7 +74,7 @@ func NewManager(fs vfs.FS, dir string, log *slog.Logger) *Manager {
 func (m *Manager) CreateReserve() {
 	if err := m.create(); err != nil {
 		m.log.Warn("failed to create the disk space reserve", "dir", m.dir, "err", err)
-		m.released.Store(errors.Is(err, unix.ENOSPC))
+		m.released.Store(vfs.IsNoSpace(err))
 	}
 }
 
