@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,12 +105,12 @@ func (w *Writer) listedInBackups(ctx context.Context, r Roots, names []string) (
 
 // Delete deletes those of the named objects that are in the partition's directory.
 func (w *Writer) Delete(ctx context.Context, names []string) error {
-	g, ctx := errgroup.WithContext(ctx)
+	g, deleting := errgroup.WithContext(ctx)
 	g.SetLimit(4)
 	for _, name := range names {
-		if strings.HasPrefix(name, w.Dir) && ctx.Err() == nil {
-			g.Go(func() error { return w.Store.Delete(ctx, name) })
+		if strings.HasPrefix(name, w.Dir) && deleting.Err() == nil {
+			g.Go(func() error { return w.Store.Delete(deleting, name) })
 		}
 	}
-	return g.Wait()
+	return cmp.Or(g.Wait(), ctx.Err())
 }
