@@ -57,7 +57,7 @@ func (v *clusterReplace) run(s *session, args []string) error {
 		}
 		dead = append(dead, int32(id))
 	}
-	dead = slices.Compact(sortedIDs(dead))
+	dead, v.with = slices.Compact(sortedIDs(dead)), slices.Compact(sortedIDs(v.with))
 	nodes := namedIDs("node", dead)
 	p, err := s.placement()
 	if err != nil {
@@ -193,7 +193,7 @@ func (v *clusterReplace) planVoters(r *replacement, dead []int32) error {
 		return fmt.Errorf("the quorum would lose %s; start a new node with `millrace serve --join`, and name one node for each in --with",
 			namedIDs("voter", r.RemoveVoters))
 	}
-	for _, id := range slices.Compact(sortedIDs(v.with)) {
+	for _, id := range v.with {
 		switch m := r.members[id]; {
 		case !m.Up || slices.Contains(dead, id):
 			return fmt.Errorf("node %d is not running in this cluster; start it with `millrace serve --join`", id)
