@@ -85,6 +85,7 @@ func (r *request) findUnusable(known map[catalog.Digest]error) (found condition.
 		digest := v.Digest()
 		err, wasKnown := known[digest]
 		if !wasKnown || err != nil { // a missing reference may have arrived
+			v.Forms.Store(nil)
 			_, err = r.parseStored(v.Definition)
 		}
 		results[digest] = err
