@@ -102,8 +102,8 @@ func (g *Group) Lookup(topic string, partition int32) GroupPartition {
 	return g.partition(topic, partition)
 }
 
-// FindPartition returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
-func FindPartition(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
+// FindGroup returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
+func FindGroup(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
 	groups, err := DescribeGroups(ctx, client, name)
 	if g, exists = groups[name]; !exists {
 		g = &Group{Group: name}
@@ -121,10 +121,10 @@ func (m GroupMember) Label() string {
 	return fmt.Sprintf("%s at %s (%s)", string(id[max(len(id)-8, 0):]), strings.TrimPrefix(m.Host, "/"), cmp.Or(m.Client, "no client ID"))
 }
 
-// Group is FindPartition with retries.
+// Group is FindGroup with retries.
 func (c *Client) Group(ctx context.Context, name string) (g *Group, exists bool, err error) {
 	err = c.atCoordinator(ctx, func(client *kgo.Client) (err error) {
-		g, exists, err = FindPartition(ctx, client, name)
+		g, exists, err = FindGroup(ctx, client, name)
 		return err
 	})
 	if err != nil {

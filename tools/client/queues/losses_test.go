@@ -155,7 +155,7 @@ func TestAFailedJobWaitsUntilItsDeadLetterCanHaveItsContent(t *testing.T) {
 func (n *queueNode) awaitWaitingLetter(group string) {
 	n.Helper()
 	for {
-		g, _, err := admin.FindPartition(n.Context(), n.client, group)
+		g, _, err := admin.FindGroup(n.Context(), n.client, group)
 		n.must(err)
 		if g.Partitions[0].Committed > 0 {
 			n.Fatal("the record is finished")

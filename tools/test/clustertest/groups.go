@@ -32,7 +32,7 @@ func QuickConsumerGroups() map[string]string {
 func (c *Cluster) AwaitLag(client *kgo.Client, group, topic string, lag, delayed int64) {
 	c.t.Helper()
 	c.Await(fmt.Sprintf("%s has a lag of %d", group, lag), func() bool {
-		g, _, err := admin.FindPartition(c.t.Context(), client, group)
+		g, _, err := admin.FindGroup(c.t.Context(), client, group)
 		return err == nil && int64(g.Lag) == lag && g.Delayed == delayed
 	})
 	c.AwaitSeries(fmt.Sprintf("group_lag_records{group=%q,topic=%q} %d", group, topic, lag))

@@ -56,7 +56,7 @@ func (a *api) group(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	g, exists, err := admin.FindPartition(r.ctx, client, name)
+	g, exists, err := admin.FindGroup(r.ctx, client, name)
 	if err == nil && !exists {
 		err = kerr.GroupIDNotFound
 	}

@@ -31,7 +31,7 @@ func Routes() []ui.Route {
 // withGroup returns a handler that passes the requested group to page.
 func withGroup(page func(*ui.Request, *admin.Group) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		g, exists, err := admin.FindPartition(r.Briefly(), r.Client(), r.FormValue("group"))
+		g, exists, err := admin.FindGroup(r.Briefly(), r.Client(), r.FormValue("group"))
 		if err != nil {
 			return nil, err
 		}
