@@ -46,21 +46,12 @@ type produceCall struct {
 	now      time.Time
 	records  []kgo.Record
 	queues   map[int32]*produceQueue
-	buffers  *buffers
+	builder  *batch.Builder
 }
-
-type buffers struct {
-	builder *batch.Builder
-	batches []byte
-	headers []batch.Header
-}
-
-var bufferPool = sync.Pool{New: func() any { return &buffers{builder: batch.NewBuilder()} }}
 
 // run returns when every record has a result.
 func (c *produceCall) run(ctx context.Context) {
-	c.buffers = bufferPool.Get().(*buffers)
-	c.buffers.batches = c.buffers.batches[:0]
+	c.builder = batch.NewBuilder()
 	var err error
 	for err == nil && len(c.queues) > 0 {
 		err = c.round(ctx)
@@ -71,11 +62,6 @@ func (c *produceCall) run(ctx context.Context) {
 		} else {
 			c.fail(q, err)
 		}
-	}
-	// The client may still read a request that was canceled.
-	if ctx.Err() == nil && cap(c.buffers.batches) <= 2*maxBatchBytes {
-		clear(c.buffers.headers[:cap(c.buffers.headers)])
-		bufferPool.Put(c.buffers)
 	}
 }
 
@@ -133,26 +119,22 @@ func (c *produceCall) findLeaders(ctx context.Context) error {
 }
 
 func (c *produceCall) build(q *produceQueue) {
-	b := c.buffers
-	b.builder.Reset()
-	b.builder.ProducerID, b.builder.ProducerEpoch, b.builder.BaseSequence = c.identity.id, c.identity.epoch, 0
+	var headers []batch.Header
+	b := c.builder
+	b.Reset()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence = c.identity.id, c.identity.epoch, 0
 	for _, i := range q.waiting[:min(q.maxRecords, len(q.waiting))] {
 		r := &c.records[i]
-		if b.builder.Len() > 0 && b.builder.Size()+len(r.Key)+len(r.Value) > maxBatchBytes {
+		if b.Len() > 0 && b.Size()+len(r.Key)+len(r.Value) > maxBatchBytes {
 			break
 		}
-		b.headers = b.headers[:0]
+		headers = headers[:0]
 		for _, h := range r.Headers {
-			b.headers = append(b.headers, batch.Header(h))
+			headers = append(headers, batch.Header(h))
 		}
-		b.builder.Add(cmp.Or(r.Timestamp, c.now).UnixMilli(), r.Key, r.Value, b.headers...)
+		b.Add(cmp.Or(r.Timestamp, c.now).UnixMilli(), r.Key, r.Value, headers...)
 	}
-	// The batches of earlier calls to build stay in the old array if a new one is needed.
-	if size := b.builder.Size(); cap(b.batches)-len(b.batches) < size {
-		b.batches = make([]byte, 0, max(size, min(2*cap(b.batches), 2*maxBatchBytes)))
-	}
-	q.batch, _ = b.builder.Build(b.batches) // cannot fail for a few uncompressed records
-	b.batches = b.batches[:len(b.batches)+len(q.batch)]
+	q.batch, _ = b.Build(nil) // cannot fail for a few uncompressed records
 }
 
 // exchange is a request to one leader and its response.
