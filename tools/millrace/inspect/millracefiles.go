@@ -30,6 +30,7 @@ func dumpJournal(w io.Writer, path string) error {
 }
 
 func verifyJournal(path string, r *Report) error {
+	r.Files++
 	checkJournal(path, func(file string) (journal.Scanned, error) { return journal.Read(file) }, r)
 	return nil
 }
@@ -55,6 +56,7 @@ func dumpManifest(w io.Writer, path string) error {
 }
 
 func verifyManifest(path string, r *Report) error {
+	r.Files++
 	_, _, err := manifest.ReadFile(path)
 	if errors.Is(err, manifest.ErrCorrupt) {
 		r.problem(path, -1, "%v", err)

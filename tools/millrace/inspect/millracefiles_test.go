@@ -83,8 +83,8 @@ func TestCorruptJournalAndManifestAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &Report{}
-		if err := Verify(path, r); err != nil || r.Problems != 1 {
-			t.Errorf("%s: %d problems, %v", path, r.Problems, err)
+		if err := Verify(path, r); err != nil || r.Problems != 1 || r.Files != 1 {
+			t.Errorf("%s: %d problems in %d files, %v", path, r.Problems, r.Files, err)
 		}
 	}
 }

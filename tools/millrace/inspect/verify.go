@@ -182,6 +182,7 @@ func verifyFile(path string, r *Report) error {
 	case txnIndexFile:
 		verifyTxnChecksum(path, r)
 	case txnChecksumFile:
+		r.Files++
 		verifyTxnChecksum(sibling(path, ".txnindex"), r)
 	}
 	switch f := formats[k]; {
