@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +38,11 @@ type configOp struct {
 
 // alter validates and commits alterations, and sets the result of each.
 func (c *Controller) alter(client server.Client, alterations []*alteration, validateOnly bool) {
+	for _, a := range alterations {
+		if id, err := strconv.Atoi(a.resource.Name); err == nil && a.resource.Type == meta.BrokerResource {
+			a.resource.Name = strconv.Itoa(id) // "+1" and "01" are the same broker
+		}
+	}
 	mentions := countBy(alterations, func(a *alteration) meta.Resource { return a.resource })
 	for _, a := range alterations {
 		if mentions[a.resource] > 1 {

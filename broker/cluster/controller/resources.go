@@ -111,7 +111,7 @@ func (a *alteration) applyBroker(rs *Rules, im *meta.Image) (map[string]string, 
 		default:
 			return nil, errorf(kerr.BrokerIDNotRegistered, "No node with id %d found.", id)
 		}
-		node, a.resource.Name = int32(id), strconv.Itoa(int(id)) // "+1" and "01" are the same broker
+		node = int32(id)
 	}
 	current := im.Overrides(a.resource)
 	next, r := a.merge(current, func(key string) (string, bool) {
