@@ -18,7 +18,7 @@ type workloadsSuite struct {
 	before string
 }
 
-// onRequest lists the scenarios that run only if --scenarios names them, which keeps a plain run within 45 minutes.
+// onRequest lists the scenarios that run only if --scenarios names them, which keeps a plain run within an hour.
 var onRequest = []string{"disturbance", "replicated-bulk", "replicated-keyed", "replicated-rates", "rolling"}
 
 // Names of the phases that read a topic twice.
@@ -31,6 +31,8 @@ const (
 	pacedRate = 1000
 	// connectTime is left out of the latencies of a new client, whose first records wait for its connections.
 	connectTime = time.Second
+	// warmParts is how many times shorter than a round a pass of the warm-up is.
+	warmParts = 4
 
 	keyedProducers  = 50
 	keyedConsumers  = 4
@@ -57,9 +59,9 @@ func (s *workloadsSuite) flags(f *flag.FlagSet, o *options) {
 		{"kill", warmCluster, two, measureKill},
 	}
 	f.IntVar(&s.topics, "topics", 1000, "topics of the topics scenario")
-	f.IntVar(&o.rounds, "rounds", 5, "rounds of each scenario")
-	f.Float64Var(&s.gb, "gb", 1, "GB of record values in a round of the bulk, topics, catch-up and disturbance scenarios")
-	f.DurationVar(&s.length, "length", 5*time.Second, "measured time of a round of the other scenarios")
+	f.IntVar(&o.rounds, "rounds", 3, "rounds of each scenario")
+	f.Float64Var(&s.gb, "gb", 4, "GB of record values in a round of the bulk, topics, catch-up and disturbance scenarios")
+	f.DurationVar(&s.length, "length", 20*time.Second, "measured time of a round of the other scenarios")
 	f.DurationVar(&s.warm, "warm", 2*time.Minute, "time limit of the warm-up of one broker in one scenario")
 	f.StringVar(&s.rateText, "rates", "1000,5000,20000", "records per second of the rates scenario, comma-separated")
 	f.StringVar(&s.before, "before", "", "compare with this build of Millrace instead of the other --peers")
@@ -129,22 +131,22 @@ func (s *workloadsSuite) measureBulk(scenario string, replicas int) func(context
 	}
 }
 
-// pacedPhases returns a phase of w at the given rate, whose latencies are measured after w.warmUp.
-func (s *workloadsSuite) pacedPhases(mode string, w work, rate float64) []phase {
-	w.size, w.rate, w.records = recordBytes, rate, int64(rate*(w.warmUp+s.length).Seconds())
-	return phasesOf(w, mode)
+// pacedPhases returns a phase of w at the given rate, whose end-to-end latencies are measured for length after w.warmUp.
+func pacedPhases(w work, rate float64, length time.Duration) []phase {
+	w.size, w.rate, w.records = recordBytes, rate, int64(rate*(w.warmUp+length).Seconds())
+	return phasesOf(w, "e2e")
 }
 
-// measureKeyed leaves out the first half of a round. On a small machine, the batches of new producers take seconds to
+// measureKeyed leaves out the beginning of a round. On a small machine, the batches of new producers take seconds to
 // grow to the size at which the nodes keep up.
 func (s *workloadsSuite) measureKeyed(scenario string, replicas int) func(context.Context, *nodes) error {
 	return func(ctx context.Context, n *nodes) error {
 		w := work{
 			replicas: replicas, partitions: keyedPartitions, keys: keyedKeys,
-			producers: keyedProducers, consumers: keyedConsumers, warmUp: s.length,
+			producers: keyedProducers, consumers: keyedConsumers, warmUp: s.length / warmParts,
 		}
-		phases := s.pacedPhases("e2e", w, keyedRate)
-		return s.steadyRounds(ctx, n.bench, trial{scenario: scenario, warm: phases, phases: phases})
+		warm, phases := pacedPhases(w, keyedRate, s.length/warmParts), pacedPhases(w, keyedRate, s.length)
+		return s.steadyRounds(ctx, n.bench, trial{scenario: scenario, warm: warm, phases: phases})
 	}
 }
 
@@ -152,10 +154,10 @@ func (s *workloadsSuite) measureKeyed(scenario string, replicas int) func(contex
 func (s *workloadsSuite) measureRates(scenario string, replicas int) func(context.Context, *nodes) error {
 	return func(ctx context.Context, n *nodes) error {
 		// A JVM compiles code after a number of calls, so a higher rate warms it sooner. Every node leads a partition.
-		warm := s.pacedPhases("e2e", work{replicas: replicas, partitions: replicas, keys: keyedKeys, warmUp: connectTime}, 5*pacedRate)
+		warm := pacedPhases(work{replicas: replicas, partitions: replicas, keys: keyedKeys, warmUp: connectTime}, 5*pacedRate, s.length/warmParts)
 		var trials []trial
 		for _, rate := range s.rates {
-			phases := s.pacedPhases("e2e", work{replicas: replicas, warmUp: connectTime}, float64(rate))
+			phases := pacedPhases(work{replicas: replicas, warmUp: connectTime}, float64(rate), s.length)
 			trials = append(trials, trial{scenario: scenario, setting: withCommas(rate) + " records/s", warm: warm, phases: phases})
 		}
 		return s.steadyRounds(ctx, n.bench, trials...)
@@ -165,7 +167,9 @@ func (s *workloadsSuite) measureRates(scenario string, replicas int) func(contex
 // measureTopics warms up with requests of the same shape to fewer topics, which take less time to create and delete.
 func (s *workloadsSuite) measureTopics(ctx context.Context, n *nodes) error {
 	load := topicsSuite{gb: s.gb, recordBytes: recordBytes, limit: time.Minute}
+	warm := load
+	warm.gb /= warmParts
 	return s.steadyRounds(ctx, n.bench, trial{
-		scenario: "topics", setting: topicsText(s.topics), warm: load.phases(warmTopics)[:1], phases: load.phases(s.topics),
+		scenario: "topics", setting: topicsText(s.topics), warm: warm.phases(warmTopics)[:1], phases: load.phases(s.topics),
 	})
 }
