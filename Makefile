@@ -231,7 +231,7 @@ fuzz:
 conformance: build
 	$(RUN_SUITE) conformance $(call suite,$(ARGS))
 
-## bench: compare with a warm Apache Kafka for about 45 minutes, and write a report with plots (ARGS=--quick is a smoke test)
+## bench: compare with a warm Apache Kafka for about an hour, and write a report with plots (ARGS=--quick is a smoke test)
 bench: build
 	$(call suite,$(bench-run))
 

@@ -6,7 +6,7 @@
 //
 // After a warm-up (warmup.go), each round measures the brokers in turn (A B A B) on new topics. The topics are then deleted,
 // and the next measurement waits until their files are gone. On many virtual machines fresh page cache costs ten times as
-// much as recently used page cache, so the second broker would otherwise pay for the first. Failovers and queues run one
+// much as recently used page cache, so the second broker would otherwise pay for the first. Bulk loads, failovers and queues run one
 // contender at a time, because the idle nodes of one would disturb the other.
 //
 // Every result is saved as a row of JSON (rows.go). figures.go selects the figures of the rows, from which alone report.go

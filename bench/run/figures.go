@@ -36,7 +36,7 @@ var reported = []struct {
 	{"Bulk", "Produce in bulk", "bulk", "produce", rateAndCost, 2},
 	{"Bulk", "Consume in bulk", "bulk", firstPass, rateAndCost, 2},
 	{"Bulk", "Consume again", "bulk", secondPass, rateAndCost, 0},
-	{"Keyed producers", "50 keyed producers", "keyed", "e2e", keyedFigures, 2},
+	{"Keyed producers", "50 keyed producers, no linger", "keyed", "e2e", keyedFigures, 2},
 	{"Latency against rate", "One producer", "rates", "e2e", latencies, 2},
 	{"Many topics", "First writes", "topics", "first", rateAndCost, 0},
 	{"Many topics", "Produce", "topics", "warm", rateAndCost, 1},
@@ -55,6 +55,16 @@ var reported = []struct {
 	{"Delayed delivery", "Lateness with a backlog", "lateness", "lateness", []figure{latencyP99, early, memory}, 0},
 	{"Work queues", "One job at a time", "latency", "e2e", latencies, 0},
 	{"Work queues", "16 workers", "share", "share", []figure{recordRate}, 0},
+}
+
+// caveats says what a reader must know about the figures of a section.
+var caveats = map[string]string{
+	"Bulk": "One client, which can be the limit, sends and decodes uncompressed batches of up to 1 MB. Kafka as shipped " +
+		"has unwritten data when a round ends, and its CPU time leaves out the kernel's write-back.",
+	"Keyed producers": "They send 20,000 records/s without linger. That saturates a small machine, and the latency is then mostly a wait for a CPU.",
+	"Catching up":     "Millrace's cache is off, and the page cache is emptied. The host of a virtual machine may still have the data.",
+	"Failover of three nodes": "These mostly compare defaults: broker.session.timeout.ms is 1,500 in Millrace and 9,000 in Kafka. " +
+		"After a kill, Millrace sees the closed port at once. After a silent stop, the client also waits for its own time-out, here 2 s.",
 }
 
 // line is one figure of one case: a line of a table, and a panel of a plot.

@@ -22,7 +22,7 @@ func describeMachine(dir string) string {
 	if err != nil {
 		return s + fmt.Sprintf("; failed to measure the disk: %v", err)
 	}
-	return s + fmt.Sprintf(". The disk's limit for durable writes: %.0f MB/s; 4 KiB take %.2f ms (p50) and %.2f ms (p99)",
+	return s + fmt.Sprintf(". The disk's limit for one durable writer: %.0f MB/s; 4 KiB take %.2f ms (p50) and %.2f ms (p99)",
 		diskMBPerS, ms["p50"], ms["p99"])
 }
 

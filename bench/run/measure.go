@@ -107,14 +107,13 @@ func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(result.
 			}
 		}
 	}
-	// Flush the previous broker's dirty pages, so that this broker does not pay for them.
-	unix.Sync()
 	names, topic := []string{}, ""
 	fresh := func() string {
 		names = append(names, b.newTopic())
 		return names[len(names)-1]
 	}
 	for _, ph := range t.phases {
+		unix.Sync() // so that no phase pays for the dirty pages of an earlier one
 		on := topic
 		switch {
 		case ph.aside:

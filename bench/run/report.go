@@ -37,6 +37,9 @@ func (r *rows) report() map[string][]byte {
 		files[image] = plot(lines[:n], "", nil)
 		fmt.Fprintf(w, "\n## %s\n\n![%[1]s](%s)\n\n", section, image)
 		printFigures(w, lines[:n])
+		if text := caveats[section]; text != "" {
+			fmt.Fprintf(w, "\n%s\n", text)
+		}
 		lines = lines[n:]
 	}
 	fmt.Fprint(w, "\n## Brokers\n\n")
@@ -98,7 +101,7 @@ const (
 	// quiet is the share of the machine's CPU time that other processes, or the hypervisor, may take in an undisturbed phase.
 	quiet = 0.15
 	// keptUp is the share of the offered rate below which a latency measures a growing backlog.
-	keptUp = 0.9
+	keptUp = 0.98
 )
 
 // warnings returns the reasons not to trust a figure.

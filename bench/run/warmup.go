@@ -35,9 +35,16 @@ func (p *progress) add(pass []result.Phase) {
 		if x.Rate > 0 { // the rate is fixed, so a gain shows in the latency
 			speed = 1 / x.LatencyMs["p50"]
 		}
-		if speed > significantGain*p.best[x.Phase] {
-			p.best[x.Phase], p.steady = speed, 0
+		p.compare(x.Phase, speed)
+		if x.BrokerCPUGB > 0 { // a JVM that still compiles may be limited by something else
+			p.compare(x.Phase+" per CPU second", 1/x.BrokerCPUGB)
 		}
+	}
+}
+
+func (p *progress) compare(name string, speed float64) {
+	if speed > significantGain*p.best[name] {
+		p.best[name], p.steady = speed, 0
 	}
 }
 

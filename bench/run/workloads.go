@@ -47,8 +47,9 @@ func (s *workloadsSuite) flags(f *flag.FlagSet, o *options) {
 		// The latencies come first, because some disks pause after the large deletions of the other scenarios.
 		{"keyed", nodesInTurn, all, s.measureKeyed("keyed", 1)},
 		{"rates", nodesInTurn, all, s.measureRates("rates", 1)},
-		{"bulk", nodesInTurn, all, s.measureBulk("bulk", 1)},
-		{"topics", nodesInTurn, two, s.measureTopics},
+		// These two run alone, because the memory of idle brokers would be missing from Kafka's page cache.
+		{"bulk", singleNode, all, s.measureBulk("bulk", 1)},
+		{"topics", singleNode, two, s.measureTopics},
 		{"catch-up", uncachedNodesInTurn, two, s.measureCatchUp},
 		{"disturbance", uncachedNodesInTurn, two, s.measureDisturbance},
 		{"replicated-keyed", clustersInTurn, two, s.measureKeyed("replicated-keyed", nodeCount)},
@@ -62,7 +63,7 @@ func (s *workloadsSuite) flags(f *flag.FlagSet, o *options) {
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each scenario")
 	f.Float64Var(&s.gb, "gb", 4, "GB of record values in a round of the bulk, topics, catch-up and disturbance scenarios")
 	f.DurationVar(&s.length, "length", 20*time.Second, "measured time of a round of the other scenarios")
-	f.DurationVar(&s.warm, "warm", 2*time.Minute, "time limit of the warm-up of one broker in one scenario")
+	f.DurationVar(&s.warm, "warm", 3*time.Minute, "time limit of the warm-up of one broker in one scenario")
 	f.StringVar(&s.rateText, "rates", "1000,5000,20000", "records per second of the rates scenario, comma-separated")
 	f.StringVar(&s.before, "before", "", "compare with this build of Millrace instead of the other --peers")
 }
@@ -112,7 +113,7 @@ func (s *workloadsSuite) steadyRounds(ctx context.Context, b *bench, trials ...t
 
 // produceAndRead returns the phases that fill a topic and read it once for each of the passes.
 func produceAndRead(gb float64, replicas int, passes ...string) []phase {
-	w := work{partitions: bulkPartitions, size: recordBytes, records: recordsOf(gb, recordBytes), replicas: replicas}
+	w := work{partitions: bulkPartitions, size: recordBytes, records: recordsOf(gb, recordBytes), replicas: replicas, maxTime: shortTime}
 	phases := phasesOf(w, "produce")
 	w.mode = "consume"
 	for _, pass := range passes {
@@ -134,6 +135,7 @@ func (s *workloadsSuite) measureBulk(scenario string, replicas int) func(context
 // pacedPhases returns a phase of w at the given rate, whose end-to-end latencies are measured for length after w.warmUp.
 func pacedPhases(w work, rate float64, length time.Duration) []phase {
 	w.size, w.rate, w.records = recordBytes, rate, int64(rate*(w.warmUp+length).Seconds())
+	w.cut = true // a backlog is a result, not a failure
 	return phasesOf(w, "e2e")
 }
 
