@@ -87,7 +87,8 @@ func plot(lines []line, omit string, notes []string) []byte {
 			panel.Subtitle = l.name + ", higher is better"
 		}
 		for _, peer := range l.peers {
-			if s := l.values[peer]; peer != omit {
+			if peer != omit {
+				s := l.values[peer]
 				bar := svg.Bar{Value: s.median, Low: s.low, High: s.high, Name: peer, Text: l.text(peer), Highlighted: peer == ours}
 				panel.Bars = append(panel.Bars, bar)
 			}
@@ -114,7 +115,8 @@ func (r *rows) warnings() (out []string) {
 				where, phases = append(where, x.Peer+" in "+x.Scenario), phases+1
 			}
 		}
-		if slices.Sort(where); phases > 0 {
+		if phases > 0 {
+			slices.Sort(where)
 			list := strings.Join(slices.Compact(where), ", ")
 			out = append(out, fmt.Sprintf("Warning: in %d of %d phases %s (%s).", phases, len(r.all), what, list))
 		}
