@@ -36,12 +36,13 @@ func (p *progress) add(pass []result.Phase) {
 			speed = 1 / x.LatencyMs["p50"]
 		}
 		p.compare(x.Phase, speed)
-		if x.BrokerCPUGB > 0 { // a JVM that still compiles may be limited by something else
+		if x.BrokerCPUGB > 0 { // if the client or the disk limits the rate, a gain shows only in CPU time
 			p.compare(x.Phase+" per CPU second", 1/x.BrokerCPUGB)
 		}
 	}
 }
 
+// compare restarts the count of steady passes if speed is significantly above the best of that name.
 func (p *progress) compare(name string, speed float64) {
 	if speed > significantGain*p.best[name] {
 		p.best[name], p.steady = speed, 0

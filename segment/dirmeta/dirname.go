@@ -23,7 +23,8 @@ var (
 	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 )
 
-// ParsePartition splits the name of a partition's directory. ok is false for any other name: an orphan's ends in too large a number.
+// ParsePartition splits the name of a partition's directory. ok is false for any other name.
+// That includes the result of OrphanName, whose timestamp is too large for a partition number.
 func ParsePartition(name string) (topic string, partition int32, ok bool) {
 	i := strings.LastIndexByte(name, '-')
 	if i <= 0 {
