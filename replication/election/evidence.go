@@ -115,7 +115,10 @@ func contains(p *Partition, r, best *LogReport) bool {
 		return true // nothing is needed
 	}
 	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && (r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch)
-	return sameHistory || afterUncleanElections(p, r) && r.HighWatermark >= needed.End
+	if !afterUncleanElections(p, r) { // a higher high watermark would publish records that were given up, and that best lacks
+		return sameHistory && r.HighWatermark <= needed.End
+	}
+	return sameHistory || r.HighWatermark >= needed.End
 }
 
 // safestLeader returns the fittest of the safe leaders, and among equals the one with the longest log. Records that
