@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"runtime"
@@ -63,6 +64,21 @@ func TestASingleReplicaWaitsForItsDiskUnlessItIsAsync(t *testing.T) {
 		if o := p.Offsets(); o != (Offsets{0, 3, 3, 3}) {
 			t.Errorf("durability %d: offsets %+v", d, o)
 		}
+	}
+}
+
+func TestRecordsAreDeletedOnlyAfterTheirFlush(t *testing.T) {
+	p, disk := openOnTestDisk(t, isr.Async)
+	_, err := p.DeleteRecords(-1)
+	must(t, err)
+	disk.Hold()
+	produce(t, p, isr.AcksAll, "a")
+	if _, err := p.DeleteRecords(-1); !errors.Is(err, context.DeadlineExceeded) || p.LogStartOffset() != 1 {
+		t.Errorf("before the flush: error %v, log start offset %d", err, p.LogStartOffset())
+	}
+	disk.Resume()
+	if start, err := p.DeleteRecords(-1); err != nil || start != 2 {
+		t.Errorf("after the flush: error %v, log start offset %d", err, start)
 	}
 }
 

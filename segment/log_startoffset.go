@@ -10,7 +10,6 @@ import (
 type trimState struct {
 	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
 	deletedTo int64      // highest start offset that was requested, and published, since the log was opened
-
 }
 
 // AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the

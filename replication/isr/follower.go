@@ -28,6 +28,9 @@ type following struct {
 
 // advanceFollower subscribes or reports, whichever is due.
 func (r *Replica) advanceFollower() {
+	if r.follow.phase == streaming && r.operation == noOperation {
+		r.adoptLeaderOffsets()
+	}
 	switch {
 	case r.follow.phase == streaming && r.corruption != Intact:
 		r.advanceRepair()
@@ -166,7 +169,8 @@ func (r *Replica) acceptFrame(m *Message) {
 	}
 }
 
-// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches.
+// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches. It deletes only
+// records that are on disk, because a crash would lose the producers of the others.
 func (r *Replica) adoptLeaderOffsets() {
 	f, end := &r.follow, r.log.LogEndOffset()
 	committed := f.leaderHighWatermark
@@ -174,7 +178,7 @@ func (r *Replica) adoptLeaderOffsets() {
 		committed = f.leaderLogStart
 	}
 	r.setHighWatermark(max(r.highWatermark, min(committed, end)))
-	if start := min(f.leaderLogStart, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
+	if start := min(f.leaderLogStart, r.highWatermark, r.log.DurableOffset()); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start
 		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
 	}

@@ -222,7 +222,6 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 		r.matchedIn = r.state.LeaderEpoch
 	case done == appending:
 		r.retry = backoff{}
-		r.adoptLeaderOffsets()
 	}
 	return r.finish()
 }

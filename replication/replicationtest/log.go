@@ -30,9 +30,8 @@ type memoryLog struct {
 
 	highWatermark int64 // the checkpoint
 
-	// deleted has the records below start whose producers the log still knows. A crash loses them while startUnflushed is set.
-	deleted        []record
-	startUnflushed bool
+	// deleted has the records below start whose producers the log still knows.
+	deleted []record
 	// fullBelow makes the disk full until the records below this offset are deleted.
 	fullBelow int64
 
@@ -150,8 +149,7 @@ func (l *memoryLog) restart(offset int64, deleted []record) {
 func (l *memoryLog) advanceStart(offset int64) {
 	if offset > l.start {
 		l.deleted = append(l.deleted, l.records[:offset-l.start]...)
-		l.startUnflushed = l.startUnflushed || offset > l.durable
-		l.records, l.start, l.durable = l.records[offset-l.start:], offset, max(l.durable, offset)
+		l.records, l.start = l.records[offset-l.start:], offset
 		l.epochs.TruncateFromStart(offset)
 		l.corrupt = slices.DeleteFunc(l.corrupt, func(c corruptRecord) bool { return c.offset < offset })
 	}

@@ -103,9 +103,6 @@ func (n *node) powerOff() {
 func (n *node) crash(noticeWithin time.Duration) {
 	for _, l := range n.disk.logs {
 		l.loseFrom(l.durable + n.upTo(l.LogEndOffset()-l.durable))
-		if l.startUnflushed {
-			l.restart(l.start, nil)
-		}
 	}
 	if n.durability != isr.Flush {
 		n.lostIn = n.starts

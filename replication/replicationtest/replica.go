@@ -136,9 +136,6 @@ func (r *replica) flush() {
 		if valid() {
 			r.log.durable = max(r.log.durable, end)
 		}
-		if !valid() || end >= r.log.start || r.log.durable == r.log.LogEndOffset() {
-			r.log.startUnflushed = false
-		}
 		r.flush()
 		r.logAdvanced()
 	})
@@ -146,6 +143,7 @@ func (r *replica) flush() {
 
 // deleteRecords advances the leader's log start offset, as retention does.
 func (r *replica) deleteRecords(offset int64) {
+	offset = min(offset, r.log.durable) // a real log waits for the flush
 	if t := r.machine.State().Tier; t != nil {
 		offset = min(offset, t.KeepFrom)
 	}
@@ -208,6 +206,10 @@ func (r *replica) carryOut(a isr.Action) {
 	case isr.KeepCommitted:
 		r.violate(ErrAcknowledgedLost, "broker %d has %d committed offsets of p%d that its leader lacks", r.id, a.Lost, r.index)
 	case isr.AdvanceLogStart:
+		if a.Offset > r.log.durable {
+			r.violate(ErrRetryStoredTwice, "broker %d deletes offset %d of p%d before its flush", r.id, r.log.durable, r.index)
+			return
+		}
 		r.log.advanceStart(a.Offset)
 		r.post("stored start", r.id, nil, 0, r.logAdvanced)
 	case isr.KeepFrom:
