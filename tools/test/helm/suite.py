@@ -276,13 +276,33 @@ def plain():
     load.verify()
 
 
-def secured():
+def create_secret():
+    """Returns the directory of the keys, and the domain for clients outside Kubernetes."""
     keys, domain = WORK / "secure", "kafka.example.org"
     shutil.rmtree(keys, ignore_errors=True)
     run("millrace", "security", "init", f"millrace.{DOMAIN}", f"--alias=*.millrace-nodes.{DOMAIN}", f"--alias=*.{domain}", "--dir", keys)
     kubectl("create", "secret", "generic", "millrace", "--from-file", keys / "node1")
     with (WORK / "hosts").open("a") as hosts:
         print(ADDRESSES["machine1"], f"millrace.{domain}", *(f"millrace-{n}.{domain}" for n in range(4)), file=hosts)
+    return keys, domain
+
+
+def secure_later(load):
+    """Secures the running release, which must leave no way back."""
+    keys, domain = create_secret()
+    values = {"security": {"secret": "millrace"}, "external": {"type": "NodePort", "domain": domain}}
+    check("an upgrade cannot turn on security", "helm uninstall" in error_of(lambda: upgrade(**values)))
+    run("helm", "uninstall", "millrace", "--cascade=foreground", "--wait")
+    helm("install", **VALUES | values)
+    await_healthy()
+    check("no revision without security is left", "has no" in error_of(lambda: run("helm", "rollback", "millrace")))
+    load.flags = [f"--brokers=millrace.{domain}:30010", f"--profile={keys}/admin.properties"]
+    eventually("the user admin can log in", lambda: run("millrace", "cluster", "status", *load.flags))
+    load.verify()
+
+
+def secured():
+    keys, domain = create_secret()
     install(security={"secret": "millrace"}, external={"type": "NodePort", "domain": domain}, monitoring=MONITORING)
     check("an upgrade that forgets the values keeps security on", "turn off TLS" in error_of(lambda: helm("upgrade", **VALUES)))
     brokers = f"--brokers=millrace.{domain}:30010"
@@ -343,6 +363,14 @@ def grow():
     load.stop()
     load.verify()
     kubectl("uncordon", *ZONES)
+    await_healthy()
+
+    run("helm", "rollback", "millrace", "1")
+    eventually("a rollback stops two nodes without a drain", lambda: len(pods()) == 1)
+    run("helm", "rollback", "millrace", "2")
+    await_healthy()
+    load.verify()
+    secure_later(load)
 
 
 def monitoring_kind(kind):

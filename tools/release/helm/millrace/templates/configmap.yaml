@@ -1,6 +1,10 @@
 {{- $installed := dig "data" "millrace.properties" "" (lookup "v1" "ConfigMap" .Release.Namespace (include "millrace.name" .)) }}
 {{- if and (contains "CLIENT:SASL_SSL" $installed) (not .Values.security.secret) }}
   {{- fail "this would turn off TLS, logins and ACLs; keep security.secret, for example with --reset-then-reuse-values" }}
+{{- end }}
+{{- /* `helm rollback` runs no checks, so a secured release must have no revision without security. */}}
+{{- if and (contains "CLIENT:PLAINTEXT" $installed) .Values.security.secret }}
+  {{- fail "an upgrade cannot turn on security; run `helm uninstall`, which keeps the volumes, and install again; see docs/kubernetes.md" }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
