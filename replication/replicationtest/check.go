@@ -115,6 +115,11 @@ func (r *replica) consume(highWatermark int64) {
 		r.violate(ErrProtocol, "broker %d has high watermark %d above log end %d", r.id, highWatermark, r.log.LogEndOffset())
 		return
 	}
+	predatesUncleanElection := isr.LastEpoch(r.log) < r.histories[r.index].since
+	if predatesUncleanElection && r.machine.Role() == isr.Follower && !r.machine.ServesAsFollower() {
+		r.readTo = min(r.readTo, highWatermark) // it may truncate further, and refuses consumers meanwhile
+		return
+	}
 	for offset := max(r.readTo, r.log.start); offset < highWatermark; offset++ {
 		r.promise(offset, r.log.at(offset), ErrReadVanished)
 	}
@@ -225,6 +230,9 @@ func (w *world) unsettled(index int) string {
 		}
 		if len(process.replicas[index].log.corrupt) > 0 {
 			return fmt.Sprintf("p%d is corrupt on broker %d", index, id)
+		}
+		if log := process.replicas[index].log; log.durable < log.LogEndOffset() {
+			return fmt.Sprintf("p%d is not flushed on broker %d", index, id)
 		}
 		// A follower's log may start later: a leader may have died before it had told all followers of a deletion.
 		if start := process.replicas[index].log.start; start < leader.log.start {

@@ -129,13 +129,13 @@ func (w *world) heal() {
 }
 
 // freeDisks does what the runbook says about the full disks of a partition: it deletes the committed records that fill them. If
-// there are none, it adds space.
+// there are none, or corruption keeps them from the remote store, it adds space.
 func (w *world) freeDisks(index int) {
 	leader := w.leader(index)
 	for _, n := range w.nodes {
 		switch log := n.disk.logs[index]; {
 		case log.fullBelow <= log.start || leader == nil:
-		case log.fullBelow > leader.machine.HighWatermark():
+		case log.fullBelow > leader.machine.HighWatermark(), w.storage == tiered && len(leader.log.corrupt) > 0:
 			log.fullBelow = 0
 		case log.fullBelow > leader.log.start && !leader.paused:
 			leader.deleteRecords(log.fullBelow)
