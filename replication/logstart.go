@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -46,10 +45,7 @@ func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
 	return p.commitStart(offset, epoch) // tiered storage may have been turned on meanwhile
 }
 
-// advanceLocalStart deletes only records that are on disk, because a crash would lose the producers of the others. It waits
-// for their flush only briefly, since that may need the space of the earlier ones.
 func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
-	wait.ForTrue(time.Second, time.Millisecond, func() bool { return p.Log().DurableOffset() >= min(offset, p.HighWatermark()) })
 	p.changes.startMu.Lock()
 	defer p.changes.startMu.Unlock()
 	if err := p.CheckLeaderEpoch(epoch); err != nil {
@@ -58,13 +54,10 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	if offset < 0 || offset > p.HighWatermark() {
 		return segment.ErrOffsetOutOfRange
 	}
-	if err := p.Log().AdvanceStartOffset(min(offset, p.Log().DurableOffset())); err != nil {
+	if err := p.Log().AdvanceStartOffset(offset); err != nil {
 		return fmt.Errorf("delete records of %s before %d: %w", p, offset, err)
 	}
 	p.logAdvanced()
-	if p.Log().LogStartOffset() < offset {
-		return fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded)
-	}
 	return nil
 }
 

@@ -115,8 +115,8 @@ func contains(p *Partition, r, best *LogReport) bool {
 		return true // nothing is needed
 	}
 	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && (r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch)
-	if !afterUncleanElections(p, r) { // a higher high watermark would publish records that were given up, and that best lacks
-		return sameHistory && r.HighWatermark <= needed.End
+	if !afterUncleanElections(p, r) { // a longer log would bring back records that were given up, and that the ELR lacks
+		return sameHistory && r.EndOffset == needed.End
 	}
 	return sameHistory || r.HighWatermark >= needed.End
 }

@@ -85,12 +85,12 @@ func TestAnEmptiedLogOutranksOneThatMayHaveDiverged(t *testing.T) {
 	}
 }
 
-func TestAHighWatermarkFromBeforeAnUncleanElectionIsNotPublished(t *testing.T) {
+func TestRecordsThatAnUncleanElectionGaveUpDoNotReturn(t *testing.T) {
 	p := new(Partition)
 	p.Replicas, p.ELR, p.UncleanEpoch = []isr.BrokerID{1, 2}, []isr.BrokerID{1}, 5
 	winner := &LogReport{LogQuery{Broker: 1}, 0, isr.Summary{LastEpoch: 3, EndOffset: 34, StoredOffset: 34}}
-	for highWatermark, candidates := range map[int64]int{36: 1, 34: 2} {
-		former := &LogReport{LogQuery{Broker: 2}, 0, isr.Summary{LastEpoch: 3, EndOffset: 38, StoredOffset: 38, HighWatermark: highWatermark}}
+	for end, candidates := range map[int64]int{36: 1, 34: 2} {
+		former := &LogReport{LogQuery{Broker: 2}, 0, isr.Summary{LastEpoch: 3, EndOffset: end, StoredOffset: end, HighWatermark: 34}}
 		equal(t, len(SafeLeaders([]*LogReport{winner, former}, p)), candidates)
 	}
 }
