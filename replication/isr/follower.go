@@ -87,7 +87,7 @@ func (r *Replica) mustRestart() bool {
 // adoptLeaderOffsets keeps the follower's high watermark at the log start offset until then. The high watermark is
 // checkpointed, so an incomplete copy is also recognized after a restart.
 func (r *Replica) copying() bool {
-	return r.state.Compacted && r.highWatermark <= r.log.LogStartOffset()
+	return r.state.Compacted && r.highWatermark <= max(r.follow.requestedLogStart, r.log.LogStartOffset())
 }
 
 // subscribe sends a new subscription, or repeats the unanswered one. A leader ignores subscriptions until it has
@@ -173,12 +173,12 @@ func (r *Replica) acceptFrame(m *Message) {
 // records that are on disk, because a crash would lose the producers of the others.
 func (r *Replica) adoptLeaderOffsets() {
 	f, end := &r.follow, r.log.LogEndOffset()
-	committed := f.leaderHighWatermark
+	start, committed := min(f.leaderLogStart, r.log.DurableOffset()), f.leaderHighWatermark
 	if r.copying() && end < committed {
-		committed = f.leaderLogStart
+		committed = start
 	}
 	r.setHighWatermark(max(r.highWatermark, min(committed, end)))
-	if start := min(f.leaderLogStart, r.highWatermark, r.log.DurableOffset()); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
+	if start = min(start, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start
 		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
 	}

@@ -208,6 +208,19 @@ func TestACompactedReplicaThatWasAddedAgainStartsEmptyUnlessItIsEligible(t *test
 	}
 }
 
+func TestADeletionDoesNotMakeAnIncompleteCompactedCopyLookComplete(t *testing.T) {
+	for _, durable := range []int64{4, 10} {
+		f := newFixture(t, 2, Flush)
+		f.meta.Compacted = true
+		f.log.durable = durable
+		f.update()
+		m := frame(1, 10, 10)
+		m.LogStartOffset, m.HighWatermark = 9, 100
+		f.step(m)
+		equal(t, f.HighWatermark(), min(9, durable))
+	}
+}
+
 func TestACompactedReplicaThatWasOnlyOutOfSyncKeepsItsLog(t *testing.T) {
 	f := newFixture(t, 2, Flush)
 	f.meta.Compacted = true
