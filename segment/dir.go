@@ -125,7 +125,7 @@ type Dir struct {
 }
 
 // OpenDir opens a log dir, creating it if necessary. It locks the directory, checks meta.properties, probes the I/O
-// engine and mode, and replays the commit journal. It returns ErrDirInUse if another process has the directory, and
+// engine and mode, and replays the commit journal. It returns dirmeta.ErrLocked if another process has the directory, and
 // ErrForeignDir if the directory belongs to another node or cluster. Use OpenLog to open the logs.
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 
-	"millrace/segment/dirmeta"
 	"millrace/segment/producer"
 )
 
@@ -13,8 +12,6 @@ var (
 	// ErrWouldBlock means that TryAppend, or Read with block == false, would have to wait for the disk.
 	ErrWouldBlock = errors.New("operation would block on disk I/O")
 	ErrDirOffline = errors.New("log dir offline")
-	// ErrDirInUse means that another process, or this one through another path, has locked the log dir.
-	ErrDirInUse = dirmeta.ErrLocked
 	// ErrForeignDir means that the log dir belongs to another node or cluster, or has an unknown version.
 	ErrForeignDir = errors.New("cannot be used by this node")
 	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.

@@ -13,6 +13,7 @@ import (
 
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/dirmeta"
 	"millrace/segment/segmenttest"
 )
 
@@ -317,7 +318,7 @@ func TestALogDirLockedByApacheKafkaIsRefused(t *testing.T) {
 	if err := unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}); err != nil {
 		t.Fatal(err)
 	}
-	if d, err := segment.OpenDir(h.opts); !errors.Is(err, segment.ErrDirInUse) {
+	if d, err := segment.OpenDir(h.opts); !errors.Is(err, dirmeta.ErrLocked) {
 		if err == nil {
 			d.Close()
 		}

@@ -82,7 +82,6 @@ var clientErrors = map[string]struct {
 
 // internalErrors says why each of the other errors cannot reach a client.
 var internalErrors = map[string]string{
-	"segment.ErrDirInUse":         "only OpenDir returns it",
 	"segment.ErrForeignDir":       "only OpenDir returns it",
 	"segment.ErrSegmentGone":      "only compaction sees it",
 	"segment.ErrPatchMismatch":    "only a repair sees it",
