@@ -78,7 +78,9 @@ type workload struct {
 // check runs the checks that need a cluster that serves.
 func (w workload) check(ctx context.Context) error {
 	if c, ok := w.clients.(interface{ Check(context.Context) error }); ok {
-		return c.Check(ctx)
+		if err := c.Check(ctx); err != nil {
+			return fmt.Errorf("%T: %w", c, err)
+		}
 	}
 	return w.Failures()
 }
