@@ -160,7 +160,7 @@ func (r *Replica) acceptFrame(m *Message) {
 		return
 	}
 	r.follow.phase, r.follow.conflicts, r.matchedIn = streaming, false, r.state.LeaderEpoch
-	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, m.LogStartOffset
+	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, max(r.follow.leaderLogStart, m.LogStartOffset)
 	r.adoptLeaderOffsets() // before the append, which may need the space that a deletion frees
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
