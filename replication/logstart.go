@@ -35,8 +35,8 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 }
 
 // AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The replica
-// must lead in the given epoch, or in any if that is -1. It deletes only records that are on disk, because a crash would lose the
-// producers of the others. Their flush may need the space, so after a second it deletes what it can and reports a time-out.
+// must lead in the given epoch, or in any if that is -1. It first waits for the records' flush, or a crash could lose their producer
+// state. A full disk can block that flush, so after a second it deletes only the flushed records and returns a time-out.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
 	if !wait.ForTrue(time.Second, time.Millisecond, func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }) {
 		err := p.AdvanceLogStart(min(offset, p.Log().DurableOffset()), epoch)
