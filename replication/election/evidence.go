@@ -97,9 +97,11 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 		return nil
 	}
 	best := eligible.longest()
-	return slices.DeleteFunc(remaining, func(r *LogReport) bool {
-		return r != best && !slices.Contains(trusted, r) && !contains(p, r, best)
-	})
+	safe := slices.DeleteFunc(remaining, func(r *LogReport) bool { return !slices.Contains(trusted, r) && !contains(p, r, best) })
+	if len(safe) == 0 {
+		return evidence{best} // it has the records, but has not stored all of them yet
+	}
+	return safe
 }
 
 // contains reports whether r has stored every committed record that best has.
