@@ -149,7 +149,9 @@ func (w *world) mustCommit(p election.Partition, sick []isr.BrokerID, wasInSync 
 		return true
 	}
 	// An unverified replica that is shorter than a leader which is cut off may have lost committed records.
-	return p.Leader == isr.NoLeader && !slices.ContainsFunc(complete, isSick) && !slices.ContainsFunc(w.nodes, (*node).hasLost)
+	// Such a leader is elected again and again, so one moment without a leader proves nothing.
+	leaderless := p.Leader == isr.NoLeader && w.partition(int(p.ID.Index)).Leader == isr.NoLeader
+	return leaderless && !slices.ContainsFunc(complete, isSick) && !slices.ContainsFunc(w.nodes, (*node).hasLost)
 }
 
 func (n *node) hasLost() bool { return n.lostIn != 0 }
