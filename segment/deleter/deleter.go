@@ -17,6 +17,8 @@ const (
 	// inUseRetry is how long the deletion of an open file is postponed at a time, and maxInUseWait how long in total.
 	inUseRetry   = time.Second
 	maxInUseWait = time.Minute
+	// failureRetry is the delay after a removal has failed, as it does while no file descriptor is free.
+	failureRetry = 10 * time.Second
 	// minPause is the shortest pause that is worth taking, because a sleeping thread wakes up late.
 	minPause = time.Millisecond
 	maxPause = 100 * time.Millisecond
@@ -172,7 +174,8 @@ func (d *Deleter) runJob(j *job) error {
 		}
 		began := time.Now()
 		if err := d.remove(path); err != nil {
-			d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
+			d.opts.Logger.Warn("failed to remove deleted file; will retry", "file", path, "err", err)
+			time.AfterFunc(failureRetry, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
 		}
 		if err := d.pause(time.Since(began)); err != nil {
 			left = append(left, j.paths[i+1:]...)

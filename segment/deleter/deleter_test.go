@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -124,4 +125,38 @@ func TestShrinkingClearsNothingThatIsBeingSent(t *testing.T) {
 	if fi, err := os.Stat(path); err != nil || fi.Size() != 0 {
 		t.Errorf("%v, %v after it shrank", fi, err)
 	}
+}
+
+// failingFS fails a number of removals for lack of file descriptors, and reports the others.
+type failingFS struct {
+	vfs.OS
+	failures int
+	removed  chan string
+}
+
+func (f *failingFS) RemoveAll(path string) error {
+	if f.failures--; f.failures >= 0 {
+		return unix.EMFILE
+	}
+	f.removed <- path
+	return nil
+}
+
+func TestAFailedRemovalIsRetriedAfterAPauseEvenOnAFullDisk(t *testing.T) {
+	path := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		disk, began := &failingFS{failures: 3, removed: make(chan string, 1)}, time.Now()
+		d := Start(Options{FS: disk, Logger: slog.New(slog.DiscardHandler), OnExpedited: func() {}})
+		defer d.Close()
+		d.Schedule(time.Hour, path)
+		d.Expedite()
+		select {
+		case got := <-disk.removed:
+			if got != path || time.Since(began) < 3*failureRetry {
+				t.Errorf("removed %s after %v", got, time.Since(began))
+			}
+		case <-time.After(time.Minute):
+			t.Error("not removed")
+		}
+	})
 }
