@@ -224,7 +224,7 @@ func (p *promotion) checkGroups(mode offsets.Mode) {
 const groupsDiverged = "these groups have committed on both clusters, and are here beyond their offsets on the source: %s; " +
 	"delete each on the cluster whose progress you do not want"
 
-func list(names []string) string { return source.List(names, maxNamed) }
+func list(names []string) string { return mirrors.JoinNames(names, maxNamed) }
 
 func (p *promotion) askOffsets(bound source.Bound) source.Offsets {
 	found, err := p.source.Offsets(p.ctx, p.onSource, bound)

@@ -3,7 +3,6 @@ package mirroring
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/tools/client/display"
@@ -113,12 +112,7 @@ func Lines(notes []mirrors.Note) (lines []string) {
 const maxNames = 10
 
 // Names lists the first names, and counts the others.
-func Names(names []string) string {
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return strings.Join(names, ", ")
-}
+func Names(names []string) string { return mirrors.JoinNames(names, maxNames) }
 
 // Reasons returns a line for each distinct reason why partitions are in a state.
 func Reasons(m mirrors.Mirror, state mirrors.State) []string {

@@ -27,3 +27,11 @@ func auditCommand(x extension.Exchange[Command, Outcome]) *extension.Change {
 		c.Verb, strings.Join(c.Settings.Source, ","), len(x.Answer.Topics), c.DryRun)
 	return &extension.Change{Type: "MIRROR", Name: fmt.Sprintf("%.100s", x.Name), Detail: detail, Code: x.Code}
 }
+
+// JoinNames joins the first names for a message, and counts the others.
+func JoinNames(names []string, most int) string {
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}

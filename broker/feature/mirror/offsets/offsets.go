@@ -242,5 +242,5 @@ func nameGroups(groups []string) string {
 	for i := range min(len(names), maxNamed) {
 		names[i] = source.Quote(names[i])
 	}
-	return " (groups: " + source.List(names, maxNamed) + ")"
+	return " (groups: " + mirrors.JoinNames(names, maxNamed) + ")"
 }

@@ -150,7 +150,7 @@ func describeSome(acls []meta.ACL) string {
 		texts = append(texts, source.Quote(a.Principal+" on "+a.ResourceName))
 	}
 	slices.Sort(texts)
-	return source.List(slices.Compact(texts), most)
+	return mirrors.JoinNames(slices.Compact(texts), most)
 }
 
 func (s *selection) explain(p *Plan) {

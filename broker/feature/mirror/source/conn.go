@@ -324,14 +324,6 @@ func Quote(text string) string {
 	}, text)
 }
 
-// List joins the first names for a message, and counts the others.
-func List(names []string, most int) string {
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
-
 // CodeError returns the error of a code in a response, or nil for 0. It matches the *kerr.Error, and has only its name as text.
 func CodeError(code int16) error {
 	if code == 0 {
