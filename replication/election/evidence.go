@@ -97,11 +97,11 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 		return nil
 	}
 	best := eligible.longest()
-	safe := slices.DeleteFunc(remaining, func(r *LogReport) bool { return !slices.Contains(trusted, r) && !contains(p, r, best) })
-	if len(safe) == 0 {
-		return evidence{best} // it has the records, but has not stored all of them yet
+	complete := func(r *LogReport) bool { return contains(p, r, best) }
+	if !slices.ContainsFunc(remaining, complete) {
+		trusted = append(trusted, best) // it has not stored all its records yet, but neither has any other replica
 	}
-	return safe
+	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return !slices.Contains(trusted, r) && !complete(r) })
 }
 
 // contains reports whether r has stored every committed record that best has.

@@ -150,7 +150,8 @@ func (w *world) mustCommit(p election.Partition, sick []isr.BrokerID, wasInSync 
 	}
 	// An unverified replica that is shorter than a leader which is cut off may have lost committed records.
 	// Such a leader is elected again and again, so one moment without a leader proves nothing.
-	leaderless := p.Leader == isr.NoLeader && w.partition(int(p.ID.Index)).Leader == isr.NoLeader
+	later := w.partition(int(p.ID.Index)).Leader
+	leaderless := p.Leader == isr.NoLeader && (later == isr.NoLeader || slices.Contains(viable, later))
 	return leaderless && !slices.ContainsFunc(complete, isSick) && !slices.ContainsFunc(w.nodes, (*node).hasLost)
 }
 
