@@ -106,7 +106,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		logs[i] = c.log
 	}
 	d.replaceStaleEpochFiles(logs)
-	if err := d.flushWritten(points); outOfFiles(err) {
+	if err := d.flushWritten(points); vfs.IsOutOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
 		d.housekeeping.wake()
 		return false

@@ -16,7 +16,7 @@ type (
 
 // IsTransient reports whether err is caused by a lack of disk space or file descriptors, so that a retry may succeed.
 func IsTransient(err error) bool {
-	return errors.Is(err, ErrNoSpace) || vfs.IsNoSpace(err) || outOfFiles(err)
+	return errors.Is(err, ErrNoSpace) || vfs.IsNoSpace(err) || vfs.IsOutOfFiles(err)
 }
 
 // chooseIO decides between direct and buffered I/O.

@@ -247,15 +247,12 @@ func (l *Log) deactivate(seg *segment) error {
 	return nil
 }
 
-// outOfFiles reports whether err means that the process or the machine has no file descriptor left.
-func outOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
-
 // retryOnEMFILE calls f until it no longer fails for lack of file descriptors. Clients can use up all descriptors, and
 // that must not take the log dir offline. retryOnEMFILE blocks.
 func (d *Dir) retryOnEMFILE(f func() error) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := f()
-		if !outOfFiles(err) || d.offline() != nil {
+		if !vfs.IsOutOfFiles(err) || d.offline() != nil {
 			return err
 		}
 		if pause == 256*time.Millisecond {
@@ -274,7 +271,7 @@ func (d *Dir) reclaimFiles() {
 
 // busyIfOutOfFiles turns a lack of file descriptors into ErrBusy, and has other logs close their files.
 func (d *Dir) busyIfOutOfFiles(err error) error {
-	if outOfFiles(err) {
+	if vfs.IsOutOfFiles(err) {
 		d.reclaimFiles()
 		return ErrBusy
 	}

@@ -7,6 +7,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/filecache"
+	"millrace/segment/vfs"
 )
 
 // ReadMode says who a read is for.
@@ -149,7 +150,7 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	}
 	found := len(dst)
 	dst, err = r.collect(dst, at, limit, budget)
-	if err != nil && int64(BytesIn(dst[found:])) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
+	if err != nil && int64(BytesIn(dst[found:])) >= at.size && (vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
 		err = nil // a later file cannot be opened, so return what was found so far
 	}
 	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
@@ -339,7 +340,7 @@ func (r reader) fillHandle(seg *segment) (*filecache.File, error) {
 		return nil, err
 	}
 	f, err := r.log.dir.files.Fill(&seg.handle, seg.path+logSuffix)
-	if outOfFiles(err) && !errors.Is(err, filecache.ErrAllInUse) {
+	if vfs.IsOutOfFiles(err) && !errors.Is(err, filecache.ErrAllInUse) {
 		r.log.dir.reclaimFiles()
 	}
 	return f, err

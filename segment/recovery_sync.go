@@ -113,7 +113,7 @@ func (l *Log) syncBeforeAppend() error {
 	paths := l.segments.unsyncedRecoveredFiles()
 	err := l.withoutLock(func() error { return syncFiles(l.dir.disk, paths...) })
 	if err != nil {
-		if !outOfFiles(err) {
+		if !vfs.IsOutOfFiles(err) {
 			l.dir.failSoon(err)
 		}
 		return err

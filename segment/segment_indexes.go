@@ -162,7 +162,7 @@ func (l *Log) growIndexes(seg *segment) {
 // ones, which only makes lookups slower.
 func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
 	x, err := reopenIndexes(path, base, bytes)
-	if err != nil && !vfs.IsNoSpace(err) && !outOfFiles(err) {
+	if err != nil && !vfs.IsNoSpace(err) && !vfs.IsOutOfFiles(err) {
 		return createIndexes(path, "", base, bytes)
 	}
 	return x, err
@@ -241,7 +241,7 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 		return nil, err
 	}
 	x, err := openIndexes(seg.path, seg.baseOffset, sealed)
-	if outOfFiles(err) { // the index may be fine
+	if vfs.IsOutOfFiles(err) { // the index may be fine
 		l.dir.reclaimFiles()
 		return nil, err
 	}

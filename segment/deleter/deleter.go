@@ -14,11 +14,9 @@ import (
 )
 
 const (
-	// inUseRetry is how long the deletion of an open file is postponed at a time, and maxInUseWait how long in total.
-	inUseRetry   = time.Second
+	// retryDelay is how long a deletion is postponed at a time, and maxInUseWait how long in total if the file is open.
+	retryDelay   = time.Second
 	maxInUseWait = time.Minute
-	// failureRetry is the delay after a removal has failed, as it does while no file descriptor is free.
-	failureRetry = 10 * time.Second
 	// minPause is the shortest pause that is worth taking, because a sleeping thread wakes up late.
 	minPause = time.Millisecond
 	maxPause = 100 * time.Millisecond
@@ -173,9 +171,11 @@ func (d *Deleter) runJob(j *job) error {
 			continue
 		}
 		began := time.Now()
-		if err := d.remove(path); err != nil {
-			d.opts.Logger.Warn("failed to remove deleted file; will retry", "file", path, "err", err)
-			time.AfterFunc(failureRetry, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
+		_, linked := vfs.LinkedDir(path) // by the time of a retry, its target may belong to another partition
+		if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
+			time.AfterFunc(retryDelay, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
+		} else if err != nil {
+			d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
 		}
 		if err := d.pause(time.Since(began)); err != nil {
 			left = append(left, j.paths[i+1:]...)
@@ -189,7 +189,7 @@ func (d *Deleter) runJob(j *job) error {
 func (d *Deleter) reschedule(j *job, left []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	j.paths, j.due = left, time.Now().Add(inUseRetry)
+	j.paths, j.due = left, time.Now().Add(retryDelay)
 	if len(left) == 0 {
 		d.jobs = slices.DeleteFunc(d.jobs, func(other *job) bool { return other == j })
 	}

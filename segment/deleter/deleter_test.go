@@ -142,7 +142,7 @@ func (f *failingFS) RemoveAll(path string) error {
 	return nil
 }
 
-func TestAFailedRemovalIsRetriedAfterAPauseEvenOnAFullDisk(t *testing.T) {
+func TestARemovalThatLacksDescriptorsIsRetriedAfterAPauseEvenOnAFullDisk(t *testing.T) {
 	path := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		disk, began := &failingFS{failures: 3, removed: make(chan string, 1)}, time.Now()
@@ -152,7 +152,7 @@ func TestAFailedRemovalIsRetriedAfterAPauseEvenOnAFullDisk(t *testing.T) {
 		d.Expedite()
 		select {
 		case got := <-disk.removed:
-			if got != path || time.Since(began) < 3*failureRetry {
+			if got != path || time.Since(began) < 3*retryDelay {
 				t.Errorf("removed %s after %v", got, time.Since(began))
 			}
 		case <-time.After(time.Minute):

@@ -118,6 +118,9 @@ func OpenToRead(path string) (fd int, err error) {
 	return fd, nil
 }
 
+// IsOutOfFiles reports whether err means that the process or the machine has no file descriptor left.
+func IsOutOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
+
 // IsNoSpace reports whether err comes from a full disk or an exhausted quota.
 func IsNoSpace(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
