@@ -97,11 +97,11 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 		return nil
 	}
 	best := eligible.longest()
-	complete := func(r *LogReport) bool { return contains(p, r, best) }
-	if !slices.ContainsFunc(remaining, complete) {
-		trusted = append(trusted, best) // it has not stored all its records yet, but neither has any other replica
+	complete := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
+	if proven := slices.Contains(trusted, best) || slices.Contains(complete, best); !proven && len(complete) > 0 {
+		return complete // they have stored what best may have only in memory
 	}
-	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return !slices.Contains(trusted, r) && !complete(r) })
+	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return r != best && !slices.Contains(trusted, r) && !contains(p, r, best) })
 }
 
 // contains reports whether r has stored every committed record that best has.

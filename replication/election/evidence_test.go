@@ -110,3 +110,14 @@ func TestAnUnverifiedLogThatIsNotFlushedLeadsOnlyIfNoOtherCan(t *testing.T) {
 		equal(t, safe[0].Broker, c.want) // the unflushed log comes first unless it is excluded
 	}
 }
+
+func TestAnUnflushedLogGivesWayOnlyToOneThatContainsIt(t *testing.T) {
+	p := new(Partition)
+	p.Replicas, p.ELR, p.Unverified = []isr.BrokerID{1, 2, 3}, []isr.BrokerID{1, 3}, []isr.BrokerID{1}
+	unflushed := &LogReport{LogQuery{Broker: 1}, 0, isr.Summary{EndOffset: 35, StoredOffset: 34}}
+	flushed := &LogReport{LogQuery{Broker: 2}, 0, isr.Summary{EndOffset: 35, StoredOffset: 35}}
+	shorter := &LogReport{LogQuery{Broker: 3}, 0, isr.Summary{EndOffset: 30, StoredOffset: 30}}
+	safe := SafeLeaders([]*LogReport{unflushed, flushed, shorter}, p)
+	equal(t, len(safe), 1)
+	equal(t, safe[0], flushed)
+}
