@@ -108,7 +108,8 @@ type filelessDisk struct {
 }
 
 func (d *filelessDisk) Fsync(fd int) error {
-	if d.none.Load() {
+	path, _ := os.Readlink(fmt.Sprint("/proc/self/fd/", fd))
+	if staysOpen := filepath.Base(path) == endsFile; d.none.Load() && !staysOpen {
 		d.refused.Add(1)
 		return unix.EMFILE
 	}
