@@ -24,9 +24,8 @@ const (
 	MaxDeadLetterPage = 1000
 	// previewBytes is how much of a key, a value and all headers together a DeadLetter holds.
 	previewBytes = 4 << 10
-	// A page also ends when it holds pageBytes, or has read pageScanBytes of a partition, or has read for pageTime.
+	// A page also ends when it holds pageBytes, or has read pageScanBytes of a partition, or has read for scanTime.
 	pageBytes, pageScanBytes = 1 << 20, 64 << 20
-	pageTime                 = 2 * time.Second
 	// A count is exact if at most exactOffsets are unfinished, and they hold at most exactBytes in each partition.
 	exactOffsets, exactBytes = 1000, 4 << 20
 )
@@ -172,7 +171,7 @@ func DeadLetters(ctx context.Context, client *kgo.Client, q DeadLetterQuery) (pa
 	if err != nil {
 		return page, err
 	}
-	limit, size, until := min(cmp.Or(q.Limit, 100), MaxDeadLetterPage), 0, time.Now().Add(pageTime)
+	limit, size, until := min(cmp.Or(q.Limit, 100), MaxDeadLetterPage), 0, time.Now().Add(scanTime)
 	for first := at.Partition; t.Has(at.Partition); at = (Place{Partition: at.Partition + 1}) {
 		if at.Partition == first || time.Now().Before(until) {
 			at.Offset, err = l.each(ctx, at, q.Selection, pageScanBytes, func(letter *kgo.Record) bool {

@@ -20,7 +20,7 @@ type letterScan struct {
 	topic     string
 	partition int32
 	timeout   time.Duration // of each read
-	maxBytes  int64         // the scan ends with the page that reaches this size; 0: no limit
+	maxBytes  int64         // the scan ends with the page that reaches this size or scanTime; 0: neither limit
 }
 
 // each calls f for the records in [from, end) until it returns false. It returns the offset of the first record that f has not
@@ -39,7 +39,7 @@ func (s letterScan) each(ctx context.Context, from, end int64, f func(*kgo.Recor
 	}
 	defer reader.Close()
 	next = from
-	for read := int64(0); next < end && (s.maxBytes == 0 || read < s.maxBytes); {
+	for read, began := int64(0), time.Now(); next < end && (s.maxBytes == 0 || read < s.maxBytes && time.Since(began) < scanTime); {
 		reading, cancel := context.WithTimeout(ctx, s.timeout)
 		page, err := reader.Read(reading, records.Limits{Records: int(min(end-next, stepRecords)), Bytes: stepBytes})
 		cancel()
@@ -67,6 +67,8 @@ func (s letterScan) each(ctx context.Context, from, end int64, f func(*kgo.Recor
 const (
 	copyDistance    = 20_000
 	copySearchBytes = 8 << 20
+	// scanTime bounds a scan that may end early. In tiered storage, a few bytes can take many requests.
+	scanTime = 2 * time.Second
 )
 
 // identity is the same for a dead letter and the copy that the next leader writes after a failover. Equal origins and

@@ -22,8 +22,6 @@ const (
 	stepBytes   = 256 << 10
 	// maxListed bounds the sources and the Unusable dead letters of a RedriveReport.
 	maxListed = 1000
-	// copySearchTime bounds finishCopies.
-	copySearchTime = 2 * time.Second
 )
 
 // ErrSelections is the error for a selection whose progress cannot be stored beside that of the earlier ones.
@@ -280,7 +278,7 @@ func placeOf(letter *kgo.Record) Place { return Place{letter.Partition, letter.O
 // finishCopies finishes the copies of taken dead letters that lie beyond the place where a run stops. A failure only means
 // that a later run sends a copy, so it does not keep the step from being stored.
 func (r *redrive) finishCopies(ctx context.Context, stop Place, end int64, taken recentLetters) {
-	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
+	ctx, cancel := context.WithTimeout(ctx, scanTime)
 	defer cancel()
 	_, _ = r.scan(stop.Partition, copySearchBytes).each(ctx, stop.Offset, min(stop.Offset+copyDistance, end), func(letter *kgo.Record) (bool, error) {
 		if !taken.hasCopy(identityOf(letter), letter.Offset) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
@@ -268,4 +269,31 @@ func TestADeadLetterThatTheFilterExcludesIsKept(t *testing.T) {
 	}
 	n.must(n.alter(func(s *Settings) { s.Filter = "" }))
 	n.wantRedrive(RedriveRequest{Queue: "jobs"}, 1, 0)
+}
+
+// slowFetches delays each Fetch response, as tiered storage does.
+type slowFetches struct{}
+
+func (slowFetches) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Fetch.Int16() {
+		time.Sleep(time.Second)
+	}
+}
+
+func TestASlowSearchForCopiesLeavesTimeToSendADeadLetterBack(t *testing.T) {
+	n := startQueueNode(t)
+	n.create("jobs", DefaultSettings(), Created)
+	n.fail(kgo.StringRecord("a"))
+	req := RedriveRequest{Topic: "dlq.jobs", Letters: n.letters(), Timeout: time.Minute}
+	producer := n.newClient(kgo.DefaultProduceTopic(req.Topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range copySearchBytes / stepBytes {
+		n.must(producer.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, stepBytes))).FirstErr())
+	}
+	slowClient := func(opts ...kgo.Opt) (*kgo.Client, error) {
+		return n.newClient(append(opts, kgo.WithHooks(slowFetches{}))...), nil
+	}
+	req.Until = time.Now().Add(25 * time.Second)
+	if r, err := Redrive(t.Context(), slowClient, req); err != nil || r.Sent != 1 {
+		t.Errorf("got %+v, %v; want 1 sent", r, err)
+	}
 }
