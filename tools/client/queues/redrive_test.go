@@ -276,7 +276,7 @@ type slowFetches struct{}
 
 func (slowFetches) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if key == kmsg.Fetch.Int16() {
-		time.Sleep(time.Second)
+		time.Sleep(scanTime)
 	}
 }
 
@@ -292,7 +292,7 @@ func TestASlowSearchForCopiesLeavesTimeToSendADeadLetterBack(t *testing.T) {
 	slowClient := func(opts ...kgo.Opt) (*kgo.Client, error) {
 		return n.newClient(append(opts, kgo.WithHooks(slowFetches{}))...), nil
 	}
-	req.Until = time.Now().Add(25 * time.Second)
+	req.Until = time.Now().Add(8 * scanTime) // less than the fetches of all copySearchBytes take
 	if r, err := Redrive(t.Context(), slowClient, req); err != nil || r.Sent != 1 {
 		t.Errorf("got %+v, %v; want 1 sent", r, err)
 	}
