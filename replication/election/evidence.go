@@ -99,7 +99,7 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 	best := eligible.longest()
 	complete := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
 	if proven := slices.Contains(trusted, best) || slices.Contains(complete, best); !proven && len(complete) > 0 {
-		return complete // they have stored what best may have only in memory
+		return complete // the longest log may not be flushed yet, and these replicas have stored the same records
 	}
 	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return r != best && !slices.Contains(trusted, r) && !contains(p, r, best) })
 }

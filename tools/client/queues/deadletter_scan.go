@@ -20,7 +20,7 @@ type letterScan struct {
 	topic     string
 	partition int32
 	timeout   time.Duration // of each read
-	maxBytes  int64         // the scan ends with the page that reaches this size or scanTime; 0: neither limit
+	maxBytes  int64         // if not 0, no further page is read after this many bytes, or after scanTime
 }
 
 // each calls f for the records in [from, end) until it returns false. It returns the offset of the first record that f has not
