@@ -92,18 +92,18 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 // elections. It visits the partitions only if it fences a broker.
 func (c *Controller) Tick(st State, now time.Duration) Decision {
 	d := c.draft(st, now)
-	// A controller that was paused has not read the heartbeats that came meanwhile.
-	paused := now-c.lastTick > c.timeouts.Session/2
+	// A controller that was paused has not read the heartbeats that came meanwhile, so the delay of a tick does not count as silence.
+	// The silence before it still counts, or a controller whose commits are slow would never fence a broker.
+	delay := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
 	timeout := c.timeouts.Session
 	if c.HasOwnBroker && d.allSilentSince(now-timeout/2) {
 		timeout *= allSilentFactor
 	}
 	for b := range st.Brokers() {
-		switch s := d.session(b.ID); {
-		case paused:
-			s.lastHeartbeat = now
-		case b.Status.Running() && now-s.lastHeartbeat >= timeout:
+		s := d.session(b.ID)
+		s.lastHeartbeat = min(s.lastHeartbeat+delay, now)
+		if b.Status.Running() && now-s.lastHeartbeat >= timeout {
 			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
