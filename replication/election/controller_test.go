@@ -174,11 +174,11 @@ func TestAPausedControllerFencesNobodyAtFirst(t *testing.T) {
 }
 
 func TestAControllerWithSlowCommitsFencesOnlyTheSilentBroker(t *testing.T) {
-	for commit := 250 * time.Millisecond; commit <= 5*time.Second; commit += 50 * time.Millisecond {
+	for commitTime := 250 * time.Millisecond; commitTime <= 5*time.Second; commitTime += 50 * time.Millisecond {
 		f := newFixture(t, isr.Flush, 1, 2, 3)
 		for range 4 {
 			f.heartbeat(3) // the later ones of this broker are read only after the tick
-			f.now += commit
+			f.now += commitTime
 			f.wait(250*time.Millisecond, 2)
 		}
 		f.want("leader=2 isr=[2 3] elr=[]")

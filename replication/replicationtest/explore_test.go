@@ -241,9 +241,12 @@ func (x *explorer) runEvents() {
 	}
 }
 
-// passTime lets more time pass than any timer takes. The controller takes that for a pause of its own, so no session expires.
+// passTime lets more time pass than any timer takes. The brokers send no periodic heartbeats here, so it restarts their sessions.
 func (x *explorer) passTime() {
 	x.now += time.Hour
+	for _, n := range x.nodes {
+		x.controller.active.Backdate(n.id, x.now, 0)
+	}
 	x.controller.carryOut(x.controller.active.Tick(&x.controller.image, x.now))
 	for _, n := range x.nodes {
 		n.deliver(x.network.superviseConnections)
