@@ -45,6 +45,8 @@ type node struct {
 	mu      sync.Mutex
 	process *launch.Process
 	started time.Time // of the current process
+	// newLogDir means that a log dir was empty at a start, and that no earlier process has become ready since.
+	newLogDir bool
 	// flags are those of `millrace serve`. Advice adds to them.
 	flags    []string
 	remedies int
@@ -92,6 +94,10 @@ func (n *node) start() error {
 }
 
 func (n *node) startLocked() error {
+	n.newLogDir = n.isInitializing() || slices.ContainsFunc(n.logDirs(), func(dir string) bool {
+		entries, err := os.ReadDir(dir)
+		return err == nil && len(entries) == 0
+	})
 	command := slices.Concat(n.cluster.network.commandPrefix(n.id), []string{"env"}, n.cluster.environment,
 		[]string{clockOffsetVariable + "=" + n.base + ".clock", "XDG_STATE_HOME=" + n.base + ".state", n.base + ".bin", "serve"}, n.flags)
 	n.process = launch.NewProcess(fmt.Sprint("node ", n.id), n.base+".log", command...)
@@ -104,12 +110,21 @@ func (n *node) awaitReady(ctx context.Context) error {
 	return n.cluster.eventually(ctx, func(context.Context) error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if !strings.Contains(n.process.Output(), fmt.Sprintf(", node %d, ready in ", n.id)) {
+		if !n.wasReady() {
 			return fmt.Errorf("node %d is not ready", n.id)
 		}
 		return nil
 	})
 }
+
+// wasReady reports whether the current process has said that it is ready. mu is held.
+func (n *node) wasReady() bool {
+	return strings.Contains(n.process.Output(), fmt.Sprintf(", node %d, ready in ", n.id))
+}
+
+// isInitializing reports whether the node may still have to create its first files. Only such a node may refuse to start on a full
+// disk, because it has neither a reserve nor records to delete. mu is held.
+func (n *node) isInitializing() bool { return n.newLogDir && !n.wasReady() }
 
 // hasExited reports whether the process has exited although the test has not ended it. mu is held.
 func (n *node) hasExited() bool {
@@ -122,7 +137,8 @@ func (n *node) supervise() error {
 		return nil // a stop can take long, and judges the exit itself
 	}
 	defer n.mu.Unlock()
-	if n.hasExited() {
+	awaitsSpace := n.diskFull.Load() && n.isInitializing()
+	if n.hasExited() && !awaitsSpace {
 		n.failure = cmp.Or(n.failure, n.reap(), n.remedy())
 		if n.failure == nil && !n.diskFailing.Load() {
 			n.failure = n.startLocked()
@@ -160,6 +176,8 @@ func (n *node) remedy() error {
 	case n.remedies > mostRemedies:
 		return fmt.Errorf("node %d exits again and again: %s", n.id, message)
 	case n.diskFailing.Load() && message != "":
+		return nil
+	case n.isInitializing() && strings.Contains(message, unix.ENOSPC.Error()):
 		return nil
 	case !n.damaged.Load():
 		return fmt.Errorf("node %d has exited although its files are intact: %s", n.id, message)
