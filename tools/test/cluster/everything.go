@@ -33,6 +33,7 @@ var everythingWorkloads = []string{
 // everythingSettings make whatever is bounded reach its bound within the warm-up. With the defaults, that takes days.
 var everythingSettings = []string{
 	"log.slab.bytes=33554432",
+	"log.journal.file.bytes=8388608",
 	"log.segment.delete.delay.ms=5000",
 	"log.cleaner.delete.retention.ms=600000",
 	"offsets.topic.segment.bytes=1048576",

@@ -166,8 +166,8 @@ func (w *Workload) Finish(ctx context.Context) error {
 	if err := w.producer.Flush(ctx); err != nil {
 		return err
 	}
-	var ends map[int32]int64
-	if err := rig.Eventually(ctx, w.nodes, func(ctx context.Context) (err error) { ends, err = w.drained(ctx); return err }); err != nil {
+	ends, err := w.awaitDrained(ctx)
+	if err != nil {
 		return errors.Join(err, w.Failures())
 	}
 	if err := errors.Join(w.Check(ctx), w.readDeadLetters(ctx)); err != nil {
@@ -179,6 +179,17 @@ func (w *Workload) Finish(ctx context.Context) error {
 		w.findings.Add(w.shares.Check(p, end)...)
 	}
 	return w.Failures()
+}
+
+// awaitDrained waits for as long as the workers accept records. They are slow on purpose, so a long run leaves a backlog.
+func (w *Workload) awaitDrained(ctx context.Context) (ends map[int32]int64, err error) {
+	for {
+		before := w.shares.Counts().Accepted
+		err = rig.Eventually(ctx, w.nodes, func(ctx context.Context) (err error) { ends, err = w.drained(ctx); return err })
+		if err == nil || ctx.Err() != nil || w.shares.Counts().Accepted == before {
+			return ends, err
+		}
+	}
 }
 
 // drained returns the end offsets, or an error while a record is unfinished or not deleted.
