@@ -142,7 +142,7 @@ func (s *sampler) describe() string {
 		up, rss, goroutines, files, disk, own[0].Value.Uint64()>>20, idlePercent)
 }
 
-// judge prints the medians of the samples since a time, and returns an error if a figure has grown or a node was restarted.
+// judge prints the percentiles of the samples since a time, and returns an error if a figure has grown or a node was restarted.
 func (s *sampler) judge(since time.Time, out io.Writer) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +161,8 @@ func (s *sampler) judge(since time.Time, out io.Writer) (err error) {
 		}
 		for _, f := range figures {
 			early, late, grown := f.Check(f.Values(samples))
-			fmt.Fprintf(out, "  %-24s median of the first third %10d, of the last %10d, limit %10d\n", f.Name, early, late, f.Most(early))
+			fmt.Fprintf(out, "  %-24s p%d of the first third %10d, of the last %10d, limit %10d\n",
+				f.Name, f.Percentile, early, late, f.Most(early))
 			if grown != nil {
 				err = errors.Join(err, fmt.Errorf("node %d: %w", n.id, grown))
 			}

@@ -1,6 +1,6 @@
 // Package flat decides whether a process's use of a resource grows. It has no state, so any goroutine may call it.
 //
-// The first quarter of the samples is warm-up. Of the others, the median of the last third must not exceed that of the first
+// The first quarter of the samples is warm-up. Of the others, a percentile of the last third must not exceed that of the first
 // third by more than a Limit.
 package flat
 
@@ -9,40 +9,42 @@ import (
 	"slices"
 )
 
-// A Limit says that a later median may be at most the earlier one times Factor, plus Slack. The slack absorbs short-term variation
+// A Limit says that a later percentile may be at most the earlier one times Factor, plus Slack. The slack absorbs short-term variation
 // in small values; a real leak eventually exceeds both.
 type Limit struct {
-	Name   string
-	Factor float64
-	Slack  int64
+	Name       string
+	Percentile int
+	Factor     float64
+	Slack      int64
 }
 
-// The limits of a node.
+// The limits of a node. After a shortage of descriptors a node has a third more open files for about five minutes, so a few such faults
+// move their median. A leak also raises their lower quartile.
 var (
-	ResidentBytes = Limit{"resident bytes", 1.15, 16 << 20}
-	OpenFiles     = Limit{"open files", 1.10, 20}
-	MemoryMaps    = Limit{"memory maps", 1.10, 30}
-	Goroutines    = Limit{"goroutines", 1.10, 10}
-	DirEntries    = Limit{"entries of the data dir", 1.15, 60}
-	DiskBytes     = Limit{"bytes on disk", 1.15, 16 << 20}
+	ResidentBytes = Limit{"resident bytes", 50, 1.15, 16 << 20}
+	OpenFiles     = Limit{"open files", 25, 1.10, 20}
+	MemoryMaps    = Limit{"memory maps", 50, 1.10, 30}
+	Goroutines    = Limit{"goroutines", 50, 1.10, 10}
+	DirEntries    = Limit{"entries of the data dir", 50, 1.15, 60}
+	DiskBytes     = Limit{"bytes on disk", 50, 1.15, 16 << 20}
 )
 
-// minThird is the minimum number of samples in a third for a meaningful median.
+// minThird is the minimum number of samples in a third for a meaningful percentile.
 const minThird = 5
 
-// Most returns the highest median that may follow an earlier one.
+// Most returns the highest percentile that may follow an earlier one.
 func (l Limit) Most(early int64) int64 { return int64(float64(early)*l.Factor) + l.Slack }
 
-// Check compares the first and the last third of the values after warm-up, and returns their medians.
+// Check compares the first and the last third of the values after warm-up, and returns their percentiles.
 func (l Limit) Check(values []int64) (early, late int64, err error) {
 	values = Warm(values)
 	third := len(values) / 3
 	if third < minThird {
 		return 0, 0, fmt.Errorf("%s: %d samples after warm-up are too few", l.Name, len(values))
 	}
-	early, late = Median(values[:third]), Median(values[len(values)-third:])
+	early, late = l.percentile(values[:third]), l.percentile(values[len(values)-third:])
 	if late > l.Most(early) {
-		err = fmt.Errorf("%s grew: median of the first third %d, of the last %d", l.Name, early, late)
+		err = fmt.Errorf("%s grew: p%d of the first third %d, of the last %d", l.Name, l.Percentile, early, late)
 	}
 	return early, late, err
 }
@@ -50,12 +52,8 @@ func (l Limit) Check(values []int64) (early, late int64, err error) {
 // Warm drops the samples of the warm-up.
 func Warm[Sample any](samples []Sample) []Sample { return samples[len(samples)/4:] }
 
-// Median returns 0 if there are no values.
-func Median(values []int64) int64 {
-	if len(values) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(values))[len(values)/2]
+func (l Limit) percentile(values []int64) int64 {
+	return slices.Sorted(slices.Values(values))[len(values)*l.Percentile/100]
 }
 
 // A Figure is one measurement in a sample, with its limit.
