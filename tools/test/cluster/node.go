@@ -45,7 +45,7 @@ type node struct {
 	mu      sync.Mutex
 	process *launch.Process
 	started time.Time // of the current process
-	// newLogDir means that a log dir was empty at a start, and that no earlier process has become ready since.
+	// newLogDir is set when the node starts with an empty log dir. It stays set across restarts until the node has been ready.
 	newLogDir bool
 	// flags are those of `millrace serve`. Advice adds to them.
 	flags    []string

@@ -13,13 +13,13 @@ import (
 // in small values; a real leak eventually exceeds both.
 type Limit struct {
 	Name       string
-	Percentile int
+	Percentile int // from 0 to 99; 50 compares the medians
 	Factor     float64
 	Slack      int64
 }
 
-// The limits of a node. After a shortage of descriptors a node has a third more open files for about five minutes, so a few such faults
-// move their median. A leak also raises their lower quartile.
+// The limits of a node. OpenFiles uses the lower quartile, because the count is a third higher for about five minutes after a
+// shortage of descriptors. A few such faults raise the median, whereas a leak raises the lower quartile too.
 var (
 	ResidentBytes = Limit{"resident bytes", 50, 1.15, 16 << 20}
 	OpenFiles     = Limit{"open files", 25, 1.10, 20}
