@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/share/outcome"
 	"millrace/broker/base/metrics/condition"
@@ -207,6 +209,45 @@ func TestDeadLetterOfADeletedRecordCountsAsALoss(t *testing.T) {
 	a.ack(nil, 0, 1, ackReject)
 	q.awaitTraces("deleted", "dead_lettered rejected")
 	q.wantDropped(map[outcome.Outcome]int64{outcome.Deleted: 1})
+}
+
+// A leader that loses its lease for a moment loads the share partition again, and a write of the earlier load can arrive after that.
+func TestRecordsThatALateWriteHasFinishedAreKeptForTheLoadedSharePartition(t *testing.T) {
+	q := startShareQueue(t, nil, "retention.consumed.groups", "g")
+	q.createDeadLetterTopic()
+	q.configure("errors.deadletterqueue.copy.record.enable", "true")
+	q.produce(1, 1, 1)
+	admin := kadm.NewClient(q.client())
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 0, -1)
+	q.await("the group has a position", func() bool {
+		moved, err := admin.AlterShareGroupOffsets(q.ctx, "g", offsets)
+		return err == nil && moved.Error() == nil
+	})
+	a := q.member("a")
+	a.want(a.waiting(), "0-2:1")
+
+	stored := q.storedSummary()
+	resp := q.admin.Do(&kmsg.WriteShareGroupStateRequest{Version: 1, GroupID: "g", Topics: []kmsg.WriteShareGroupStateRequestTopic{{
+		TopicID: q.topicID, Partitions: []kmsg.WriteShareGroupStateRequestTopicPartition{{StateEpoch: stored.StateEpoch, StartOffset: 3}},
+	}}})
+	q.must(kerr.ErrorForCode(resp.(*kmsg.WriteShareGroupStateResponse).Topics[0].Partitions[0].ErrorCode))
+	logStart := func() int64 {
+		starts, _ := admin.ListStartOffsets(q.ctx, "t")
+		return starts["t"][0].Offset
+	}
+	a.ack(nil, 0, 0, ackAccept)
+	q.await("a record is deleted", func() bool { return logStart() > 0 })
+
+	a.ack(nil, 1, 1, ackReject)
+	if got := q.deadLetters(1); len(got) != 1 || !strings.HasPrefix(got[0], "1=1 ") {
+		t.Errorf("dead letters: %q", got)
+	}
+	a.ack(nil, 2, 2, ackRelease)
+	a.want(a.request(), "2-2:2")
+	a.ack(nil, 2, 2, ackAccept)
+	q.await("all records are deleted", func() bool { return logStart() == 3 })
+	q.wantDropped(nil)
 }
 
 func TestRefusedDeadLetterWaitsAndDoesNotHoldUpOthers(t *testing.T) {

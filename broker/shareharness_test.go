@@ -121,11 +121,13 @@ func (q *shareQueue) initialize(stateEpoch int32, startOffset int64) *shareQueue
 func base64ID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // storedStart returns the start offset that the coordinator has.
-func (q *shareQueue) storedStart() int64 {
+func (q *shareQueue) storedStart() int64 { return q.storedSummary().StartOffset }
+
+func (q *shareQueue) storedSummary() kmsg.ReadShareGroupStateSummaryResponseTopicPartition {
 	resp := q.admin.Do(&kmsg.ReadShareGroupStateSummaryRequest{GroupID: "g", Topics: []kmsg.ReadShareGroupStateSummaryRequestTopic{{
 		TopicID: q.topicID, Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{{LeaderEpoch: -1}},
 	}}})
-	return resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0].StartOffset
+	return resp.(*kmsg.ReadShareGroupStateSummaryResponse).Topics[0].Partitions[0]
 }
 
 func (q *shareQueue) awaitStoredStart(want int64) {

@@ -64,6 +64,16 @@ func (s *Service) Progress(group string, replica *replication.Partition, done fu
 	})
 }
 
+// LimitToUnfinished lowers offset to the first record that the loaded share partition of a group has not finished. That can be
+// below the stored start offset, because a write of an earlier load may take effect after this load has read the state.
+func (s *Service) LimitToUnfinished(group string, id election.PartitionID, offset int64) int64 {
+	p := s.loaded(group, id)
+	if p != nil && !p.update(func(w *window.Set) { offset = min(offset, w.Start()) }) {
+		return 0 // the read in flight may have preceded such a write
+	}
+	return offset
+}
+
 // NotBegun returns the progress of a group without a start offset.
 func NotBegun() Progress { return Progress{Unfinished: window.NewSet(0).Unfinished()} }
 

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func (j *job) writeBatch(ctx context.Context, t *meta.Topic) (records int64, err
 	}
 	defer reserved.shrink(0)
 	letters, err := b.build()
-	if err != nil {
+	if err = cmp.Or(ctx.Err(), err); err != nil { // the source may delete the records as soon as the job is cancelled
 		return 0, err
 	}
 	finished, records := b.finished, b.records // so that the builder's buffers can be freed

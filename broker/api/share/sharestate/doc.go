@@ -46,7 +46,8 @@
 // # Invariants
 //
 //   - Writes commute. The start offset only rises, and a record only moves from available to archiving to finished, or
-//     to a higher delivery count. A write that is repeated or arrives late therefore does no harm.
+//     to a higher delivery count. A write that is repeated or arrives late therefore loses nothing. It can put the stored
+//     state ahead of a leader that has read it again in the same epoch.
 //   - Only Initialize and a [Truncation] move the state back. The state epoch or the leader epoch then fences all earlier readers.
 //   - The state describes the log of its leader epoch. So the first Read after an unclean election must carry a Truncation.
 //   - Once a Read has succeeded, no write of an earlier leader epoch does.

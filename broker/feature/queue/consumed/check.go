@@ -316,8 +316,11 @@ func (c *check) mayDelete() bool {
 // deleteBelow advances the log start offset. The deletions of one log dir share writes of its checkpoint file.
 func (c *check) deleteBelow(offset int64) {
 	start, wanted := c.LogStartOffset(), min(offset, c.KeptFrom())
+	for _, g := range c.term.settings.groups {
+		wanted = c.service.opts.Shares.LimitToUnfinished(g.name, c.ID(), wanted)
+	}
 	if wanted < offset {
-		c.repeatAfter(0) // no event reports that the follower has caught up
+		c.repeatAfter(0) // no event reports that a follower has caught up, or that a share partition was loaded or closed
 	}
 	if offset = c.Log().LimitToHolds(wanted); offset < wanted { // a group passes over the delayed messages that still wait
 		c.service.opts.Delay.ServeRetention(c.Partition)

@@ -25,7 +25,7 @@
 // # Invariants
 //
 //   - A record is deleted only if each named group has finished it, or cannot receive it.
-//   - A record is not deleted ahead of a share group's start offset, nor before a dead letter that the group wants.
+//   - A record is not deleted ahead of a share group's start offset, stored or loaded, nor before a dead letter that the group wants.
 //   - A position counts only for the topic ID and the leader epoch for which it was requested, and only in its own check.
 //   - A position beyond the log end offset acknowledges nothing, even after the log has grown past it. The coordinator marks such a
 //     commit. The leader moves a group without that mark to the log start offset, because the next leader could not recognize it.
