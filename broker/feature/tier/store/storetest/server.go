@@ -18,6 +18,7 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
@@ -30,6 +31,10 @@ const EndpointVariable = "MILLRACE_TEST_S3"
 
 // Bucket is the bucket of every Server, and Key both its access key and its secret key.
 const Bucket, Key = "millrace", "millrace-test"
+
+// idleTimeout is when the server closes an unused connection. A fault makes a client open dozens of them, and a test that counts
+// its goroutines or descriptors would otherwise see them for a minute.
+const idleTimeout = 5 * time.Second
 
 // Fault is what happens to a request.
 type Fault int
@@ -97,6 +102,7 @@ func StartOn(host string) (*Server, error) {
 		return nil, err
 	}
 	config := &http.Server{Handler: http.HandlerFunc(s.serve), ErrorLog: log.New(io.Discard, "", 0)} // clients die during their requests
+	config.IdleTimeout = idleTimeout
 	s.faulty, s.plain = &httptest.Server{Listener: listener, Config: config}, httptest.NewServer(s.backend)
 	s.faulty.Start()
 	s.URL = fmt.Sprintf("s3://%s/%s?endpoint=%s", Bucket, s.prefix, s.faulty.URL)
