@@ -178,7 +178,8 @@ func (p *partition) startPendingWork() {
 	p.wakeWaiter()
 	p.logStall()
 	timed := p.windows.Count(window.Acquired) + p.windows.Count(window.BackingOff) // their times are not stored
-	if p.phase == active && p.store.idle() && !p.letters.copying && timed == 0 && p.lingering == nil && p.sweeps == 0 && p.s.remove(p, true) {
+	working := p.store.writing != nil || p.letters.copying || p.sweeps > 0
+	if p.phase == active && !working && timed == 0 && p.lingering == nil && p.s.remove(p, true) {
 		p.closeLocked(kerr.NotLeaderForPartition)
 	}
 }
@@ -264,10 +265,6 @@ func (p *partition) expire() {
 		p.s.counters.expired.Add(locks)
 		p.note(LockExpired, locks)
 	})
-}
-
-func (p *partition) releaseAll(owner window.Owner) {
-	p.update(func(w *window.Set) { w.ReleaseAll(owner, time.Now()) })
 }
 
 // close ends the partition. The requests that wait for it get cause as their error.

@@ -193,7 +193,7 @@ func (s *Service) endSession(x *session) {
 	s.removeIfEmpty(x.group, g)
 	s.mu.Unlock()
 	for _, p := range partitions {
-		p.releaseAll(x.owner)
+		p.update(func(w *window.Set) { w.ReleaseAll(x.owner, time.Now()) })
 	}
 }
 

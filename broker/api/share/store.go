@@ -22,8 +22,6 @@ type storeState struct {
 	writing, next chan struct{}
 }
 
-func (s *storeState) idle() bool { return s.writing == nil }
-
 // stored returns a channel that is closed when the window's present state is durable, or nil if it is already. The
 // channel is never closed if the partition is closed first. partition.mu must be held.
 func (p *partition) stored() <-chan struct{} {

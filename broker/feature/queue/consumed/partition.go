@@ -111,13 +111,11 @@ func (p *partition) wake() {
 
 // wakeAfter replaces the time of the next check. 0 means none.
 func (p *partition) wakeAfter(d time.Duration) {
-	switch {
-	case d > 0 && p.timer == nil:
-		p.timer = time.AfterFunc(d, p.wake)
-	case d > 0:
-		p.timer.Reset(d)
-	case p.timer != nil:
+	if p.timer != nil {
 		p.timer.Stop()
+	}
+	if d > 0 {
+		p.timer = time.AfterFunc(d, p.wake)
 	}
 }
 
