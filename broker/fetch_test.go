@@ -460,9 +460,9 @@ func TestWaitsEndWithTheConnection(t *testing.T) {
 		c.Close()
 	}
 	deadline := time.Now().Add(15 * time.Second)
-	for n.ParkedFetches() != 0 || n.Connections() > 1 {
+	for n.ParkedFetches() != 0 || n.Network().Connections > 1 {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d fetches wait for %d connections", n.ParkedFetches(), n.Connections())
+			t.Fatalf("%d fetches wait for %d connections", n.ParkedFetches(), n.Network().Connections)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/base/clock"
 	"millrace/broker/base/config"
 	"millrace/broker/http"
 	"millrace/net/server"
@@ -74,9 +73,3 @@ func describeListeners(s *server.Server) (lines []string) {
 	}
 	return lines
 }
-
-// Connections returns the number of open connections.
-func (b *Broker) Connections() int64 { return b.server.Stats().Connections }
-
-// ClockStatus says whether the node's wall clock is trusted, and how far it is from the cluster's time. It does not block.
-func (b *Broker) ClockStatus() clock.Status { return b.clock.Status() }

@@ -108,7 +108,7 @@ func FuzzSession(f *testing.F) {
 				return
 			}
 			verdict := s.Admit(kmsg.Key(h.APIKey), loginTime)
-			if verdict == Serve && h.APIKey != wire.KeyApiVersions {
+			if verdict == Serve && h.APIKey != kmsg.ApiVersions.Int16() {
 				t.Fatalf("key %d is served", h.APIKey)
 			}
 			switch req, err := Decode(h, body); {

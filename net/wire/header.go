@@ -16,9 +16,8 @@ type RequestHeader struct {
 
 // API keys of the requests that this package and the server know by name.
 const (
-	KeyProduce     = 0
-	KeyFetch       = 1
-	KeyApiVersions = 18
+	KeyProduce = 0
+	KeyFetch   = 1
 )
 
 // MaxAPIKey is the highest API key that Kafka 4.4 defines.

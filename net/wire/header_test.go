@@ -29,7 +29,7 @@ func TestFlexibleVersionsAreThoseOfTheMessageDefinitions(t *testing.T) {
 			t.Errorf("unknown api %d is flexible", key)
 		}
 	}
-	if !Flexible(KeyApiVersions, 99) {
+	if !Flexible(kmsg.ApiVersions.Int16(), 99) {
 		t.Error("an ApiVersions request that is too new has a flexible header")
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/base/clock"
 	"millrace/broker/feature/queue/header"
 	"millrace/net/runtest"
 )
@@ -175,19 +174,21 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 	wrong.SetClockOffset(offset)
 	write("during")
 	check(offset > 0 || len(c.Nodes) > 2) // without a majority, data expires by the earlier clock
-	want := clock.Wrong
+	remedy := "the clock is corrected"
 	if k.joins {
-		want = clock.Disputed
+		remedy = "the wrong one is corrected"
 	}
-	c.Await("the node distrusts its clock", func() bool { return wrong.ClockStatus().Trust == want })
+	c.AwaitLogged(wrong, "level=WARN", remedy)
+	wrong.AwaitMetric("clock_untrusted", 1)
 	if _, metrics := wrong.Get("/metrics"); !strings.Contains(metrics, `kind="clock-wrong"`) {
 		t.Error("the node reports no condition about its clock")
 	}
 
 	wrong.SetClockOffset(0)
-	c.Await("every clock is trusted", func() bool {
-		return !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.ClockStatus().Trust != clock.Trusted })
-	})
+	c.AwaitLogged(wrong, "the system clock is trusted again")
+	for _, n := range c.Nodes {
+		n.AwaitMetric("clock_untrusted", 0)
+	}
 	check(true)
 }
 

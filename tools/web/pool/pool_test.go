@@ -3,10 +3,12 @@ package pool_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"millrace/broker/base/metrics"
 	"millrace/broker/brokertest"
 	"millrace/broker/http/gateway"
 	"millrace/net/server"
@@ -20,9 +22,15 @@ func TestTheClientsOfHTTPCallersAreSharedAndBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kadm.NewClient(admin).BrokerMetadata(t.Context()); err != nil || n.Connections() != 0 {
-		t.Fatalf("%v, with %d connections counted for Kafka clients", err, n.Connections())
+	if _, err := kadm.NewClient(admin).BrokerMetadata(t.Context()); err != nil {
+		t.Fatal(err)
 	}
+	all := n.Metrics()
+	all[slices.IndexFunc(all, func(m metrics.Metric) bool { return m.Name == "net_connections" })].Read(func(v float64, _ ...string) {
+		if v != 0 {
+			t.Fatalf("%v connections are counted for Kafka clients", v)
+		}
+	})
 	open := func(user int) (end func(), err error) {
 		ctx, end := n.Gateway().Begin(t.Context(), gateway.Identity{Principal: server.Principal{Name: fmt.Sprint("User:", user)}}, false)
 		t.Cleanup(end)
