@@ -12,9 +12,9 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// compactionSettings keep compaction off while the topic is filled.
+// compactionSettings keep compaction off while the topic is filled. The key map holds all keys, at 24 bytes each.
 var compactionSettings = []string{
-	noCache, "log.cleaner.threads=0", "log.cleaner.backoff.ms=200", fmt.Sprint("log.cleaner.dedupe.buffer.size=", 640<<20),
+	noCache, "log.cleaner.threads=0", "log.cleaner.backoff.ms=200", fmt.Sprint("log.cleaner.dedupe.buffer.size=", 320<<20),
 }
 
 func (c *cluster) compaction(ctx context.Context) error {
@@ -37,7 +37,7 @@ func (c *cluster) compaction(ctx context.Context) error {
 	if c.divisor == 1 && during >= 2*before { // a smoke test has too few samples
 		err = errors.New("the p99 has doubled")
 	}
-	return errors.Join(err, c.checkResources(gb), c.checkCompacted(ctx, fill, int64(segmentBytes/fill.Size)))
+	return errors.Join(err, c.checkResources(gb*3/4), c.checkCompacted(ctx, fill, int64(segmentBytes/fill.Size)))
 }
 
 // p99During produces to another topic at a fixed rate while f runs.
