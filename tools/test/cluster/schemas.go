@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -56,14 +57,15 @@ type schemaClients struct {
 	deleted []int32                   // permanently, with an acknowledgement
 }
 
-func startSchemaClients(ctx context.Context, c *cluster) (w *schemaClients, err error) {
+func startSchemaClients(ctx context.Context, c *cluster, producerLog io.Writer) (w *schemaClients, err error) {
 	w = &schemaClients{cluster: c, given: map[int32]schemas.Version{}}
 	if err := rig.CreateTopic(ctx, c.bootstrap(), validatedTopic, topicPartitions,
 		map[string]*string{schemaconfig.ValueValidation: new("full")}); err != nil {
 		return nil, err
 	}
+	logger := kgo.BasicLogger(producerLog, kgo.LogLevelDebug, func() string { return time.Now().Format("15:04:05.000 ") })
 	opts := append(rig.ImpatientOptions(c.bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.StopProducerOnDataLossDetected(),
-		kgo.ProducerBatchMaxBytes(validatedBatchBytes))
+		kgo.ProducerBatchMaxBytes(validatedBatchBytes), kgo.WithLogger(logger))
 	if w.producer, err = kgo.NewClient(opts...); err != nil {
 		return nil, err
 	}

@@ -156,7 +156,11 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 		w.clients, err = ordering.Start(ctx, bootstrap, c, ordering.Options{Dir: t.job.Dir, Seed: seed, Unordered: t.options.unordered})
 	case schemaRegistry:
 		w.requestTimeout, w.comparableTopics = registryTimeout, []string{validatedTopic}
-		w.clients, err = startSchemaClients(ctx, c)
+		var clientLog *os.File
+		if clientLog, err = t.createLog(name); err != nil {
+			return w, err
+		}
+		w.clients, err = startSchemaClients(ctx, c, clientLog)
 	case mirrorSource:
 		w.requestTimeout = sourceRequestTimeout
 		fallthrough
