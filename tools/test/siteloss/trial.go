@@ -204,6 +204,9 @@ func (t *trial) switchSites(ctx context.Context) error {
 		return err
 	}
 	t.active, t.standby = t.standby, t.active
+	if err := t.confirmCompaction(ctx); err != nil {
+		return err
+	}
 	if _, err := t.transit(ctx, promote, t.active); err != nil {
 		return err
 	}
@@ -222,6 +225,19 @@ func (t *trial) switchSites(ctx context.Context) error {
 		return err
 	}
 	return t.failBack(ctx, true)
+}
+
+// confirmCompaction follows the advice of a mirror whose source has compacted a topic while it was out of contact. The mirror would
+// otherwise refuse the promotion. The caller has compared the sites, so the copy lacks no tombstone.
+func (t *trial) confirmCompaction(ctx context.Context) error {
+	return t.eventually(ctx, func(ctx context.Context) error {
+		m, err := t.active.status(ctx)
+		if err != nil || !strings.Contains(fmt.Sprint(m.Warnings), "while it was out of contact") {
+			return err
+		}
+		t.logf("site %s: confirming a compaction", t.active.name)
+		return t.cli(ctx, "mirror resume "+mirrorName+" --topics '*.state' --skip-deleted --brokers "+t.active.Bootstrap(), t.active)
+	})
 }
 
 func (t *trial) compare(ctx context.Context) error {
