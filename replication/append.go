@@ -18,8 +18,8 @@ import (
 // AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
 // tries again.
 //
-// rules apply to a transactional batch or a marker. The acknowledgement of a marker waits for the high watermark,
-// whatever the durability of the topic.
+// rules apply to a transactional batch or a marker. The acknowledgement of a marker or of another broker's batch waits for the
+// high watermark, whatever the durability of the topic.
 func (p *Partition) AppendAsLeader(
 	b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int,
 ) (segment.AppendInfo, error) {
@@ -32,7 +32,7 @@ func (p *Partition) AppendAsLeader(
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
 	}
-	if b.IsControl() {
+	if b.IsControl() || rules.FromBroker {
 		wait = isr.AcksAll
 	}
 	rules.FollowersFull = p.replica.FollowersAreFull()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -67,6 +68,40 @@ func TestOnlyDurabilityFlushWaitsForAFollowersDisk(t *testing.T) {
 		must(t, all.await(t))
 		disk.Resume()
 		c.awaitIdentical()
+	}
+}
+
+// The job of an acknowledged dead letter may be deleted, although it has long been on disk.
+func TestADeadLetterIsAcknowledgedOnlyWhenEveryDiskHasIt(t *testing.T) {
+	for _, d := range []isr.Durability{isr.Replicated, isr.Async} {
+		disks := map[int32]*segmenttest.Disk{}
+		c := newCluster(t, d, func(id int32, o *segment.DirOptions) {
+			disks[id] = segmenttest.NewDisk()
+			o.Disk = disks[id]
+		})
+		cfg := logConfig(d)
+		cfg.DeadLetters = true
+		for id, disk := range disks {
+			t.Cleanup(disk.Resume)
+			c.broker(id).Log().SetConfig(cfg)
+		}
+		p := c.leader()
+		produce(t, p, isr.AcksAll, "first")
+		for id, disk := range disks {
+			c.awaitIdentical()
+			disk.Hold()
+			r := make(result, 1)
+			must(t, retry(p, func() (segment.AppendInfo, error) {
+				return p.AppendAsLeader(record(t, "letter"), segment.TxnRules{FromBroker: true}, isr.AcksAll, r, 0)
+			}))
+			select {
+			case err := <-r:
+				t.Fatalf("durability %d: the wait has ended with %v before node %d has flushed", d, err, id)
+			case <-time.After(50 * time.Millisecond):
+			}
+			disk.Resume()
+			must(t, r.await(t))
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ func (c currentLog) LogEndOffset() int64               { return c.p.Log().LogEnd
 func (c currentLog) LeaderEpoch() int32                { return c.p.Log().LeaderEpoch() }
 func (c currentLog) EpochForOffset(offset int64) int32 { return c.p.Log().EpochForOffset(offset) }
 func (c currentLog) DurableOffset() int64              { return c.p.Log().DurableOffset() }
-func (c currentLog) HasUnflushedMarker() bool          { return c.p.Log().HasUnflushedMarker() }
+func (c currentLog) NeedsFlush() bool                  { return c.p.Log().NeedsFlush() }
 
 func (c currentLog) Disk() isr.Disk {
 	log := c.p.Log()

@@ -102,7 +102,7 @@
 // The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
 // on disk. With Async it counts as written when it has been appended (earlyAcks). With Replicated, package replication
 // decides whether to acknowledge a record before it is on disk. All logs are written in the same way, and DurableOffset always
-// means on disk.
+// means on disk. Markers, the broker's own batches and dead letters count only on disk with every Durability ([Log.NeedsFlush]).
 //
 // # Replication
 //

@@ -31,7 +31,7 @@ type Log struct {
 	truncations atomic.Int64
 	failed      atomic.Bool  // OnFailed was called
 	replicated  atomic.Bool  // see SetReplicated
-	markerEnd   atomic.Int64 // the offset after the last marker appended since the log was opened; set before end
+	flushEnd    atomic.Int64 // the offset after the last batch that countsOnlyOnDisk, since the log was opened; set before end
 	plainFrom   atomic.Int64 // see PlainFrom; set before end
 	tookHidden  atomic.Bool  // see TookHidden
 	endChanged  atomic.Bool  // the log is queued in Dir.ends
@@ -77,6 +77,9 @@ func (l *Log) LogEndOffset() int64 { return l.end.Load() }
 
 // DurableOffset returns one past the last offset that is known to be on disk, whatever the durability of the topic.
 func (l *Log) DurableOffset() int64 { return l.durable.Load() }
+
+// NeedsFlush reports whether a batch that counts only on disk may lie at or above the durable offset. It does not block.
+func (l *Log) NeedsFlush() bool { return min(l.flushEnd.Load(), l.end.Load()) > l.durable.Load() }
 
 // Size returns the total size of all segments in bytes.
 func (l *Log) Size() int64 {

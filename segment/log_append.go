@@ -198,8 +198,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.IsTransactional() || b.IsControl() {
 		l.publishUnstable(l.highWatermark.Load())
 	}
-	if b.IsControl() {
-		l.markerEnd.Store(last + 1)
+	if l.cfg.countsOnlyOnDisk(b) {
+		l.flushEnd.Store(last + 1)
 	}
 	if b.IsResetMarker() || b.Count() == 0 {
 		l.plainFrom.Store(last + 1)
@@ -212,7 +212,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.checkOffsets()
 	l.roller.lastAppendMs = now
 	l.checkpoint.countAppend(len(b))
-	l.write.earlyAcks.countAppend(b, last+1, l.cfg.FlushMessages)
+	l.write.earlyAcks.countAppend(b, last+1, &l.cfg)
 	l.roller.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()

@@ -322,11 +322,19 @@ type earlyAcks struct {
 	records   int64 // appended after heldUntil
 }
 
-// countAppend counts a batch that ends at offset end. As in Kafka, the batch that reaches flush.messages waits for the disk. So does a
-// marker, which the coordinator never repeats: if a crash lost it, its transaction would stay open, or end with the producer's next one.
-func (a *earlyAcks) countAppend(b batch.Batch, end, flushMessages int64) {
+// countsOnlyOnDisk reports whether b must be durable before it counts as written, whatever the Durability.
+//
+// The coordinator never repeats a marker: if a crash lost it, its transaction would stay open, or end with the producer's next one.
+// The broker's own batches and dead letters replace older records, which are deleted once those batches are committed. A follower
+// cannot tell dead letters from the other batches of their log.
+func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
+	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID || c.DeadLetters
+}
+
+// countAppend counts a batch that ends at offset end. As in Kafka, the batch that reaches flush.messages waits for the disk.
+func (a *earlyAcks) countAppend(b batch.Batch, end int64, c *LogConfig) {
 	a.records += max(int64(b.Count()), 1)
-	if b.IsControl() || flushMessages > 0 && a.records >= flushMessages {
+	if c.countsOnlyOnDisk(b) || c.FlushMessages > 0 && a.records >= c.FlushMessages {
 		*a = earlyAcks{heldUntil: end}
 	}
 }

@@ -58,11 +58,6 @@ func (x *abortIndex) record(seg *segment, t producer.CompletedTxn) {
 	x.end.Store(t.LastOffset + 1)
 }
 
-// HasUnflushedMarker reports whether a marker may lie at or above the durable offset. It does not block.
-func (l *Log) HasUnflushedMarker() bool {
-	return min(l.markerEnd.Load(), l.end.Load()) > l.durable.Load()
-}
-
 // write makes the aborted transactions recorded so far durable, and frees the memory of those in rolled
 // segments. After an error they stay in memory, and the next call tries again. No lock may be held.
 func (x *abortIndex) write() error {

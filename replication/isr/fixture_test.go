@@ -17,7 +17,7 @@ type fakeLog struct {
 func (l *fakeLog) LogStartOffset() int64                    { return l.start }
 func (l *fakeLog) DurableStartOffset() int64                { return l.start }
 func (l *fakeLog) LogEndOffset() int64                      { return l.end }
-func (l *fakeLog) HasUnflushedMarker() bool                 { return false }
+func (l *fakeLog) NeedsFlush() bool                         { return false }
 func (l *fakeLog) Disk() Disk                               { return l.disk }
 func (l *fakeLog) AsyncOffset() int64                       { return l.end }
 func (l *fakeLog) DurableOffset() int64                     { return l.durable }

@@ -362,9 +362,6 @@ func (r *Replica) reached(t time.Duration) bool {
 }
 
 // storedOffset returns the offset below which this replica has all records, as the durability policy defines it.
-//
-// A marker counts only on disk. The coordinator never repeats an acknowledged marker, so after its loss the transaction
-// would stay open, or end with the producer's next one.
 func (r *Replica) storedOffset() int64 {
 	switch d := r.state.Durability; {
 	case d == Async:
@@ -372,8 +369,8 @@ func (r *Replica) storedOffset() int64 {
 	case d == Flush || r.role == Leader && len(r.state.ISR) == 1:
 		return r.log.DurableOffset()
 	}
-	end := r.log.LogEndOffset() // first, because a marker may be appended meanwhile
-	if r.log.HasUnflushedMarker() {
+	end := r.log.LogEndOffset() // first, because a batch that needs a flush may be appended meanwhile
+	if r.log.NeedsFlush() {
 		return r.log.DurableOffset()
 	}
 	return end

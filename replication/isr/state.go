@@ -97,8 +97,8 @@ type Log interface {
 	// AsyncOffset returns the offset below which records count as stored with Async. That is the log end offset, unless
 	// flush.messages requires a flush first.
 	AsyncOffset() int64
-	// HasUnflushedMarker reports whether a transaction marker may lie at or above DurableOffset.
-	HasUnflushedMarker() bool
+	// NeedsFlush reports whether a batch that counts only on disk, such as a transaction marker, may lie at or above DurableOffset.
+	NeedsFlush() bool
 	// Disk returns the condition of the log's disk. The Replica needs no event when that changes.
 	Disk() Disk
 	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.

@@ -41,7 +41,7 @@ type memoryLog struct {
 func (l *memoryLog) LogStartOffset() int64             { return l.start }
 func (l *memoryLog) DurableStartOffset() int64         { return l.start }
 func (l *memoryLog) LogEndOffset() int64               { return l.start + int64(len(l.records)) }
-func (l *memoryLog) HasUnflushedMarker() bool          { return false }
+func (l *memoryLog) NeedsFlush() bool                  { return false }
 func (l *memoryLog) Disk() isr.Disk                    { return isr.Disk{} }
 func (l *memoryLog) AsyncOffset() int64                { return l.LogEndOffset() }
 func (l *memoryLog) DurableOffset() int64              { return l.durable }

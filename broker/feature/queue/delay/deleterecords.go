@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -15,8 +14,6 @@ const (
 	fewMessages = 1000
 	// carryTimeout is the part of requestTimeout that DeleteRecords may spend on carrying messages forward.
 	carryTimeout = 2 * time.Second
-	// flushPollInterval is how often DeleteRecords checks whether the copies are on disk.
-	flushPollInterval = 2 * time.Millisecond
 )
 
 // RaiseHold raises the hold of a leader's log as far towards offset as it can without the loss of a waiting message. It
@@ -44,7 +41,10 @@ func (s *Service) RaiseHold(ctx context.Context, replica *replication.Partition,
 		if err := p.carryAll(carrying, below); err != nil {
 			p.logger.Info("failed to carry delayed messages forward; records are deleted only up to the oldest one", "err", err)
 		}
-		return p.raiseHold(ctx)
+		return p.do(ctx, false, func(*worker) error {
+			p.store.log.RaiseHold(holdName, p.store.index.FirstNeeded())
+			return nil
+		})
 	})
 }
 
@@ -66,29 +66,4 @@ func (p *partition) carryAll(ctx context.Context, below int64) error {
 		}
 	}
 	return nil
-}
-
-// raiseHold raises the hold to the oldest waiting message, once the marks that have replaced older ones are on disk.
-func (p *partition) raiseHold(ctx context.Context) error {
-	var t *term
-	var h holdRequest
-	err := p.do(ctx, false, func(*worker) error {
-		t, h = p.term, holdRequest{p.store.index.FirstNeeded(), p.store.index.End}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for t.log.DurableOffset() < h.end {
-		if !wait.Sleep(ctx.Done(), flushPollInterval) {
-			return ctx.Err()
-		}
-	}
-	return p.do(ctx, false, func(*worker) error {
-		if p.term != t {
-			return errNotLeader
-		}
-		t.log.RaiseHold(holdName, h.offset)
-		return nil
-	})
 }

@@ -26,6 +26,7 @@
 // The log of a topic that has had the feature deletes nothing until it is allowed to (segment.LogConfig.Holds). The leader
 // allows that up to the first source of a waiting message, and followers adopt its log start offset. If few messages hold
 // back many records, the leader carries them forward. DeleteRecords is limited in the same way ([Service.RaiseHold]).
+// With every durability, a mark is committed only when it is on the disks of the ISR, so no replica deletes a source before that.
 //
 // # Purge
 //

@@ -30,10 +30,6 @@ const (
 	carryBytes    = 1 << 20
 )
 
-// holdRequest says that the hold may be raised to offset when the log is durable up to end. The records that have
-// replaced those below offset are committed, but with durability=async a power loss could still take them.
-type holdRequest struct{ offset, end int64 }
-
 // blockedHold describes a log whose hold can be neither raised nor carried forward. That changes only with one of the fields.
 type blockedHold struct {
 	log               *segment.Log
@@ -70,20 +66,15 @@ func (p *partition) serveRetention(w *worker) error {
 	if !p.ticked.Swap(false) || p.service.opts.HoldPaused(p.replica) {
 		return nil
 	}
-	log, x, h := p.store.log, p.store.index, &p.term.hold
+	log, x, needed := p.store.log, p.store.index, p.store.firstNeeded()
 	held, wanted := log.Held(holdName)
-	if h.offset <= held {
-		*h = holdRequest{p.store.firstNeeded(), x.End}
-	}
-	if log.DurableOffset() >= h.end {
-		log.RaiseHold(holdName, h.offset)
-		if h.offset > held {
-			p.service.opts.HoldRaised(p.replica)
-		}
+	if needed > held {
+		log.RaiseHold(holdName, needed)
+		p.service.opts.HoldRaised(p.replica)
 	}
 	below := worthCarrying(x, log.LogStartOffset(), wanted)
 	if below == 0 {
-		if p.store.firstNeeded() <= held {
+		if needed <= held {
 			p.published.blocked.Store(&blockedHold{log, held, wanted, x.End})
 		}
 		return nil

@@ -16,7 +16,6 @@ type term struct {
 	dueMs    int64 // of the first waiting message
 	turn     int   // the writer that goes first
 	prefetch prefetch
-	hold     holdRequest
 
 	roundMessages int // the most messages in the next round of releases
 	postponed     postponement

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	ct "millrace/tools/test/clustertest"
@@ -33,6 +34,31 @@ func TestDeleteRecordsCarriesWaitingMessagesForward(t *testing.T) {
 			if single {
 				c.Start(c.Node(1))
 			}
+			c.WantWaiting("waiting")
+		})
+	}
+}
+
+// The follower's disk has the original, and stalls before it gets the copy.
+func TestAWaitingMessageSurvivesAPowerLossWhileItIsCarriedForward(t *testing.T) {
+	t.Parallel()
+	for _, durability := range []string{"flush", "replicated", "async"} {
+		t.Run(durability, func(t *testing.T) {
+			t.Parallel()
+			c := ct.WithDelay(ct.Start(t, ct.Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m"}}))
+			c.CreateTopic("t", [][]int32{{1, 2}}, "queue.features", "delay", "min.insync.replicas", "2")
+			c.Send(ct.DelayedBy(time.Hour, "waiting"), ct.DelayRecord("consumed"))
+			c.SetConfig("t", "durability", durability)
+			c.Node(2).Disks[0].Faults.Hold()
+			c.Node(1).DeleteRecords("t", 2) // it may delete nothing
+			c.Node(1).AwaitMetric("delay_carried_total", 1)
+
+			c.Crash(c.Brokers...)
+			c.Start(c.Node(2))
+			c.Node(2).Elect(kadm.ElectLiveReplica, "t") // not needed with flush
+			c.AwaitLeader("t", 2)
+			c.Start(c.Node(1))
+			c.AwaitISR("t", 0, 1, 2).Produce("t", "commits the earlier records")
 			c.WantWaiting("waiting")
 		})
 	}
