@@ -108,24 +108,41 @@ func (s *sources) verifyOrigin(ctx context.Context, o Source) error {
 		return err
 	case errors.Is(refused[0], kerr.GroupAuthorizationFailed):
 		return unknownFilter(o.Group)
-	case errors.Is(refused[1], kerr.TopicAuthorizationFailed):
-		return obstacle{asDenial(refused[1], "describe-configs", "topic", o.Topic)}
 	case found[0].text(letterTopicConfig) != s.deadLetters, !slices.Contains(found[1].list(consumedConfig), o.Group):
 		return forged
 	}
 	return nil
 }
 
-// lookUp returns a topic that the caller may write.
+// checkFlushes fails unless a topic flushes the records that it acknowledges. Their dead letters are finished, and may be deleted.
+func (s *sources) checkFlushes(ctx context.Context, topic string) error {
+	found, refused, err := readConfigs(ctx, s.client, ofTopic(topic, "durability"))
+	if err != nil {
+		return err
+	}
+	if errors.Is(refused[0], kerr.TopicAuthorizationFailed) {
+		return obstacle{asDenial(refused[0], "describe-configs", "topic", topic)}
+	}
+	if d := cmp.Or(found[0].text("durability"), "flush"); d != "flush" { // Kafka has no such config
+		return obstaclef("its topic %s has durability=%s, and could lose it in a crash (set durability=flush during the redrive)", topic, d)
+	}
+	return refused[0]
+}
+
+// lookUp returns a topic that the caller may write, and that flushes its records.
 func (s *sources) lookUp(ctx context.Context, topic string) (records.Topic, error) {
 	if t, known := s.writable[topic]; known || s.unwritable[topic] != nil {
 		return t, s.unwritable[topic]
 	}
 	t, err := records.LookUpFor(ctx, s.client, topic, kmsg.ACLOperationWrite)
-	switch {
+	if err == nil {
+		err = records.Retry(ctx, func() error { return s.checkFlushes(ctx, topic) })
+	}
+	switch _, isObstacle := errors.AsType[obstacle](err); {
 	case err == nil:
 		s.writable[topic] = t
 		return t, nil
+	case isObstacle:
 	case admin.IsMissingTopic(err):
 		err = obstaclef("its topic %s does not exist", topic)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):

@@ -90,6 +90,18 @@ func TestRedriveOfAQueueKeepsForeignDeadLetters(t *testing.T) {
 	tr.run("queue redrive dlq.jobs --topic other")
 }
 
+func TestRedriveKeepsDeadLettersThatTheirTopicWouldNotFlush(t *testing.T) {
+	t.Parallel()
+	tr := withDeadLetters(t)
+	tr.asOrigins("jobs")
+	tr.must(deadLetter("jobs", 0, `"job"`), "produce dlq.all --format json")
+	for _, durability := range []string{"async", "replicated", "flush"} {
+		tr.must("", "topic alter jobs --yes --set durability="+durability)
+		tr.run("queue redrive dlq.all")
+	}
+	tr.run("consume jobs")
+}
+
 func TestRedriveUsesOnlyTheCallersRights(t *testing.T) {
 	tr := parallelSecuredNode(t, "user create alice --save DIR/alice.properties", "topic create jobs", "topic create dlq.all --dead-letters")
 	tr.asOrigins("jobs")
