@@ -164,7 +164,7 @@ func (m *Budget) DescribeCache(c *config.Broker) string {
 }
 
 // programBytes is the resident part of the executable, which Go's memory limit does not count.
-const programBytes = 24 << 20
+const programBytes = 40 << 20
 
 // LimitHeap sets Go's soft memory limit, so that garbage is collected before the process reaches limit and not only
 // when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, the part of
