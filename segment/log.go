@@ -31,7 +31,7 @@ type Log struct {
 	truncations atomic.Int64
 	failed      atomic.Bool  // OnFailed was called
 	replicated  atomic.Bool  // see SetReplicated
-	flushEnd    atomic.Int64 // the offset after the last batch that countsOnlyOnDisk, since the log was opened; set before end
+	flushEnd    atomic.Int64 // the offset after the last batch since the log was opened for which countsOnlyOnDisk is true; set before end
 	plainFrom   atomic.Int64 // see PlainFrom; set before end
 	tookHidden  atomic.Bool  // see TookHidden
 	endChanged  atomic.Bool  // the log is queued in Dir.ends

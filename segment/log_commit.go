@@ -324,9 +324,9 @@ type earlyAcks struct {
 
 // countsOnlyOnDisk reports whether b must be durable before it counts as written, whatever the Durability.
 //
-// The coordinator never repeats a marker: if a crash lost it, its transaction would stay open, or end with the producer's next one.
-// The broker's own batches and dead letters replace older records, which are deleted once those batches are committed. A follower
-// cannot tell dead letters from the other batches of their log.
+// The coordinator never repeats a transaction marker. If a crash lost one, its transaction would stay open, or end with the next one.
+// Copies of delayed messages and dead letters allow the broker to delete their originals, so a crash must not lose them either.
+// The rule covers every batch of a dead-letter topic, because a follower cannot tell which batches are dead letters.
 func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
 	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID || c.DeadLetters
 }

@@ -114,7 +114,8 @@ func (s *sources) verifyOrigin(ctx context.Context, o Source) error {
 	return nil
 }
 
-// checkFlushes fails unless a topic flushes the records that it acknowledges. Their dead letters are finished, and may be deleted.
+// checkFlushes fails unless a topic has durability=flush. A dead letter may be deleted as soon as the topic acknowledges
+// the record that was sent back, so that record must be on disk by then.
 func (s *sources) checkFlushes(ctx context.Context, topic string) error {
 	found, refused, err := readConfigs(ctx, s.client, ofTopic(topic, "durability"))
 	if err != nil {
@@ -123,8 +124,8 @@ func (s *sources) checkFlushes(ctx context.Context, topic string) error {
 	if errors.Is(refused[0], kerr.TopicAuthorizationFailed) {
 		return obstacle{asDenial(refused[0], "describe-configs", "topic", topic)}
 	}
-	if d := cmp.Or(found[0].text("durability"), "flush"); d != "flush" { // Kafka has no such config
-		return obstaclef("its topic %s has durability=%s, and could lose it in a crash (set durability=flush during the redrive)", topic, d)
+	if d := cmp.Or(found[0].text("durability"), "flush"); d != "flush" { // a Kafka broker reports no value
+		return obstaclef("its topic %s has durability=%s, so a crash could lose the record (set durability=flush during the redrive)", topic, d)
 	}
 	return refused[0]
 }
