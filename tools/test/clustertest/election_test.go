@@ -151,6 +151,8 @@ func TestPreferredLeadersAreRestoredButNeverUncleanly(t *testing.T) {
 	c.WantValues("t", 0, "a", "b")
 }
 
+// A replaced leader may answer until it learns of its successor, as in Kafka. The client therefore names the newest leader epoch
+// that it knows (KIP-320), and no answer that it then gets may be below an earlier one (KIP-207).
 func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
@@ -165,19 +167,24 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 	defer stop()
 	asking.Go(func() {
 		var highest int64
+		req := ListOffsetsRequest("t", Latest)
+		known := &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+		*known = 0
 		for i := 0; ctx.Err() == nil; i++ {
 			time.Sleep(time.Millisecond)
-			resp, err := ListOffsetsRequest("t", Latest).RequestWith(ctx, client.SeedBrokers()[i%3])
+			resp, err := req.RequestWith(ctx, client.SeedBrokers()[i%3])
 			if err != nil {
 				continue
 			}
 			switch p := resp.Topics[0].Partitions[0]; kerr.ErrorForCode(p.ErrorCode) {
 			case nil:
 				if p.Offset < highest {
-					t.Errorf("latest offset %d after %d", p.Offset, highest)
+					t.Errorf("latest offset %d in leader epoch %d, after %d", p.Offset, p.LeaderEpoch, highest)
 				}
 				highest, answers = p.Offset, answers+1
-			case kerr.OffsetNotAvailable, kerr.NotLeaderForPartition:
+			case kerr.FencedLeaderEpoch:
+				*known++
+			case kerr.UnknownLeaderEpoch, kerr.OffsetNotAvailable, kerr.NotLeaderForPartition:
 			default:
 				t.Errorf("ListOffsets: %v", kerr.ErrorForCode(p.ErrorCode))
 			}
