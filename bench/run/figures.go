@@ -33,13 +33,13 @@ var reported = []struct {
 	figures                        []figure
 	inHeadline                     int
 }{
-	{"Bulk", "Produce in bulk", "bulk", "produce", rateAndCost, 2},
+	{"Bulk", "Produce in bulk", "bulk", "produce", rateAndCost, 1},
 	{"Bulk", "Consume in bulk", "bulk", firstPass, rateAndCost, 2},
 	{"Bulk", "Consume again", "bulk", secondPass, rateAndCost, 0},
 	{"Keyed producers", "50 keyed producers, no linger", "keyed", "e2e", keyedFigures, 2},
 	{"Latency against rate", "One producer", "rates", "e2e", latencies, 2},
 	{"Many topics", "First writes", "topics", "first", rateAndCost, 0},
-	{"Many topics", "Produce", "topics", "warm", rateAndCost, 1},
+	{"Many topics", "Produce", "topics", "warm", rateAndCost, 2},
 	{"Catching up", "Catch up from disk", "catch-up", "cold", rateAndCost, 1},
 	{"Catching up", "Produce before a catch-up", "disturbance", "produce before", []figure{latencyP99}, 0},
 	{"Catching up", "Produce during a catch-up", "disturbance", "produce during", []figure{latencyP99}, 0},
