@@ -182,7 +182,8 @@ func (n *node) remedy() error {
 	case !n.damaged.Load():
 		return fmt.Errorf("node %d has exited although its files are intact: %s", n.id, message)
 	case advised:
-		n.cluster.monitor.addUntilInSync(effect{sick: []int32{n.id}, down: len(a.empty) > 0}) // as after a wipe
+		// A node whose log dir is emptied cannot vote until the cluster admits it again, so it counts as down.
+		n.cluster.monitor.addUntilInSync(effect{sick: []int32{n.id}, down: len(a.empty) > 0})
 		return n.follow(a)
 	case strings.Contains(message, "offline"): // a log dir has lost a file; OPERATIONS.md says to start the node again
 		return nil

@@ -168,8 +168,8 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 	asking.Go(func() {
 		var highest int64
 		req := ListOffsetsRequest("t", Latest)
-		known := &req.Topics[0].Partitions[0].CurrentLeaderEpoch
-		*known = 0
+		leaderEpoch := &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+		*leaderEpoch = 0
 		for i := 0; ctx.Err() == nil; i++ {
 			time.Sleep(time.Millisecond)
 			resp, err := req.RequestWith(ctx, client.SeedBrokers()[i%3])
@@ -183,7 +183,7 @@ func TestTheLatestOffsetNeverDecreasesAcrossElections(t *testing.T) {
 				}
 				highest, answers = p.Offset, answers+1
 			case kerr.FencedLeaderEpoch:
-				*known++
+				*leaderEpoch++ // the broker knows a newer epoch
 			case kerr.UnknownLeaderEpoch, kerr.OffsetNotAvailable, kerr.NotLeaderForPartition:
 			default:
 				t.Errorf("ListOffsets: %v", kerr.ErrorForCode(p.ErrorCode))
