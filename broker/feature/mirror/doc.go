@@ -22,7 +22,7 @@
 //
 // The broker that receives a command carries it out. Each ends in one commit, after which the leaders finish the work, whatever
 // becomes of that broker. Before that commit, only a promotion changes anything: it makes the topics of a Millrace source
-// read-only, and undoes that if it gives up. If its broker fails or loses its controller, the supervisor does (freeze.go).
+// read-only, and undoes that if it gives up. If its broker fails, the supervisor does (freeze.go).
 //
 // A command that precedes a move also warns of what is not copied and differs here (differences.go).
 //

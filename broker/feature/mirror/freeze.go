@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -54,7 +56,7 @@ func (p *promotion) freeze() {
 		p.problem("", "%v", err)
 		return
 	}
-	err := p.changeHolders(p.ctx, writable, kmsg.IncrementalAlterConfigOpAppend, p.DryRun)
+	err := p.changeHolders(p.ctx, writable, holderOf(p.link, p.lease), kmsg.IncrementalAlterConfigOpAppend, p.DryRun)
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		p.problem("", "%v; allow the mirror's user AlterConfigs on the topics, or set read.only=true on the source yourself", err)
@@ -82,7 +84,7 @@ func (p *promotion) checkFrozen(broker int32, led map[*source.Topic][]int32) err
 	}
 	refuses := func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 		return c.Value != nil && (c.Name == config.ReadOnlyTopic && *c.Value == "true" ||
-			c.Name == config.ReadOnlyBy && slices.Contains(strings.Split(*c.Value, ","), holderOf(p.link)))
+			c.Name == config.ReadOnlyBy && slices.Contains(strings.Split(*c.Value, ","), holderOf(p.link, p.lease)))
 	}
 	for _, r := range resp.Resources {
 		if !slices.ContainsFunc(r.Configs, refuses) {
@@ -96,40 +98,36 @@ func (p *promotion) checkFrozen(broker int32, led map[*source.Topic][]int32) err
 const thawTimeout = 10 * time.Second
 
 // frozenTopics returns the topics that a promotion may have made read-only on the source, and that none has promoted.
-func frozenTopics(l link.Link, im *meta.Image) []string {
-	return topicNames(slices.DeleteFunc(l.Topics(im), func(t link.Topic) bool { return !t.Frozen || t.Phase != link.Copying }))
+func frozenTopics(l link.Link, im *meta.Image) []link.Topic {
+	return slices.DeleteFunc(l.Topics(im), func(t link.Topic) bool { return !t.Frozen || t.Phase != link.Copying })
 }
 
-// thaw undoes freeze, also that of an earlier command. It leaves the source as it is without the lease.
+// thaw undoes freeze, also that of an earlier command. It does nothing if another promotion has taken the lease.
+//
+// The request may reach the source long after another promotion has succeeded. It does no harm then, because it removes only the
+// entries of this lease and of earlier ones, whose promotions can no longer commit.
 func (p *promotion) thaw() {
-	frozen := frozenTopics(p.link, p.service.Image())
-	if p.lease == "" || len(frozen) == 0 {
+	im := p.service.Image()
+	frozen := frozenTopics(p.link, im)
+	if p.lease == "" || p.link.LastLease(im).Token != p.lease || len(frozen) == 0 {
 		return
+	}
+	holders := map[string]bool{holderOf(p.link, p.lease): true, holderOf(p.link, ""): true}
+	for _, t := range frozen {
+		for _, lease := range t.FrozenBy {
+			holders[holderOf(p.link, lease)] = true
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.ctx), thawTimeout)
 	defer cancel()
-	err := p.checkLease()
-	if err == nil {
-		err = p.changeHolders(ctx, frozen, kmsg.IncrementalAlterConfigOpSubtract, false)
-	}
+	names := topicNames(frozen)
+	err := p.changeHolders(ctx, names, strings.Join(slices.Sorted(maps.Keys(holders)), ","), kmsg.IncrementalAlterConfigOpSubtract, false)
 	if err == nil || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		_, err = p.service.Change(ctx, p.link, link.Change{Freeze: &link.Freezing{Topics: frozen, Lease: p.lease}})
+		_, err = p.service.Change(ctx, p.link, link.Change{Freeze: &link.Freezing{Topics: names, Lease: p.lease}})
 	}
 	if err != nil {
-		p.warn("", "a promotion has left these topics read-only on the source: %s; if that lasts, delete their config read.only.by there (%v)", list(frozen), err)
+		p.warn("", "a promotion has left these topics read-only on the source: %s; if that lasts, delete their config read.only.by there (%v)", list(names), err)
 	}
-}
-
-// checkLease fails if another promotion may have taken the lease, and so may rely on the source being read-only. The source cannot
-// check that itself. After a failure, the supervisor makes the source writable if no promotion has succeeded.
-func (p *promotion) checkLease() error {
-	if !p.service.Replicas.InSession() {
-		return errors.New("this node has lost contact with its controller, and another node may be promoting the topics")
-	}
-	if p.link.LastLease(p.service.Image()).Token != p.lease {
-		return errors.New("another promotion has taken over")
-	}
-	return nil
 }
 
 // thawAbandoned undoes the freeze of a promotion whose broker has failed, or could not reach the source in the end.
@@ -143,18 +141,20 @@ func (s *Service) thawAbandoned(ctx context.Context, l link.Link) (warnings []mi
 	return p.Warnings
 }
 
-// holderOf returns a link's entry in read.only.by.
-func holderOf(l link.Link) string { return l.Name + "/" + l.ID }
+// holderOf returns the entry in read.only.by of the promotion with the given lease. Versions before 1.2 wrote it without a lease.
+func holderOf(l link.Link, lease string) string { return path.Join(l.Name, l.ID, lease) }
 
-// changeHolders adds the link to read.only.by of the source's topics, or removes it. The source's controller applies one change at
-// a time, so a promotion that fails cannot undo what another mirror's promotion relies on.
-func (p *promotion) changeHolders(ctx context.Context, topics []string, op kmsg.IncrementalAlterConfigOp, validateOnly bool) (failure error) {
+// changeHolders adds a list of entries to read.only.by of the source's topics, or removes them. The source's controller applies one
+// change at a time, so a promotion that fails cannot undo what another promotion relies on.
+func (p *promotion) changeHolders(
+	ctx context.Context, topics []string, holders string, op kmsg.IncrementalAlterConfigOp, validateOnly bool,
+) (failure error) {
 	for chunk := range slices.Chunk(topics, 10*topicsPerRequest) {
 		req := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 		for _, name := range chunk {
 			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.ReadOnlyBy, Op: op, Value: new(holderOf(p.link))}},
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.ReadOnlyBy, Op: op, Value: &holders}},
 			})
 		}
 		resp, err := source.Do[*kmsg.IncrementalAlterConfigsResponse](ctx, p.source, source.AnyBroker, req)

@@ -55,7 +55,7 @@ type survey struct {
 	uncopied map[string][][2]string
 	// contested is set if another mirror's promotion has made one of the topics read-only.
 	contested bool
-	holder    string // this mirror's entry in read.only.by
+	holder    string // the beginning of this mirror's entries in read.only.by
 }
 
 // surveySource describes the topics that both the link and only select. It leaves out those that were promoted.
@@ -64,7 +64,7 @@ func surveySource(ctx context.Context, src *source.Cluster, l link.Link, only mi
 	if err != nil {
 		return nil, err
 	}
-	s := &survey{metadata: metadata, readOnly: map[string]bool{}, copies: map[string]bool{}, holder: holderOf(l)}
+	s := &survey{metadata: metadata, readOnly: map[string]bool{}, copies: map[string]bool{}, holder: holderOf(l, "")}
 	s.tiered, s.uncopied = map[string]bool{}, map[string][][2]string{}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(metadata.Topics)) {
@@ -171,7 +171,9 @@ func (s *survey) addTopic(t *source.Topic, entries []kmsg.DescribeConfigsRespons
 		case e.Name == config.ReadOnlyTopic && *e.Value == "true":
 			s.readOnly[t.Name] = true
 		case e.Name == config.ReadOnlyBy && *e.Value != "":
-			s.contested = s.contested || *e.Value != s.holder
+			for holder := range strings.SplitSeq(*e.Value, ",") {
+				s.contested = s.contested || !strings.HasPrefix(holder, s.holder)
+			}
 		case e.Name == config.CopiedByConfig && *e.Value != "":
 			s.copies[t.Name] = true
 		case e.Name == "remote.storage.enable" && *e.Value == "true":

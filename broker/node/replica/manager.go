@@ -193,9 +193,6 @@ func (m *Manager) Generation() uint64 { return m.generation.Load() }
 // Standing reports whether the broker's metadata is known to be current. It does not block.
 func (m *Manager) Standing() isr.Standing { return m.cluster.Standing() }
 
-// InSession reports whether the controller cannot have fenced the broker for missed heartbeats. It does not block.
-func (m *Manager) InSession() bool { return m.cluster.InSession() }
-
 // notifyChanged wakes the callers of Changed. The caller holds m.mu.
 func (m *Manager) notifyChanged() {
 	m.generation.Add(1)

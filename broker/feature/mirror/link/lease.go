@@ -1,6 +1,8 @@
 package link
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
@@ -53,8 +55,13 @@ func (e *edit) setFrozen(f *Freezing) error {
 		return errLeaseLost
 	}
 	for _, name := range f.Topics {
-		if t, known := e.link.Topic(e.im, name); known && t.Frozen != f.Frozen {
-			t.Frozen = f.Frozen
+		t, known := e.link.Topic(e.im, name)
+		switch {
+		case known && f.Frozen && !slices.Contains(t.FrozenBy, f.Lease):
+			t.Frozen, t.FrozenBy = true, append(t.FrozenBy, f.Lease)
+			e.putTopic(t)
+		case known && !f.Frozen && t.Frozen:
+			t.Frozen, t.FrozenBy = false, nil
 			e.putTopic(t)
 		}
 	}

@@ -47,6 +47,8 @@ type Topic struct {
 	Failover   bool  `json:"failover,omitempty"`
 	// Frozen is set before a promotion makes the source's topic read-only, and cleared after that was undone.
 	Frozen bool `json:"frozen,omitempty"`
+	// FrozenBy has the tokens of the leases under which Frozen was set. Each may have left an entry in the source's read.only.by.
+	FrozenBy []string `json:"frozen_by,omitempty"`
 	// Set by a failback. Origin identifies the source's promotion that it has followed.
 	Origin   string `json:"origin,omitempty"`
 	CutTopic string `json:"cut_topic,omitempty"`

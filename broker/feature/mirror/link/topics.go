@@ -127,7 +127,10 @@ func (e *edit) createTopic(s SourceTopic) error {
 	e.add(changes...)
 	e.add(removeAll(e.im, partitionsOf(e.link.Name, s.Name))...) // of a copy that was deleted
 	old, _ := e.link.Topic(e.im, s.Name)
-	e.putTopic(Topic{Name: s.Name, ID: id.String(), SourceID: s.ID, Phase: Copying, SinceMs: e.nowMs, Partitions: s.Partitions, Frozen: old.Frozen})
+	e.putTopic(Topic{
+		Name: s.Name, ID: id.String(), SourceID: s.ID, Phase: Copying, SinceMs: e.nowMs, Partitions: s.Partitions,
+		Frozen: old.Frozen, FrozenBy: old.FrozenBy,
+	})
 	return nil
 }
 

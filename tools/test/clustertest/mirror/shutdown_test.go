@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/feature/mirror/mirrors"
 	"millrace/net/runtest"
@@ -103,6 +104,40 @@ func TestANodeThatIsCutOffLeavesTheSourceReadOnlyAfterAnotherNodesPromotion(t *t
 	ct.EndTransaction(t, txn, kgo.TryCommit)
 	c.Mirror(mirrors.Command{Verb: mirrors.Promote})
 	shutDownWithoutDraining(t, cutOff) // the first promotion gives up
+	if code := source.Node(1).TryProduce("t", ct.AcksAll, ct.Timeout, "lost"); code != kerr.PolicyViolation.Code {
+		t.Errorf("a write to the source after the promotion got %v", kerr.ErrorForCode(code))
+	}
+}
+
+func TestADelayedRequestOfAnEarlierPromotionDoesNotMakeThePromotedSourceWritable(t *testing.T) {
+	t.Parallel()
+	source, c := ct.Start(t, ct.Options{Single: true}), ct.Start(t, ct.Options{Single: true})
+	source.CreateTopic("t", ct.OnFirst)
+	txn := source.Client(ct.LongTransactions...)
+	ct.Transact(t, txn, "t", "v", 1) // it keeps the first promotion waiting
+	c.Mirror(mirrors.Command{Verb: mirrors.Create, Settings: source.AsSource()})
+	c.AwaitCopy(source, "t", 0)
+	startPromotion(c, source)
+	var holder string
+	source.Await("the entry is visible", func() bool {
+		holder = source.Node(1).TopicConfig("t", "read.only.by")
+		return holder != ""
+	})
+	c.Stop(c.Node(1))
+	c.Start(c.Node(1))
+	ct.EndTransaction(t, txn, kgo.TryCommit)
+	c.Mirror(mirrors.Command{Verb: mirrors.Promote})
+
+	// This is how the first promotion has undone its freeze.
+	delayed := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "read.only.by", Op: kmsg.IncrementalAlterConfigOpSubtract, Value: &holder},
+		},
+	}}}
+	resp, err := delayed.RequestWith(t.Context(), source.Client())
+	ct.Must(t, err)
+	ct.Must(t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
 	if code := source.Node(1).TryProduce("t", ct.AcksAll, ct.Timeout, "lost"); code != kerr.PolicyViolation.Code {
 		t.Errorf("a write to the source after the promotion got %v", kerr.ErrorForCode(code))
 	}
