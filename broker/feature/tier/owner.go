@@ -203,7 +203,7 @@ func (s *Service) storeProblem() error {
 		return err.err
 	}
 	err := s.owner.lasting()
-	if errors.Is(err, errNotOurs) && state.OwnerOf(im).Number == 1 { // the first owner object is still being written
+	if errors.Is(err, errNotOurs) && len(state.OwnerOf(im).Brokers) == 0 { // the first owner object is still being written
 		return errUnshared
 	}
 	return err
@@ -225,16 +225,20 @@ func (s *Service) renewOwner(ctx context.Context, due bool) error {
 		}
 		o = state.OwnerOf(s.opts.Image())
 	}
-	next := o
-	next.Number, next.Token, next.PreviousToken, next.URL = o.Number+1, rand.Text(), o.Token, s.opts.Config.URL
 	names, err := s.checkOwner(ctx)
 	if err == nil && !s.owner.mayRenew(s.opts.Image()) && !s.reachesKnownPlace(ctx, o) {
 		return nil
 	}
 	// Until the first upload, a wrong URL may be corrected. With the same one, the store is more likely a mount that is missing.
-	if err == errNotOurs && (o.URL != next.URL || o.Key == "") && hasNoObjects(s.opts.Image()) {
-		next.Brokers, err = nil, s.bucket.Store.Prepare(ctx, o.Dir)
+	if err == errNotOurs && (o.URL != s.opts.Config.URL || o.Key == "") && hasNoObjects(s.opts.Image()) {
+		if err := s.moveOwner(ctx, o); err != nil {
+			return err
+		}
+		o = state.OwnerOf(s.opts.Image())
+		names, err = s.checkOwner(ctx)
 	}
+	next := o
+	next.Number, next.Token, next.PreviousToken, next.URL = o.Number+1, rand.Text(), o.Token, s.opts.Config.URL
 	if current := ownerName(o, o.Number, o.Token); err == nil && !slices.Contains(names, current) {
 		err = s.bucket.Store.Put(ctx, current, []byte(o.Dir+"\n"))
 	}
@@ -256,6 +260,16 @@ func (s *Service) renewOwner(ctx context.Context, due bool) error {
 		s.opts.Logger.Info("brokers have confirmed remote storage", "brokers", now)
 	}
 	return err
+}
+
+// moveOwner makes this broker's store the cluster's, with no broker confirmed. Another broker may have written the object of o to a
+// store of its own. The new owner skips a number, so that judge does not accept that object as the previous one.
+func (s *Service) moveOwner(ctx context.Context, o state.Owner) error {
+	if err := s.bucket.Store.Prepare(ctx, o.Dir); err != nil {
+		return err
+	}
+	o.Number, o.Token, o.PreviousToken, o.Brokers = o.Number+2, rand.Text(), o.Token, nil
+	return s.replaceOwner(ctx, o, nil)
 }
 
 // reachesKnownPlace reports whether a broker of this cluster is still where it was at the last renewal. The cluster is then not a copy.

@@ -3,6 +3,7 @@ package tier
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -322,8 +323,7 @@ func TestNothingIsUploadedToADirectoryThatIsNotShared_Long(t *testing.T) {
 	c.Start(c.Nodes...)
 	c.CreateTopic("t", ct.OnAll, hardlyLocal...)
 	c.send("t", "a")
-	// Which node reports it depends on the order of their starts.
-	c.Await("the cause is reported", func() bool { return strings.Contains(fmt.Sprint(c.tierStatus().Nodes), "the same place") })
+	c.Await("the cause is reported", func() bool { return strings.Contains(c.tierStatus().Nodes[1].Problem, "the same place") })
 	if s := c.tierStatus(); s.Objects > 0 {
 		t.Fatalf("the status is %+v", s)
 	}
@@ -333,6 +333,35 @@ func TestNothingIsUploadedToADirectoryThatIsNotShared_Long(t *testing.T) {
 	}
 	c.Start(c.Nodes...)
 	c.awaitOnlyRemote("t")
+}
+
+// A broker counts as confirmed if it sees the owner object, so two stores must never have the same one.
+func TestABrokerThatTakesOverDoesNotCopyTheOwnerObjectToItsOwnDirectory_Long(t *testing.T) {
+	runtest.SkipUnlessLong(t)
+	t.Parallel()
+	c := newOn(t, newStore(t), ct.Options{})
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	for i, n := range c.Nodes {
+		n.Props["remote.storage.url"] = "file://" + dirs[i]
+	}
+	owners := func(dir string) []string {
+		names, err := fs.Glob(os.DirFS(dir), "*/owner/0*")
+		ct.Must(t, err)
+		return names
+	}
+	c.Start(c.Nodes...)
+	c.Await("node 1 has written an owner object", func() bool { return len(owners(dirs[0])) > 0 })
+	c.Await("node 2 lacks it", func() bool { return strings.Contains(c.tierStatus().Nodes[1].Problem, "the same place") })
+	before := owners(dirs[1])
+	c.Stop(c.Node(1))
+	first := owners(dirs[0])
+	c.Await("node 2 has taken over", func() bool {
+		second := owners(dirs[1])
+		if slices.ContainsFunc(second, func(name string) bool { return slices.Contains(first, name) }) {
+			t.Fatalf("node 1 has the owner objects %v, and node 2 has %v", first, second)
+		}
+		return len(second) > 1 && !slices.Equal(second, before)
+	})
 }
 
 func TestACopyOfTheDisksCannotHarmTheOriginal(t *testing.T) {
