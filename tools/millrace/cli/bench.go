@@ -14,6 +14,7 @@ import (
 
 	"millrace/bench/load"
 	"millrace/tools/client/display"
+	"millrace/tools/millrace/bench/limit"
 	"millrace/tools/millrace/bench/report"
 	"millrace/tools/millrace/bench/suite"
 )
@@ -55,7 +56,7 @@ func benchCommand() *cobra.Command {
 			"The command creates one topic named " + suite.TopicPrefix + "*, and deletes it at the end. " +
 			"It writes an HTML report and JSON results.\n\n" + describeLoads(),
 		Example: "  millrace bench\n  millrace bench --load default-batches --record-size 100 --compression zstd\n" +
-			"  millrace bench --brokers node1:9092 --against kafka1:9092",
+			"  millrace bench --brokers node1:9092 --against kafka1:9092\n  millrace bench --profile alice.properties --dry-run",
 	}
 	f := v.cmd.Flags()
 	f.StringSliceVar(&v.plan.Tests, "tests", p.Tests, "run only these `TESTS`")
@@ -76,7 +77,7 @@ func benchCommand() *cobra.Command {
 	f.Var(&v.p99, "p99", "also search for the greatest rate that keeps this end-to-end p99")
 	f.IntVar(&v.plan.Rate, "rate", p.Rate, "records per second in the latency test")
 	f.IntVar(&v.plan.ProduceRate, "produce-rate", 0, "records per second in the produce test (default unlimited)")
-	f.Var(&v.length, "duration", "time limit of each test")
+	f.Var(&v.length, "duration", fmt.Sprintf("longest time of each test; to find what limits the cluster, a test needs %ds", limit.LeastSeconds))
 	f.Var(&v.maxBytes, "max-bytes", "limit on the values written to a cluster, before replication")
 	f.StringVar(&v.against, "against", "", "then measure a second `CLUSTER` and compare: a profile, or HOST:PORT without TLS and login")
 	addReportFlags(v.cmd, &v.labels, &v.output)
@@ -212,7 +213,7 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 		}
 		if bytes, _ := v.plan.Fit().Limits(); c.FreeBytes > 0 && bytes > room {
 			v.plan.MaxBytes = room
-			s.notef("A log dir of %s has only %v free, so --max-bytes is lowered to %v.",
+			s.notef("A log dir of %s has %v free. --max-bytes is lowered to %v, so that all replicas on that disk write at most a quarter.",
 				t.Label, report.Size(c.FreeBytes), report.Size(room))
 		}
 	}

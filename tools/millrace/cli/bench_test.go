@@ -33,7 +33,7 @@ func TestBenchComparesTwoClustersAndLeavesThemAsTheyWere(t *testing.T) {
 	for _, want := range []string{
 		"writing up to 204.8KB", "Millrace test, produce: started",
 		`FIGURE +<b>one +Millrace test\nVersion +Millrace test +Millrace test\n`,
-		`\nConsume, MB/s +[\d.]+ +[\d.]+\n`,
+		`\nLatency test rate +[\d,]+ records/s`, `\nConsume, MB/s +[\d.]+ +[\d.]+\n`,
 		`\nEnd-to-end p50, ms +[\d.,]+ +[\d.,]+\n`, "<b>one flushes before", "Millrace test may acknowledge before a flush",
 		`Millrace test, produce limit: \w`, "lowers or distorts the result\n  The client shared a machine",
 	} {

@@ -75,7 +75,7 @@ func loadSetup(r suite.Result) (lines []string) {
 		add("franz-go made the load, and handles each record. The default client needs much less CPU time.")
 	}
 	if bytes := p.BatchRecords * p.RecordBytes; produced.Name != "" && p.BatchRecords > 0 && bytes < largeBatchBytes {
-		add("Batches of %s cost the brokers more for each byte than large ones. Raise --batch-records.", Size(bytes))
+		add("Batches of %s cost the brokers more for each byte than large ones. To find the peak, raise --batch-records.", Size(bytes))
 	}
 	var short []string
 	for _, t := range r.Tests {

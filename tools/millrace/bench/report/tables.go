@@ -144,7 +144,7 @@ func loadRows(results []suite.Result) []Row {
 		of("Clients", func(p suite.Plan) string {
 			return display.Plural(p.Clients, "producer") + ", " + display.Plural(cmp.Or(p.ConsumerCount*p.FanOut, p.Clients), "consumer")
 		}),
-		of("Latency test rate", func(p suite.Plan) string { return rateText(p.Rate) }),
+		latencyRate(results),
 		of("Produce test rate", func(p suite.Plan) string { return rateText(p.ProduceRate) }),
 		of("Limits", func(p suite.Plan) string {
 			return fmt.Sprintf("%v a test, %v in all", p.Duration, Size(p.MaxBytes))
@@ -163,7 +163,15 @@ func rateText(rate int) string {
 
 // Summary returns what was measured and how, for the head of a terminal's table.
 func Summary(results []suite.Result) []Row {
-	return []Row{Versions(results), loadName(results), generator(results), verified(results)}
+	rows := []Row{Versions(results), loadName(results), generator(results), verified(results)}
+	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Test(suite.Latency).Name != "" }) {
+		rows = append(rows, latencyRate(results))
+	}
+	return rows
+}
+
+func latencyRate(results []suite.Result) Row {
+	return row(results, "Latency test rate", func(r suite.Result) string { return rateText(r.Plan.Rate) })
 }
 
 func loadName(results []suite.Result) Row {
@@ -181,8 +189,13 @@ func generator(results []suite.Result) Row {
 
 func verified(results []suite.Result) Row {
 	return row(results, "Produced records", func(r suite.Result) string {
-		if r.Test(suite.Produce).Verified {
+		switch produced := r.Test(suite.Produce); {
+		case produced.Verified:
 			return "verified as read"
+		case produced.Name == "":
+			return "no produce test"
+		case !r.Plan.Raw:
+			return "not verified, as always with franz-go"
 		}
 		return "not verified"
 	})
