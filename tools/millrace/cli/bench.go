@@ -24,6 +24,9 @@ const (
 	usualReplicas = 3
 	// diskShare limits a run to a quarter of the free space of the fullest log dir.
 	diskShare = 4
+	// A replica preallocates at most this many bytes, and at most this multiple of its data. See docs/sizing.md.
+	mostPreallocatedBytes  = 96 << 20
+	mostPreallocatedFactor = 3
 	// cautiousBytes replaces the default of --max-bytes if a cluster does not tell its free space.
 	cautiousBytes = 4e9
 	// lineInterval is the time between lines of progress when there is no terminal.
@@ -207,13 +210,10 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 		if c.FreeBytes == 0 && !v.cmd.Flags().Changed("max-bytes") {
 			v.plan.MaxBytes = min(v.plan.MaxBytes, cautiousBytes)
 		}
-		room := c.FreeBytes / diskShare / int64(1+suite.RecordOverheadBytes/max(v.plan.RecordBytes, 1))
-		if c.Local {
-			room /= int64(v.plan.Replicas) // the replicas probably share a disk
-		}
+		room := roomForValues(c, v.plan.Fit(c))
 		if bytes, _ := v.plan.Fit().Limits(); c.FreeBytes > 0 && bytes > room {
 			v.plan.MaxBytes = room
-			s.notef("A log dir of %s has %v free. --max-bytes is lowered to %v, so that all replicas on that disk write at most a quarter.",
+			s.notef("A log dir of %s has %v free. --max-bytes is lowered to %v, so that the disk does not fill.",
 				t.Label, report.Size(c.FreeBytes), report.Size(room))
 		}
 	}
@@ -237,6 +237,17 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 			display.Plural(v.plan.Partitions, "partition"), display.Plural(v.plan.Replicas, "replica"), max(length.Round(time.Second), time.Second))
 	}
 	return targets, nil
+}
+
+// roomForValues returns how many bytes of values the plan may write to a cluster. The records take at most a quarter of the free space.
+// Together with the space that the brokers preallocate for them, they take at most half of it.
+func roomForValues(c load.Cluster, p suite.Plan) int64 {
+	quarter := c.FreeBytes / diskShare
+	if c.Local {
+		quarter /= int64(p.Replicas) // the replicas probably share a disk
+	}
+	besidePreallocation := max(2*quarter-int64(p.Partitions)*mostPreallocatedBytes, 2*quarter/(1+mostPreallocatedFactor))
+	return min(quarter, besidePreallocation) / int64(1+suite.RecordOverheadBytes/max(p.RecordBytes, 1))
 }
 
 func (v *bench) measure(s *session, t suite.Target) (suite.Result, error) {

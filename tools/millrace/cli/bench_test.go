@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/bench/load"
 	"millrace/broker/brokertest"
 	"millrace/tools/millrace/bench/suite"
 )
@@ -202,4 +203,16 @@ func TestATrialThatFailsKeepsTheOtherResults(t *testing.T) {
 	tr := singleNode(t).withFiles()
 	tr.wantOutput("", "bench --tests produce --p99 1s --max-bytes 200KiB --partitions 1 -o DIR/run", 0,
 		"The search ended early", "too few records", "run.json")
+}
+
+func TestBenchLeavesHalfOfTheFreeSpaceDespitePreallocation(t *testing.T) {
+	for _, free := range []int64{1 << 30, 10 << 30, 67 << 30, 1 << 40} {
+		for _, partitions := range []int{1, 16, 1000} {
+			written := roomForValues(load.Cluster{FreeBytes: free}, suite.Plan{Partitions: partitions, Replicas: 1, RecordBytes: 1024})
+			taken := written + min(3*written, int64(partitions)*96<<20)
+			if written < free/8 || written > free/4 || taken > free/2 {
+				t.Errorf("with %d bytes free and %d partitions, it writes %d bytes, which take %d", free, partitions, written, taken)
+			}
+		}
+	}
 }
