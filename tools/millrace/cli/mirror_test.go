@@ -33,7 +33,7 @@ func withMirrorSource(t *testing.T) mirrorTranscript {
 	node.Set("listeners", "PLAINTEXT://"+node.Addr) // for a restart
 	tr := mirrorTranscript{singleNode(t), newTranscript(t, node.Addr).withOrders(), node, " --source " + node.Addr, " --brokers " + node.Addr}
 	tr.mask(`(cluster|has its ID) [\w-]{22}`, "$1 ID")
-	tr.mask(`(read\.only\.by +topic +\w+/)[\w-]{22}`, "${1}ID")
+	tr.mask(`(read\.only\.by +topic +\w+/)[\w-]{22}/[\w-]{22}`, "${1}ID/LEASE")
 	tr.mask(`producer \d+`, "producer ID")
 	tr.mask(`\d{4}-\d\d-\d\dT\S+`, "TIME")
 	tr.mask(`\.cut-\d+-\d+`, ".cut-TIME")
