@@ -1,10 +1,12 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/bench/load/measure"
@@ -22,6 +24,10 @@ func (o *Options) consume(ctx context.Context, emit func(Result) error) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.MaxTime)
 	defer cancel()
+	unread, err := o.newUnread(ctx)
+	if err != nil {
+		return err
+	}
 	ph, err := o.begin()
 	if err != nil {
 		return err
@@ -35,7 +41,7 @@ func (o *Options) consume(ctx context.Context, emit func(Result) error) error {
 	defer done()
 	consumers.poll(reading, func(fetches kgo.Fetches) {
 		countErrors(reading, ph, fetches)
-		if ph.Done.Add(int64(fetches.NumRecords())) >= o.Records {
+		if ph.Done.Add(int64(fetches.NumRecords())) >= o.Records || unread.remove(fetches) {
 			done()
 		}
 	})
@@ -43,6 +49,57 @@ func (o *Options) consume(ctx context.Context, emit func(Result) error) error {
 		ph.Fail(fmt.Errorf("received only %d of %d records in %v", n, o.Records, o.MaxTime))
 	}
 	return o.end(emit, ph, "consume", nil, nil)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// unread has the end offsets of the partitions that consumers have not read to their end.
+type unread struct {
+	mu   sync.Mutex
+	ends map[topicPartition]int64
+}
+
+// newUnread lets a phase with Cut end when it has the records that retention and compaction have left. Without Cut, or if some
+// records have yet to arrive, the result is nil.
+func (o *Options) newUnread(ctx context.Context) (*unread, error) {
+	if !o.Cut {
+		return nil, nil
+	}
+	u, written := &unread{ends: map[topicPartition]int64{}}, int64(0)
+	err := o.withAdmin(func(admin *kadm.Client) error {
+		starts, startErr := admin.ListStartOffsets(ctx, o.topicNames()...)
+		ends, endErr := admin.ListEndOffsets(ctx, o.topicNames()...)
+		ends.Each(func(end kadm.ListedOffset) {
+			written += end.Offset
+			if start, _ := starts.Lookup(end.Topic, end.Partition); start.Offset < end.Offset {
+				u.ends[topicPartition{end.Topic, end.Partition}] = end.Offset
+			}
+		})
+		return cmp.Or(startErr, endErr, starts.Error(), ends.Error())
+	})
+	if err != nil || written < o.Records { // the consumers retry, and report an error that lasts
+		return nil, ctx.Err()
+	}
+	return u, nil
+}
+
+// remove forgets the partitions whose last record is in fetches, and reports whether none is left. A nil u returns false.
+func (u *unread) remove(fetches kgo.Fetches) bool {
+	if u == nil {
+		return false
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		key := topicPartition{p.Topic, p.Partition}
+		if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= u.ends[key] {
+			delete(u.ends, key)
+		}
+	})
+	return len(u.ends) == 0
 }
 
 // fromStart makes newConsumers read every partition from its beginning.

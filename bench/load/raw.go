@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/bench/load/histogram"
@@ -95,15 +98,18 @@ func (r *rawPhase) prepareTail(ctx context.Context) error {
 		}
 	}
 	if r.o.MaxLagBytes > 0 {
-		r.producers.MustPause = func() bool {
-			return (r.producers.Acknowledged.Records()-r.tailed())*int64(r.o.Size) > r.o.MaxLagBytes
-		}
+		r.producers.MustPause = func() bool { return r.lag()*int64(r.o.Size) > r.o.MaxLagBytes }
 	}
 	return r.consumers.Prepare(ctx, r.cluster)
 }
 
 // tailed returns how many records a set of consumers has read, on average.
 func (r *rawPhase) tailed() int64 { return r.consumers.Read.Records() / int64(r.o.FanOut) }
+
+// lag returns how many acknowledged records a set of consumers has still to read, on average. Removed records do not count.
+func (r *rawPhase) lag() int64 {
+	return r.producers.Acknowledged.Records() - (r.consumers.Read.Records()+r.consumers.Missed.Load())/int64(r.o.FanOut)
+}
 
 // produceRaw runs the phase produce or e2e without a client library.
 func (o *Options) produceRaw(ctx context.Context, name string, emit func(Result) error) error {
@@ -141,7 +147,7 @@ func (o *Options) produceRaw(ctx context.Context, name string, emit func(Result)
 		return err
 	}
 	if r.consumers != nil && x.Errors == 0 {
-		x.Tailed = r.tailed()
+		x.Tailed, x.TailLag, x.TailThrottled = r.tailed(), r.lag(), r.consumers.Throttled.Load()
 		x.Verified, err = r.verify(ctx)
 		x.E2EMs = r.endToEnd.Millis() // with the records that were still unread
 		if err != nil {
@@ -179,8 +185,8 @@ func (r *rawPhase) send(ctx context.Context, end func()) (err error) {
 }
 
 // verify waits until the consumers have read the acknowledged records, and compares the two. It returns false without an error if it
-// cannot tell: a quota or an outage keeps the consumers behind, retention has overtaken them, or a retry without idempotence may have
-// stored a batch twice.
+// cannot tell: a quota or an outage keeps the consumers behind, retention or compaction has overtaken them, or a retry without
+// idempotence may have stored a batch twice.
 func (r *rawPhase) verify(ctx context.Context) (verified bool, _ error) {
 	acknowledged, read := &r.producers.Acknowledged, &r.consumers.Read
 	want, began := acknowledged.Records()*int64(r.o.FanOut), time.Now()
@@ -192,7 +198,7 @@ func (r *rawPhase) verify(ctx context.Context) (verified bool, _ error) {
 		case r.consumers.Skipped.Load(), r.consumers.Throttled.Load() && time.Since(began) > stallTime/2:
 			return false, nil
 		case time.Since(progressAt) > stallTime:
-			return false, fmt.Errorf("the consumers read only %d of %d acknowledged records", r.tailed(), acknowledged.Records())
+			return false, r.checkUnread(ctx)
 		case time.Since(began) > grace || !wait.Sleep(ctx.Done(), 5*time.Millisecond):
 			return false, ctx.Err()
 		}
@@ -204,6 +210,26 @@ func (r *rawPhase) verify(ctx context.Context) (verified bool, _ error) {
 		return false, nil
 	}
 	return false, errors.New("the batches that were read differ from the acknowledged ones in number, offset or order")
+}
+
+// checkUnread returns an error for the records that the stalled consumers lack, unless a hung broker or compaction explains them.
+func (r *rawPhase) checkUnread(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTime/2)
+	defer cancel()
+	acknowledged := r.producers.Acknowledged.Records()
+	available, err := r.consumers.Available(ctx)
+	if err != nil || available >= acknowledged && (r.consumers.Missed.Load() == 0 || r.mayBeCompacted(ctx)) {
+		return nil
+	}
+	return fmt.Errorf("the consumers read only %d of %d acknowledged records", r.tailed(), acknowledged)
+}
+
+// mayBeCompacted is false if the cluster says that the topics are not compacted.
+func (r *rawPhase) mayBeCompacted(ctx context.Context) bool {
+	topics, _ := kadm.NewClient(r.client).DescribeTopicConfigs(ctx, r.o.topicNames()[0]) // a failure leaves no topics
+	return len(topics) == 0 || !slices.ContainsFunc(topics[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "cleanup.policy" && !strings.Contains(c.MaybeValue(), "compact")
+	})
 }
 
 func (r *rawPhase) result(name string) (Result, error) {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -210,6 +211,113 @@ func TestAnOutageOfTheConsumersIsNoLossOfRecords(t *testing.T) {
 		}
 	}, nil)
 	if x := runPhase(t, o); x.Errors > 0 || !x.Verified {
+		t.Errorf("the result is %+v", x.Phase)
+	}
+}
+
+func TestTheFullClientReadsWhatRetentionHasLeft(t *testing.T) {
+	o := rawOptions(brokertest.Start(t, nil).Addr, "retained")
+	o.Mode, o.Partitions, o.BatchRecords, o.Cut, o.MaxTime = "produce", 2, 50, true, 20*time.Second
+	runPhase(t, o)
+	o.Mode, o.Raw = "consume", false
+	for _, deleted := range []int64{500, 1000} { // the second leaves a partition empty
+		deleteRecords(t, o, deleted)
+		if x := runPhase(t, o); x.Errors > 0 || x.Records != o.Records-deleted || x.Seconds > o.MaxTime.Seconds()/2 {
+			t.Errorf("the result is %+v", x.Phase)
+		}
+	}
+}
+
+// beforeFirstFetch calls f before the raw client's first Fetch request, which waits for f.
+func beforeFirstFetch(f func()) []kgo.Opt {
+	once := sync.OnceFunc(f)
+	return withFaults(func(_ net.Conn, request []byte) {
+		if keyOf(request) == kmsg.Fetch {
+			once()
+		}
+	}, nil)
+}
+
+// awaitEnd waits until partition 0 has reached offset.
+func awaitEnd(t *testing.T, o Options, offset int64) {
+	o.Login = nil
+	err := o.withAdmin(func(admin *kadm.Client) error {
+		return poll(t.Context(), time.Minute, "the records", func() bool {
+			ends, _ := admin.ListEndOffsets(t.Context(), o.Topic)
+			return ends[o.Topic][0].Offset >= offset
+		})
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestProducersDoNotWaitForTheReadingOfDeletedRecords(t *testing.T) {
+	o := rawOptions(brokertest.Start(t, nil).Addr, "overtaken")
+	const mostLag = 500
+	o.BatchRecords, o.Inflight, o.MaxLagBytes, o.Cut, o.MaxTime = 50, 1, mostLag*int64(o.Size), true, 10*time.Second
+	o.Login = beforeFirstFetch(func() {
+		awaitEnd(t, o, mostLag+50)
+		deleteRecords(t, o, mostLag+50)
+	})
+	if x := runPhase(t, o); x.Errors > 0 || x.Verified || x.Records != o.Records {
+		t.Errorf("the result is %+v", x.Phase)
+	}
+}
+
+func TestAHungBrokerIsNoLossOfRecords(t *testing.T) {
+	defer func(usual time.Duration) { stallTime = usual }(stallTime)
+	stallTime = 2 * time.Second
+	o := rawOptions(brokertest.Start(t, nil).Addr, "hung")
+	o.Login = beforeFirstFetch(func() { <-t.Context().Done() })
+	if x := runPhase(t, o); x.Errors > 0 || x.Verified {
+		t.Errorf("the result is %+v", x.Phase)
+	}
+}
+
+func TestRecordsThatTheLogLacksAreALoss(t *testing.T) {
+	defer func(usual time.Duration) { stallTime = usual }(stallTime)
+	stallTime = 2 * time.Second
+	o := rawOptions(brokertest.Start(t, nil).Addr, "lost")
+	// The broker takes the first batch for a retry when it comes again in place of the second. It acknowledges both, and stores one.
+	o.BatchRecords, o.Records = 50, 100
+	var first []byte
+	o.Login = withFaults(func(_ net.Conn, request []byte) {
+		switch {
+		case keyOf(request) != kmsg.Produce:
+		case first == nil:
+			first = slices.Clone(request)
+		default:
+			copy(request, first)
+		}
+	}, nil)
+	if x := runPhase(t, o); x.Verified || !strings.Contains(x.FirstError, "read only 50 of 100") {
+		t.Errorf("the result is %+v", x.Phase)
+	}
+}
+
+func TestCompactionIsNoLossOfRecords(t *testing.T) {
+	defer func(usual time.Duration) { stallTime = usual }(stallTime)
+	stallTime = 5 * time.Second
+	o := rawOptions(brokertest.Start(t, map[string]string{"log.cleaner.backoff.ms": "50"}).Addr, "compacted")
+	o.Keys, o.Size, o.BatchRecords, o.Records = 10, 1000, 100, 5000
+	o.TopicConfig = map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("1048576")}
+	plainly := o.clientOptions()
+	o.Login = beforeFirstFetch(func() {
+		err := poll(t.Context(), time.Minute, "compaction", func() bool {
+			client, err := kgo.NewClient(append(plainly, kgo.ConsumeTopics(o.Topic))...)
+			if err != nil {
+				return false
+			}
+			defer client.Close()
+			records := client.PollRecords(t.Context(), 1).Records()
+			return len(records) > 0 && records[0].Offset > 0
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if x := runPhase(t, o); x.Errors > 0 || x.Verified {
 		t.Errorf("the result is %+v", x.Phase)
 	}
 }

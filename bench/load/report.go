@@ -15,6 +15,9 @@ type Result struct {
 	Publish, EndToEnd *histogram.Histogram
 	// Tailed is the number of records that the consumers of Options.Tail had when the phase ended.
 	Tailed int64
+	// TailLag is the number that they had still to read, and TailThrottled is set if a quota delayed them. Only Raw sets the two.
+	TailLag       int64
+	TailThrottled bool
 }
 
 // begin starts the clock of a phase.

@@ -44,6 +44,8 @@ type Consumers struct {
 	Hook kgo.Hook
 
 	Read Tally
+	// Missed counts the offsets that consumers passed without finding a record, as after retention or compaction.
+	Missed atomic.Int64
 	// Retries counts how often a consumer connected again.
 	Retries atomic.Int64
 	// Throttled is set once a quota has delayed a consumer, and Skipped once retention has deleted records before one could read them.
@@ -69,6 +71,15 @@ func (cs *Consumers) Prepare(ctx context.Context, c *Cluster) (err error) {
 		cs.start, err = c.offsets(ctx, kadm.NewClient(c.client).ListStartOffsets)
 	}
 	return err
+}
+
+// Available returns how many offsets the partitions now have after those at which the consumers started.
+func (cs *Consumers) Available(ctx context.Context) (count int64, _ error) {
+	ends, err := cs.cluster.offsets(ctx, kadm.NewClient(cs.cluster.client).ListEndOffsets)
+	for index, end := range ends {
+		count += end - cs.start[index]
+	}
+	return count, err
 }
 
 // Run reads until ctx ends or UntilEnd applies, and then returns nil. It returns an error if a partition cannot be read, or a batch is corrupt.
@@ -106,10 +117,18 @@ func (c consumer) session(ctx context.Context, conn *conn, indexes []int) error 
 		}
 		c.Skipped.Store(true)
 		for _, index := range indexes {
-			c.positions[index] = max(c.positions[index], starts[index])
+			c.advance(index, starts[index], 0)
 		}
 		conn.readPieces(conn.unread, nil)
 	}
+}
+
+// advance moves a position to next, after the given number of records was read.
+func (c consumer) advance(index int, next int64, records int32) {
+	if missed := next - c.positions[index] - int64(records); missed > 0 {
+		c.Missed.Add(missed)
+	}
+	c.positions[index] = max(c.positions[index], next)
 }
 
 // fetch runs one fetch session. The first request names all partitions, and each later one only those whose position has changed.
@@ -217,7 +236,7 @@ func (c consumer) readBatch(conn *conn, index int, header batch.Batch) error {
 	if batch.UpdateCRC(crc, trailer) != header.CRC() {
 		return fmt.Errorf("batch at offset %d: %w", header.BaseOffset(), errCorrupt)
 	}
-	c.positions[index] = max(c.positions[index], header.NextOffset())
+	c.advance(index, header.NextOffset(), header.Count())
 	if header.Count() == 0 || header.IsControl() {
 		return nil
 	}
