@@ -2,6 +2,8 @@ package load
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,7 +82,9 @@ func (s *sender) produce(sending, ctx context.Context, cl *kgo.Client) {
 		}
 		s.pending.Add(1)
 		cl.Produce(ctx, r, func(r *kgo.Record, err error) {
-			if err != nil {
+			if errors.Is(err, kgo.ErrClientClosed) { // by run
+				s.ph.Fail(fmt.Errorf("gave up waiting for the brokers: %w", context.Cause(ctx)))
+			} else if err != nil {
 				s.ph.Fail(err)
 			} else {
 				if sent.Sub(s.pace.Start) >= s.o.WarmUp {

@@ -179,6 +179,15 @@ func TestBenchNamesTheRightsThatItNeeds(t *testing.T) {
 	wantNoBenchTopic(t, tr, "")
 }
 
+func TestBenchNamesAQuotaOnFewConsumersOfManyProducers(t *testing.T) {
+	tr := singleNode(t).inDirectory()
+	tr.must("", "quota set 'client-id=*' --consume 200KiB")
+	const bench = "bench --load single-records --tests produce,consume --consumers=false --partitions 4 --duration 4s --max-bytes 20MB"
+	if output := tr.must("", bench+" -o DIR/run"); !strings.Contains(output, "consume limit: quota") {
+		t.Errorf("the output is\n%s", output)
+	}
+}
+
 func TestBenchLeavesMostOfADiskFree(t *testing.T) {
 	output := singleNode(t).must("", "bench --max-bytes 1000TiB --dry-run")
 	if !strings.Contains(output, "--max-bytes is lowered") || strings.Contains(output, "1.1PB") {

@@ -37,6 +37,8 @@ type Evidence struct {
 	// Raw is set if the client sent prepared batches. It has no buffers, and its producers pause while ConsumersBehind.
 	Raw             bool `json:"-"`
 	ConsumersBehind bool `json:"-"`
+	// ConsumersThrottled is set if a quota delayed the consumers of a produce test.
+	ConsumersThrottled bool `json:"-"`
 	// MachineCPUs is the number of CPUs that the client shares with the Local brokers.
 	MachineCPUs int `json:"-"`
 
@@ -127,6 +129,8 @@ func (e Evidence) Judge() Verdict {
 		return quota.because("The brokers told the client to wait for %.0f%% of the time.", 100*e.Throttled)
 	case e.Seconds < LeastSeconds:
 		return tooShort.because("The test took only %.1f s, which is too short to mean anything.", e.Seconds)
+	case e.ConsumersBehind && e.ConsumersThrottled:
+		return quota.because("The producers paused, because a quota kept the consumers far behind.")
 	case e.CPU.exhausted():
 		return clientCPU.because("The client used %v.", e.CPU)
 	case e.Missing != "":

@@ -20,6 +20,8 @@ func TestTheLimitIsNamed(t *testing.T) {
 		{"slow link to the client", func(*Evidence, *Broker) {}, network, "94%"},
 		{"rate cap", func(e *Evidence, _ *Broker) { e.AtRateCap, e.Missing = true, "Kafka" }, rateCap, ""},
 		{"quota", func(e *Evidence, _ *Broker) { e.Throttled, e.Missing = 0.9, "Kafka" }, quota, "90%"},
+		{"consumers' quota", func(e *Evidence, _ *Broker) { e.ConsumersBehind, e.ConsumersThrottled = true, true }, quota, "consumers"},
+		{"consumers keep up despite a quota", func(e *Evidence, _ *Broker) { e.ConsumersThrottled = true }, network, "94%"},
 		{"short", func(e *Evidence, _ *Broker) { e.Seconds, e.CPU.Used = 1, 8 }, tooShort, ""},
 		{"no status", func(e *Evidence, _ *Broker) { e.Missing, e.Brokers = "no rights", nil }, Verdict{Name: "unknown"}, "no rights"},
 		{"busy client without status", func(e *Evidence, _ *Broker) { e.Missing, e.CPU.Used = "Kafka", 7.5 }, clientCPU, "7.50 of 8"},

@@ -70,9 +70,18 @@ func (w *requestWaits) OnBrokerThrottle(_ kgo.BrokerMetadata, delay time.Duratio
 	w.throttled += delay
 }
 
+// explain adds to the error of a step that a quota delayed it for long. The raw client says so itself.
+func (w *requestWaits) explain(s step, err error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s.Raw || w.throttled < s.MaxTime {
+		return err
+	}
+	return fmt.Errorf("%w; a quota delayed the client, see `millrace quota list`", err)
+}
+
 // observe begins to collect the evidence of a step that is about to run. The caller calls finish as soon as the step has ended.
-func (t Target) observe(ctx context.Context, s *step) (finish func(Test) limit.Evidence) {
-	w := &requestWaits{byBroker: map[int32]time.Duration{}}
+func (t Target) observe(ctx context.Context, s *step, w *requestWaits) (finish func(Test) limit.Evidence) {
 	s.Hook = w
 	before, beforeErr := health.FetchStatus(ctx, t.Client, status.Query{})
 	start, cpuWait := time.Now(), process.CPUWait("/")
@@ -84,14 +93,19 @@ func (t Target) observe(ctx context.Context, s *step) (finish func(Test) limit.E
 		after, afterErr := health.FetchStatus(ctx, t.Client, status.Query{History: elapsed})
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		throttled := w.throttled.Seconds() / seconds / float64(max(s.Producers, s.Consumers, 1)) // of one client
+		clients := s.Producers
+		if s.name == Consume {
+			clients = min(s.Consumers, s.Partitions)
+		}
+		throttled := w.throttled.Seconds() / seconds / float64(clients)
 		e := limit.Evidence{
 			Seconds: x.Seconds, AtRateCap: s.Rate > 0 && x.RecordsPerS >= limit.KeptRate*s.Rate,
 			CPU: cpu, Throttled: min(throttled, 1), WireMBPerS: float64(w.bytes) / 1e6 / seconds,
 			Raw: s.Raw, MachineCPUs: runtime.NumCPU(),
 		}
 		if s.name == Produce {
-			e.Producers, e.ConsumersBehind = s.Producers, s.Raw && s.Tail && (x.Records-x.Consumed)*int64(s.Size) > s.MaxLagBytes/2
+			e.Producers, e.ConsumersBehind = s.Producers, x.tailLag*int64(s.Size) > s.MaxLagBytes/2
+			e.ConsumersThrottled = x.tailThrottled
 		}
 		if s.name == Produce && !s.Raw {
 			capacity := min(s.Buffer*s.Producers, s.BufferBytes/s.Size)

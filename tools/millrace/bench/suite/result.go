@@ -75,6 +75,9 @@ type Test struct {
 
 	steady   bool          // of a warm-up
 	meanWait time.Duration // for an acknowledgement
+	// tailLag and tailThrottled are those of load.Result.
+	tailLag       int64
+	tailThrottled bool
 }
 
 // Sample is the number of records that a test had completed some seconds after its start.

@@ -107,10 +107,11 @@ func (r *Result) runStep(ctx context.Context, t Target, s step, progress func(Pr
 			return errors.New("too few records for a p99; raise --duration and --max-bytes")
 		}
 	}
-	evidence := t.observe(ctx, &s)
+	waits := &requestWaits{byBroker: map[int32]time.Duration{}}
+	evidence := t.observe(ctx, &s, waits)
 	test, err := s.run(ctx, progress)
 	if err != nil {
-		return err
+		return waits.explain(s, err)
 	}
 	if s.Mode == "produce" {
 		r.written += test.Records
@@ -207,6 +208,6 @@ func (s step) test(x load.Result, timeline []Sample) (Test, error) {
 		Name: s.name, Records: x.Records, Seconds: x.Seconds, RecordsPerS: x.RecordsPerS, MBPerS: x.MBPerS, ClientCPUS: x.ClientCPUS,
 		Acknowledged: percentilesOf(x.Publish), EndToEnd: percentilesOf(x.EndToEnd), Timeline: append(timeline, Sample{x.Seconds, x.Records}),
 		Raw: x.Raw, BatchRecords: x.BatchRecords, Verified: x.Verified, Retries: x.Retries,
-		Consumed: x.Tailed, steady: wait.IsClosed(s.Stop), meanWait: x.Publish.Mean(),
+		Consumed: x.Tailed, steady: wait.IsClosed(s.Stop), meanWait: x.Publish.Mean(), tailLag: x.TailLag, tailThrottled: x.TailThrottled,
 	}, nil
 }
