@@ -23,6 +23,10 @@ const TopicPrefix = "millrace-bench-"
 // adminTime bounds the creation and the deletion of the topic.
 const adminTime = 30 * time.Second
 
+// attemptTime bounds each request of the deletion, so that a broker that hangs does not use up adminTime. A deletion that is merely
+// slow continues, and a later attempt finds the topic gone.
+const attemptTime = 5 * time.Second
+
 // topic is the topic of a run.
 type topic struct {
 	client *kgo.Client
@@ -100,7 +104,9 @@ func (t *topic) delete(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminTime)
 	defer cancel()
 	for {
-		_, err := kadm.NewClient(t.client).DeleteTopic(ctx, t.name)
+		attempt, cancel := context.WithTimeout(ctx, attemptTime)
+		_, err := kadm.NewClient(t.client).DeleteTopic(attempt, t.name)
+		cancel()
 		if err == nil || errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil
 		}
@@ -110,5 +116,9 @@ func (t *topic) delete(ctx context.Context) error {
 		if !wait.Sleep(ctx.Done(), time.Second) {
 			return err
 		}
+		// The client sends the deletion to the controller that the last Metadata response named.
+		attempt, cancel = context.WithTimeout(ctx, attemptTime)
+		_, _ = t.client.Request(attempt, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}) // the next attempt reports a failure
+		cancel()
 	}
 }
