@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/bench/load"
+	"millrace/segment/batch"
 	"millrace/tools/client/display"
 	"millrace/tools/millrace/bench/limit"
 	"millrace/tools/millrace/bench/report"
@@ -247,7 +248,8 @@ func roomForValues(c load.Cluster, p suite.Plan) int64 {
 		quarter /= int64(p.Replicas) // the replicas probably share a disk
 	}
 	besidePreallocation := max(2*quarter-int64(p.Partitions)*mostPreallocatedBytes, 2*quarter/(1+mostPreallocatedFactor))
-	return min(quarter, besidePreallocation) / int64(1+suite.RecordOverheadBytes/max(p.RecordBytes, 1))
+	stored := max(p.RecordBytes, 0) + suite.RecordOverheadBytes + batch.HeaderSize // a record may have a batch of its own
+	return min(quarter, besidePreallocation) / int64(stored) * int64(p.RecordBytes)
 }
 
 func (v *bench) measure(s *session, t suite.Target) (suite.Result, error) {

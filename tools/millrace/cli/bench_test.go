@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -195,6 +196,19 @@ func TestBenchLeavesMostOfADiskFree(t *testing.T) {
 	}
 }
 
+func TestBenchCountsTheOverheadOfSmallRecordsAgainstTheDisk(t *testing.T) {
+	tr := singleNode(t)
+	maxBytes := func(size string) int64 {
+		output := tr.must("", "bench --load single-records --max-bytes 1000TiB --dry-run --json --record-size "+size)
+		n, _ := strconv.ParseInt(regexp.MustCompile(`"max_bytes": *(\d+)`).FindStringSubmatch(output)[1], 10, 64)
+		return n
+	}
+	// With its key and its batch's header, a value of 33 bytes takes 109.
+	if small, large := maxBytes("33"), maxBytes("100KB"); small > large/3 {
+		t.Errorf("it would write %d bytes of small values, and %d of large ones", small, large)
+	}
+}
+
 func TestBenchMistakes(t *testing.T) {
 	tr := singleNode(t).inDirectory()
 	tr.write("other.json", "{}")
@@ -219,7 +233,7 @@ func TestBenchLeavesHalfOfTheFreeSpaceDespitePreallocation(t *testing.T) {
 		for _, partitions := range []int{1, 16, 1000} {
 			written := roomForValues(load.Cluster{FreeBytes: free}, suite.Plan{Partitions: partitions, Replicas: 1, RecordBytes: 1024})
 			taken := written + min(3*written, int64(partitions)*96<<20)
-			if written < free/8 || written > free/4 || taken > free/2 {
+			if written < free/9 || written > free/4 || taken > free/2 {
 				t.Errorf("with %d bytes free and %d partitions, it writes %d bytes, which take %d", free, partitions, written, taken)
 			}
 		}
