@@ -3,7 +3,6 @@ package segment
 import (
 	"path/filepath"
 	"slices"
-	"time"
 
 	"millrace/segment/producer"
 	"millrace/segment/vfs"
@@ -74,8 +73,8 @@ type checkpoint struct {
 // runCheckpoint takes one checkpoint of all logs. It reports whether the journal files that were full at its start were recycled.
 // With rotate, the current file counts as full.
 func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
-	d.pacer.checkpointStarted(time.Now())
-	defer func() { d.pacer.checkpointEnded(time.Now()) }()
+	d.writer.CheckpointStarted()
+	defer d.writer.CheckpointEnded()
 	generation := d.journal.Rotate(rotate)
 	recyclable := true
 	var points []*checkpoint

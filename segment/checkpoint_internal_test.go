@@ -20,6 +20,7 @@ import (
 
 	"millrace/net/runtest"
 	"millrace/segment/batch"
+	"millrace/segment/commit"
 	"millrace/segment/slab"
 	"millrace/segment/space"
 	"millrace/segment/uring"
@@ -268,7 +269,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 	busy.SegmentBytes = 64 << 20
 	var stop atomic.Bool
 	var wg sync.WaitGroup
-	for i := range 3 * writeDepth {
+	for i := range 3 * commit.WriteDepth {
 		l := openLog(t, d, fmt.Sprint("busy", i), busy)
 		wg.Go(func() {
 			for !stop.Load() {
@@ -280,7 +281,7 @@ func TestLargeCommitsDoNotBlockTheJournal(t *testing.T) {
 			}
 		})
 	}
-	until(t, func() bool { return d.Stats().InFlight.Load() >= writeDepth-1 })
+	until(t, func() bool { return d.Stats().InFlight.Load() >= commit.WriteDepth-1 })
 	appendDurably(t, small, 0)
 	recycled := make(chan bool, 1)
 	go func() { recycled <- d.checkpointer.recycle() }()

@@ -71,7 +71,6 @@ func (r *checkpointer) run() {
 			if r.needed() && r.dir.offline() == nil {
 				r.wake()
 			}
-			r.dir.writer.wake() // a paced group need not wait any longer
 		}
 		if ok {
 			next()

@@ -15,6 +15,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
+	"millrace/segment/commit"
 	"millrace/segment/deleter"
 	"millrace/segment/dirmeta"
 	"millrace/segment/filecache"
@@ -68,10 +69,9 @@ type Dir struct {
 	// The write path.
 	pool           *slab.Pool
 	memoryWaiters  memoryWaiters
-	writer         *writer
+	writer         *commit.Pipeline
 	journal        *journal.Journal
 	preallocator   *journalPreallocator
-	pacer          pacer
 	checkpointer   *checkpointer
 	uncheckpointed atomic.Int64 // bytes appended to all logs since the last checkpoint
 
@@ -164,7 +164,7 @@ func (d *Dir) open() (err error) {
 	if err := d.chooseIO(); err != nil {
 		return err
 	}
-	engine, why, err := uring.New(d.opts.Engine, writeDepth+journal.Depth, int(d.lock.Fd()))
+	engine, why, err := uring.New(d.opts.Engine, commit.EngineDepth, int(d.lock.Fd()))
 	if err != nil {
 		return err
 	}
@@ -193,13 +193,8 @@ func (d *Dir) open() (err error) {
 	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
 	d.segmentCreator.dir = d
-	if d.writer, err = newWriter(d, d.disk.Engine(engine)); err != nil {
+	if err := d.startWriter(engine); err != nil {
 		return err
-	}
-	started := make(chan error, 1)
-	go d.writer.run(started)
-	if err := <-started; err != nil {
-		return fmt.Errorf("I/O engine %s: %w", engine.Name(), err)
 	}
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,

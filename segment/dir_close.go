@@ -51,7 +51,7 @@ func (d *Dir) Close() error {
 		d.space.Release() // snapshots speed up the next start, which recreates the reserve
 	}
 	errs = append(errs, vfs.Parallel(len(logs), func(i int) error { return logs[i].close() }))
-	d.writer.close()
+	d.writer.Close()
 	if err := d.syncfs(); err != nil {
 		errs = append(errs, fmt.Errorf("syncfs: %w", err))
 	}
@@ -96,7 +96,7 @@ func (d *Dir) Close() error {
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}
 	}
-	if !d.writer.dead.Load() {
+	if !d.writer.Dead() {
 		d.pool.Close()
 	}
 	d.files.AwaitClosed()

@@ -164,13 +164,7 @@ func (d *Dir) Slow() bool { return d.stalls.pauses.slow.Load() }
 
 // PingWriter asks the writer for a sign of life, and reports whether it has answered the previous ping or waits for
 // the disk. An idle writer answers too. PingWriter does not wait for the answer.
-func (d *Dir) PingWriter() (answered bool) {
-	w := d.writer
-	answered = w.awaitsDisk.Load()
-	answered = !w.pinged.Swap(true) || answered
-	w.wake()
-	return answered
-}
+func (d *Dir) PingWriter() (answered bool) { return d.writer.Ping() }
 
 // fullPeriod is how long a log dir counts as full after it has refused to grow a log. Only another attempt could show
 // that there is space again, and a replica that is no longer the leader may not make one.

@@ -9,8 +9,8 @@
 //
 //  1. log.go: the offsets of a log, and its parts.
 //  2. log_append.go: how a batch gets its offsets and is copied to memory.
-//  3. writer_commit.go: the positions of a segment, and the choice between a direct write and the journal.
-//  4. writer_journal.go: group commit, in which many logs share one write.
+//  3. commit/doc.go: the commit pipeline, in which many logs share one write.
+//  4. log_commit_steps.go: the positions of a segment, and the choice between a direct write and the journal.
 //  5. checkpoint.go: flushing a log, so that its recovery point advances and the journal can be reused.
 //
 // # Structure
@@ -20,8 +20,7 @@
 //	without a Log   logFiles     the partition directory, and the entries in checkpoint files (log_files.go)
 //	                segmentList  searches of the segments (segment_list.go)
 //	                logRecovery  turns files into a recoveredLog, from which a Log is opened (recovery.go)
-//	                writer       schedules the writes of a log dir, through six methods of committer (writer_commit.go)
-//	parts of a Log  committer    what is queued, in flight and durable (log_commit.go)
+//	parts of a Log  committer    what is queued, in flight and durable; it implements commit.Log (log_commit.go)
 //	                roller       new segments, and preallocation (log_roll.go)
 //	                epochFile    leader-epoch-checkpoint (log_epochs.go)
 //	                abortIndex   the aborted transactions (log_txn.go)
@@ -31,7 +30,7 @@
 //	one operation   reader (log_read.go), checkpoint, truncation (log_truncate.go), deletion (log_delete.go),
 //	                segmentScrub (scrub_segment.go), patch (log_repair.go), swap (compaction_swap.go)
 //
-// The parts share Log.mu, because an append changes most of them and should take only one lock. The writer, segmentScrub and patch never
+// The parts share Log.mu, because an append changes most of them and should take only one lock. segmentScrub and patch never
 // take it themselves. The other operations do: a swap, for example, changes the segments, plainFrom and the abortIndex in one step.
 //
 // # Files
@@ -76,11 +75,7 @@
 //
 // Bytes stay in their slab until they are in the segment's file, so a read never waits for write-back.
 //
-// Under overload the writer delays commit groups, which slows producers down to what the disk sustains:
-//
-//   - When memory gets short, groups advance no faster than write-back (yieldsToWriteback).
-//   - During a checkpoint, groups are spaced so that the journal's room lasts until its end (writer_pacer.go).
-//   - If the journal is full anyway, logs write to their segments.
+// The writer is the goroutine of package commit. Under overload it delays commit groups, which slows producers down.
 //
 // With direct I/O, writes start and end at multiples of 4 KiB. The last, partial block is padded with zeros and written
 // again by the next write. Its acknowledged bytes do not change, so a torn write cannot lose them.

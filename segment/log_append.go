@@ -44,7 +44,7 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 	info, next, err := l.append(b, leaderEpoch, rules)
 	l.mu.Unlock()
 	if next.wakeWriter {
-		l.dir.writer.wakeFor(len(b))
+		l.write.wakeWriter(len(b))
 	}
 	if next.durable {
 		l.write.notifyDurable(info.LastOffset + 1)

@@ -2,9 +2,9 @@ package segment
 
 import (
 	"millrace/segment/batch"
+	"millrace/segment/commit"
 	"millrace/segment/invariant"
 	"millrace/segment/journal"
-	"millrace/segment/uring"
 )
 
 // opState is the progress of a log's commit or write-back.
@@ -26,7 +26,7 @@ func (s *opState) set(next opState) { opTransitions.Move(s, next) }
 
 // committer is the commit state of one log, and all that the writer knows of it. The writer decides when an operation runs. The
 // committer says which bytes it covers, and applies its result to the log. Log.mu guards it, and its methods require that lock unless
-// they say otherwise. Those that the writer calls are in writer_commit.go, and take the lock themselves.
+// they say otherwise. Those that the writer calls are in log_commit_steps.go, and take the lock themselves.
 //
 // Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file. Commits
 // are in offset order and end at batch boundaries.
@@ -35,6 +35,8 @@ type committer struct {
 	commit    opState
 	path      commitPath // of the commit in flight
 	writeback opState
+	groupEnd  mark         // where the commit ends that is in a commit group
+	write     segmentWrite // in flight; only the writer uses it
 
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
@@ -42,6 +44,14 @@ type committer struct {
 	points            pointRing
 
 	earlyAcks earlyAcks
+}
+
+// segmentWrite is a direct commit or a write-back.
+type segmentWrite struct {
+	path commitPath
+	out  *file // retained until the write has ended
+	from int64 // the segment's position written when the write began
+	upTo mark  // where the write ends; for a write-back, offset may belong to a boundary before pos
 }
 
 // beginCommit puts the queued commit in flight.
@@ -101,14 +111,14 @@ func (c *committer) enqueue() bool {
 		return false
 	}
 	c.commit.set(opQueued)
-	c.log.dir.writer.push(c)
+	c.log.dir.writer.Push(c)
 	return true
 }
 
 // submit enqueues the log and wakes the writer.
 func (c *committer) submit() {
 	if c.enqueue() {
-		c.log.dir.writer.wake()
+		c.log.dir.writer.Wake()
 	}
 }
 
@@ -132,46 +142,41 @@ func (c *committer) directPath(seg *segment) commitPath {
 }
 
 // addToGroup copies the log's uncommitted bytes into the group being filled, and reports whether they fit.
-func (c *committer) addToGroup(t *journalWrite, room int64) bool {
+func (c *committer) addToGroup(group *journal.Group, room int64) bool {
 	l := c.log
 	seg := l.segments.firstUncommitted()
 	upTo := mark{seg, seg.size, seg.nextOffset}
 	n := int(upTo.pos - seg.durablePos)
-	if !t.content.Fits(l.name, n, room) {
+	if !group.Fits(l.name, n, room) {
 		return false
 	}
-	t.content.Add(&journal.Entry{
+	group.Add(&journal.Entry{
 		Name: l.name, TopicID: l.files.topicID, Segment: seg.baseOffset, Position: seg.durablePos, End: upTo.offset,
 	}, n)
 	for part := range l.tail.uncommitted(seg) {
-		t.content.Fill(part)
+		group.Fill(part)
 	}
-	t.members = append(t.members, groupMember{c, upTo})
+	c.groupEnd = upTo
 	c.beginCommit(viaJournal)
 	return true
 }
 
-// beginWrite gives f a reference to the segment's file. It returns false if the file is not open.
-func (c *committer) beginWrite(f *writeOp, seg *segment, k commitPath) bool {
-	if f.out = seg.retainOut(); f.out == nil {
+// beginWrite makes w a write of the bytes from the segment's position written up to upTo. It returns false if the file is not open.
+func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool {
+	out := upTo.seg.retainOut()
+	if out == nil {
 		return false
 	}
-	f.path, f.log, f.seg, f.from = k, c, seg, seg.written
-	f.op.Fd = f.out.Fd
+	c.write = segmentWrite{path: path, out: out, from: upTo.seg.written, upTo: upTo}
+	c.gather(w)
 	return true
 }
 
 // prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
 // bytes that were committed through the journal and not yet written back.
-func (c *committer) prepareCommit(f *writeOp) bool {
+func (c *committer) prepareCommit(w *commit.Write) bool {
 	seg := c.log.segments.firstUncommitted()
-	if !c.beginWrite(f, seg, viaSegment) {
-		return false
-	}
-	f.upTo = c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
-	c.gather(f)
-	f.op.Durable = true
-	return true
+	return c.beginWrite(w, viaSegment, c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1)))
 }
 
 // writebackDue reports whether committed bytes should be written to their segment now.
@@ -195,63 +200,56 @@ func (c *committer) writebackDue(pressure int) bool {
 }
 
 // prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
-func (c *committer) prepareWriteback(f *writeOp) bool {
+func (c *committer) prepareWriteback(w *commit.Write) bool {
 	seg := c.log.segments.firstAwaitingWriteback()
-	if !c.beginWrite(f, seg, writeback) {
-		return false
+	committed := mark{seg, seg.durablePos, seg.durableOffset}
+	if committed.pos-seg.written <= maxWritebackBytes {
+		return c.beginWrite(w, writeback, committed)
 	}
-	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
-	if f.upTo.pos-seg.written > maxWritebackBytes {
-		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
-		if seg.writebackTarget.pos <= seg.written {
-			seg.writebackTarget = mark{seg, seg.durablePos, seg.durableOffset}
-		}
+	if seg.writebackTarget.pos <= seg.written {
+		seg.writebackTarget = committed
 	}
-	c.gather(f)
-	f.op.Durable = false
-	return true
+	return c.beginWrite(w, writeback, mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset})
 }
 
-// gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
-func (c *committer) gather(f *writeOp) {
-	l := c.log
-	from := f.seg.written - f.seg.written%l.dir.align
-	end := f.upTo.pos
+// gather adds the bytes of c.write to w, widened to whole blocks with direct I/O.
+func (c *committer) gather(w *commit.Write) {
+	l, seg := c.log, c.write.upTo.seg
+	from := seg.written - seg.written%l.dir.align
+	end := c.write.upTo.pos
 	whole := end - end%l.dir.align
-	f.iov = f.iov[:0]
-	i := l.tail.search(f.seg, from)
+	w.Begin(c.write.out.Fd, from, int(end-seg.written))
+	i := l.tail.search(seg, from)
 	for pos := from; pos < whole; i++ {
 		ts := &l.tail.slabs[i]
 		n := min(ts.end(), whole) - pos
-		f.iov = append(f.iov, uring.Iovec(ts.mem[pos-ts.pos:pos-ts.pos+n]))
+		w.Add(ts.mem[pos-ts.pos : pos-ts.pos+n])
 		pos += n
 	}
-	bytes := whole - from
 	if whole < end {
-		n := l.tail.copyOut(f.seg, whole, f.bounce[:end-whole])
-		clear(f.bounce[n:])
-		f.iov = append(f.iov, uring.Iovec(f.bounce))
-		bytes += blockSize
+		padded := w.Block()
+		n := l.tail.copyOut(seg, whole, padded[:end-whole])
+		clear(padded[n:])
+		w.Add(padded)
 	}
-	f.op.Off, f.op.Iov, f.op.Bytes = from, f.iov, int(bytes)
 }
 
-// completed applies the finished operation to the log. It returns the offset to acknowledge, or -1 for none.
-func (c *committer) completed(f *writeOp) (durable int64) {
-	seg := f.seg
-	c.wrote(f.upTo)
+// completed applies the finished write to the log. It returns the offset to acknowledge, or -1 for none.
+func (c *committer) completed(w segmentWrite) (durable int64) {
+	seg := w.upTo.seg
+	c.wrote(w.upTo)
 	durable = -1
-	if f.path == viaSegment {
+	if w.path == viaSegment {
 		// A durable write need not flush the device's cache, so it says nothing about earlier write-backs.
-		if seg.flushed == f.from {
-			seg.flushed = f.upTo.pos
+		if seg.flushed == w.from {
+			seg.flushed = w.upTo.pos
 		}
-		c.committedTo(f.upTo)
-		durable = f.upTo.offset
+		c.committedTo(w.upTo)
+		durable = w.upTo.offset
 		c.log.dir.stats.DirectCommits.Add(1)
 	} else {
 		c.log.dir.stats.Writebacks.Add(1)
-		c.log.dir.stats.WritebackBytes.Add(f.upTo.pos - f.from)
+		c.log.dir.stats.WritebackBytes.Add(w.upTo.pos - w.from)
 	}
 	c.log.sealWhenWritten(seg)
 	return durable

@@ -153,7 +153,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 		l.mu.Unlock()
 	}
 	if wake {
-		l.dir.writer.wakeFor(size)
+		l.write.wakeWriter(size)
 	}
 	l.write.notifyDurable(acknowledged)
 	return batches, err

@@ -142,7 +142,7 @@ func (t *truncation) run(offset int64) error {
 // awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
 	for l.fileOp.running || l.swapping || l.checkpoint.writingSnapshot ||
-		l.write.inFlight() && !l.dir.writer.dead.Load() {
+		l.write.inFlight() && !l.dir.writer.Dead() {
 		l.changed.Wait()
 	}
 }

@@ -42,7 +42,7 @@ type segment struct {
 	// is set with openMu and Log.mu held.
 	replaced atomic.Bool
 
-	// Positions in bytes; see writer_commit.go. flushed <= written <= durablePos <= size <= allocated.
+	// Positions in bytes; see log_commit_steps.go. flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // valid while out is open
 	reopenedAt                         int64 // bytes below it that are in a slab may have been read from the file

@@ -36,7 +36,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		}),
 		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(Histogram, ...string)) {
 			for _, d := range dirs {
-				emit(NewHistogram(d.WriteLatency()), d.Path())
+				emit(NewHistogram(d.Stats().WriteLatency()), d.Path())
 			}
 		}},
 		row("appended_batches_total", "Batches appended.", Counter, func(d *segment.Dir) int64 { return d.Stats().AppendedBatches.Load() }),

@@ -49,7 +49,7 @@ func ReadCounters(srv *server.Server, dirs []*segment.Dir) Counters {
 	}
 	for _, d := range dirs {
 		c.CacheBytes += d.CachedBytes()
-		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: d.Stats().WrittenBytes.Load(), Writes: d.WriteLatency()})
+		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: d.Stats().WrittenBytes.Load(), Writes: d.Stats().WriteLatency()})
 	}
 	return c
 }

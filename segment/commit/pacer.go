@@ -1,4 +1,4 @@
-package segment
+package commit
 
 import (
 	"sync/atomic"
@@ -16,7 +16,7 @@ const (
 // that takes seconds. Producers would otherwise use up the room at full speed, and then all wait. A load that fits is not delayed.
 type pacer struct {
 	running      atomic.Pointer[checkpointTiming] // nil between checkpoints
-	lastDuration time.Duration                    // of the previous checkpoint; used by the checkpointer only
+	lastDuration time.Duration                    // of the previous checkpoint; used by the goroutine that takes checkpoints
 	next         time.Time                        // the earliest time for the next group; used by the writer only
 }
 

@@ -3,6 +3,7 @@ package segment
 import (
 	"fmt"
 
+	"millrace/segment/commit"
 	"millrace/segment/journal"
 )
 
@@ -44,85 +45,112 @@ const (
 	writebackBytes = 256 << 10
 	// maxWritebackBytes limits the size of one write-back, so that it does not delay commits for long.
 	maxWritebackBytes = 1 << 20
+	// maxWrite is the maximum size of a direct commit in bytes, unless a single batch is larger.
+	maxWrite = 4 << 20
 )
 
-// The writer calls only the next six methods of a committer. The first five each take Log.mu once. If one returns needsWriteback, the
-// log's write-back has become opQueued, and the writer must add the log to its queue.
+// The next five methods implement commit.Log. Only the writer calls them, and each takes Log.mu once. If one returns needsWriteback, the
+// log's write-back has become opQueued.
 
-// dispatch chooses the path of the queued commit. It copies a small commit into group, if mayJoin is set and the commit fits. waitsFor is
-// the path for which the writer must queue the log, or noCommit.
-func (c *committer) dispatch(pass passState, group *journalWrite, mayJoin bool) (waitsFor commitPath, needsWriteback bool) {
+// Dispatch chooses the path of the queued commit. It copies a small commit into group, if there is a group and the commit fits.
+func (c *committer) Dispatch(pass commit.Pass, group *journal.Group) (choice commit.Choice, needsWriteback bool) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	waitsFor = c.choosePath(pass.journalRoom)
-	if waitsFor == noCommit {
+	switch path := c.choosePath(pass.JournalRoom); {
+	case path == noCommit:
 		c.cancel(&c.commit)
-	} else if waitsFor == viaJournal && mayJoin && c.addToGroup(group, pass.journalRoom) {
-		waitsFor = noCommit
+		choice = commit.Cancelled
+	case path == viaSegment:
+		choice = commit.NeedsWrite
+	case group != nil && c.addToGroup(group, pass.JournalRoom):
+		choice = commit.JoinedGroup
+	default:
+		choice = commit.NeedsGroup
 	}
-	return waitsFor, c.queueWriteback(pass.pressure)
+	return choice, c.queueWriteback(pass.Pressure)
 }
 
-// startCommit prepares f as a direct write and submits it, if one is still needed.
-func (c *committer) startCommit(pass passState, f *writeOp, submit func(*writeOp)) {
+// StartCommit prepares w as a direct commit, if one is still needed.
+func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	if c.choosePath(pass.journalRoom) != viaSegment {
-		c.log.dir.writer.push(c) // the log's state changed while it was queued
-		return
+	if c.choosePath(pass.JournalRoom) != viaSegment {
+		c.log.dir.writer.Push(c) // the log's state changed while it was queued
+		return false
 	}
-	if !c.prepareCommit(f) {
+	if !c.prepareCommit(w) {
 		c.cancel(&c.commit)
-		return
+		return false
 	}
-	c.beginCommit(f.path)
-	f.out.writerHas = c.log.dir.buffered()
-	submit(f)
+	c.beginCommit(viaSegment)
+	c.write.out.writerHas = c.log.dir.buffered()
+	return true
 }
 
-// startWriteback prepares f as a write-back from the log's slabs and submits it, if one is still due.
-func (c *committer) startWriteback(pass passState, f *writeOp, submit func(*writeOp)) {
+// StartWriteback prepares w as a write-back from the log's slabs, if one is still due.
+func (c *committer) StartWriteback(pass commit.Pass, w *commit.Write) bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	if !c.writebackDue(pass.pressure) || !c.prepareWriteback(f) {
+	if !c.writebackDue(pass.Pressure) || !c.prepareWriteback(w) {
 		c.cancel(&c.writeback)
-		return
+		return false
 	}
 	c.writeback.set(opInFlight)
-	submit(f)
+	return true
 }
 
-// finishWrite ends a direct write or a write-back. durable is the offset to acknowledge, or -1 for none.
-func (c *committer) finishWrite(pass passState, f *writeOp) (durable int64, needsWriteback bool) {
-	if f.op.Err != nil {
+// FinishWrite ends a direct commit or a write-back, and acknowledges what has become durable.
+func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback bool) {
+	w := c.write
+	if err != nil {
 		// A failed write is final. A retry could succeed although the kernel has dropped the data.
-		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", f.seg.path+logSuffix, f.op.Off, f.op.Err))
+		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", w.upTo.seg.path+logSuffix, w.from, err))
 	}
 	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
-	if f.path == writeback {
+	c.write = segmentWrite{}
+	if w.path == writeback {
 		c.writeback.set(opIdle)
 	} else {
 		c.commit.set(opIdle)
-		f.out.writerHas = false
+		w.out.writerHas = false
 	}
-	durable = -1
-	if f.op.Err == nil && c.log.dir.offline() == nil {
-		durable = c.completed(f)
+	durable := int64(-1)
+	if err == nil && c.log.dir.offline() == nil {
+		durable = c.completed(w)
 	}
-	return durable, c.resume(pass.pressure)
+	needsWriteback = c.resume(pass.Pressure)
+	c.log.mu.Unlock()
+	w.out.Release()
+	c.notifyDurable(durable)
+	return needsWriteback
 }
 
-// finishGroup ends a commit that was in a group. If durable is set, the journal file of that generation holds the bytes below upTo.
-func (c *committer) finishGroup(pass passState, upTo mark, generation uint64, durable bool) (needsWriteback bool) {
+// FinishGroup ends a commit that was in a group, and acknowledges it if it is durable.
+func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable bool) (needsWriteback bool) {
 	c.log.mu.Lock()
-	defer c.log.mu.Unlock()
+	upTo := c.groupEnd
+	c.groupEnd = mark{}
 	c.commit.set(opIdle)
 	if durable {
 		c.committedTo(upTo)
 		c.journalGeneration, upTo.seg.journaled = generation, generation
 	}
-	return c.resume(pass.pressure)
+	needsWriteback = c.resume(pass.Pressure)
+	c.log.mu.Unlock()
+	if durable {
+		c.notifyDurable(upTo.offset)
+	}
+	return needsWriteback
+}
+
+// wakeWriter wakes the writer after an append of n bytes. A small append leaves that to the end of the caller's handoff scope, so that
+// the other logs of its request get into the same commit group.
+func (c *committer) wakeWriter(n int) {
+	if n >= directBytes {
+		c.log.dir.writer.Wake()
+	} else {
+		c.log.dir.writer.WakeSoon()
+	}
 }
 
 // notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
@@ -149,7 +177,7 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 	}
 	mode, bytes := d.opts.Commit, seg.size-seg.durablePos
 	if mode == commitJournal || mode == commitAuto && bytes < directBytes {
-		if bytes+journal.Overhead(l.name) <= min(journalRoom, maxGroupBytes) {
+		if bytes+journal.Overhead(l.name) <= min(journalRoom, commit.MaxGroupBytes) {
 			return viaJournal
 		}
 		// Until these have made room, the log writes to its segment.

@@ -1,4 +1,4 @@
-package segment
+package commit
 
 import (
 	"testing"
@@ -7,13 +7,13 @@ import (
 
 // Producers write as fast as the pacer allows.
 func TestTheJournalsRoomLastsUntilTheCheckpointEnds(t *testing.T) {
-	const initialRoom, takes = 3 * defaultJournalBytes, 3 * time.Second
+	const initialRoom, takes = 3 * 128 << 20, 3 * time.Second
 	for _, previous := range []time.Duration{takes * 2 / 3, takes, takes * 3 / 2} {
 		p, now, room := pacer{lastDuration: previous}, time.Now(), int64(initialRoom)
 		p.checkpointStarted(now)
 		for end := now.Add(takes); now.Before(end) && room > 0; now = now.Add(p.delay(now)) {
-			room -= maxGroupBytes
-			p.charge(now, maxGroupBytes, room)
+			room -= MaxGroupBytes
+			p.charge(now, MaxGroupBytes, room)
 		}
 		if room <= 0 || room > initialRoom/2 {
 			t.Errorf("after a checkpoint of %v: %d MiB are left", previous, room>>20)
@@ -37,23 +37,4 @@ func TestOnlyLargeGroupsDuringACheckpointAreDelayed(t *testing.T) {
 	expect(4<<20, 128<<20, maxPace)
 	p.checkpointEnded(now)
 	expect(4<<20, 0, 0)
-}
-
-// Only the pacing timer wakes the writer here.
-func TestAPacedGroupIsWritten(t *testing.T) {
-	t.Parallel()
-	d := openDir(t, DirOptions{Commit: commitJournal})
-	l := openLog(t, d, "t", unlimited)
-	d.pacer.running.Store(&checkpointTiming{time.Now(), 1000 * time.Hour})
-	began := time.Now()
-	const more = 3
-	for d.stats.JournalWrites.Load() <= more {
-		if _, err := l.Append(oneRecord(t, 10_000), 0); err != nil {
-			t.Fatal(err)
-		}
-		awaitDurable(t, l)
-	}
-	if took := time.Since(began); took < more*(maxPace-minPace) {
-		t.Errorf("%d groups after the first took %v: they were not paced", more, took)
-	}
 }

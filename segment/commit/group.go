@@ -1,0 +1,164 @@
+package commit
+
+import (
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
+	"millrace/segment/journal"
+	"millrace/segment/uring"
+)
+
+const (
+	// MaxGroupBytes is the maximum size of a commit group. A log must not ask for a place for a larger entry.
+	MaxGroupBytes = 4 << 20
+	// minParallelGroupBytes is the size from which a group is submitted while another is in flight, to keep the disk
+	// busy. A smaller group waits and collects more logs.
+	minParallelGroupBytes = 1 << 20
+)
+
+// group is one commit group and the write that makes it durable.
+type group struct {
+	op      uring.Op
+	iov     [1]unix.Iovec
+	content *journal.Group
+	members []Log
+	place   journal.Place
+	begun   time.Time
+}
+
+// groups holds the commit groups. While up to journal.Depth groups are in flight, the next one is filled from other logs.
+// Only the writer uses it.
+type groups struct {
+	waiting   wait.Queue[Log] // logs that wait for a place in a group
+	filling   *group
+	free      []*group
+	inFlight  int
+	paceTimer *time.Timer // wakes the writer when a paced group is due; nil until first used
+}
+
+func (s *groups) init() error {
+	for range journal.Depth + 1 {
+		content, err := journal.NewGroup(MaxGroupBytes)
+		if err != nil {
+			return err
+		}
+		g := &group{content: content}
+		g.op.Owner = g
+		s.free = append(s.free, g)
+	}
+	s.startNext()
+	return nil
+}
+
+func (s *groups) unmap() {
+	if s.filling != nil {
+		s.filling.content.Free()
+	}
+	for _, g := range s.free {
+		g.content.Free()
+	}
+}
+
+func (s *groups) empty() bool { return s.waiting.Len() == 0 && s.filling.content.Empty() }
+
+// startNext takes a free group to fill.
+func (s *groups) startNext() {
+	last := len(s.free) - 1
+	s.filling, s.free = s.free[last], s.free[:last]
+}
+
+// isReady reports whether the group being filled is worth a write now, and the journal takes another one.
+func (s *groups) isReady() bool {
+	if s.inFlight == 0 {
+		return !s.filling.content.Empty()
+	}
+	return s.inFlight < journal.Depth && s.filling.content.Size() >= minParallelGroupBytes
+}
+
+// wakeAfter wakes the engine after the delay.
+func (s *groups) wakeAfter(delay time.Duration, e uring.Engine) {
+	if s.paceTimer == nil {
+		s.paceTimer = time.AfterFunc(delay, e.Wake)
+	} else {
+		s.paceTimer.Reset(delay)
+	}
+}
+
+// fillGroup adds waiting logs to the next commit group until it is full.
+func (p *Pipeline) fillGroup() {
+	for q := &p.groups.waiting; q.Len() > 0 && p.dispatch(q.Items()[0], true); {
+		q.Pop()
+	}
+}
+
+// yieldsToWriteback reports whether the next group must wait for writes to the logs' files. The journal is faster than write-back, so
+// under overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits
+// until as many bytes have reached the files as the previous group had.
+func (p *Pipeline) yieldsToWriteback() bool {
+	return p.writes.owedBytes > 0 && p.writes.writebacks.Len() > 0 && p.pass.Pressure > 0
+}
+
+// submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
+func (p *Pipeline) submitGroup() bool {
+	if !p.groups.isReady() || p.yieldsToWriteback() {
+		return false
+	}
+	g, j := p.groups.filling, p.opts.Journal
+	if delay := p.pacer.delay(time.Now()); delay > 0 {
+		p.groups.wakeAfter(delay, p.opts.Engine)
+		return false
+	}
+	if j.Claim() < int64(g.content.Size()) || p.opts.Dir.Err() != nil {
+		j.Unclaim()
+		if p.groups.inFlight > 0 {
+			return false // try again when the groups in flight have completed
+		}
+		// The room is gone since the group was filled. Its logs push themselves again.
+		p.finishGroup(g, false)
+		return true
+	}
+	g.place = j.Place(g.content)
+	g.iov[0] = uring.Iovec(g.place.Bytes)
+	g.op.Fd, g.op.Off = g.place.Fd, g.place.Offset
+	g.op.Iov, g.op.Bytes = g.iov[:], len(g.place.Bytes)
+	g.op.Durable = true
+	g.begun = time.Now()
+	p.pacer.charge(g.begun, g.content.Size(), j.Remaining(p.opts.Dir.JournalMayGrow()))
+	p.writes.owedBytes = g.content.Size()
+	p.groups.inFlight++
+	p.groups.startNext()
+	p.launch(&g.op)
+	return true
+}
+
+// completeGroup handles a finished write to the journal.
+func (p *Pipeline) completeGroup(g *group) {
+	if g.op.Err != nil {
+		p.opts.Journal.Abort()
+		p.opts.Dir.Fail(fmt.Errorf("write journal at %d: %w", g.op.Off, g.op.Err))
+	} else {
+		p.opts.Journal.Done(g.place)
+		p.opts.Stats.JournalWrites.Add(1)
+		p.opts.Stats.JournalLogs.Add(int64(len(g.members)))
+		p.opts.Stats.JournalBytes.Add(int64(g.content.Size()))
+		p.opts.Dir.GroupWritten()
+	}
+	p.groups.inFlight--
+	p.groups.free = append(p.groups.free, g)
+	p.finishGroup(g, g.op.Err == nil && p.opts.Dir.Err() == nil)
+}
+
+// finishGroup ends the commit of each member and empties the group.
+func (p *Pipeline) finishGroup(g *group, durable bool) {
+	g.content.Reset()
+	for _, l := range g.members {
+		if needsWriteback := l.FinishGroup(p.pass, g.place.Generation, durable); needsWriteback {
+			p.writes.writebacks.Push(l)
+		}
+	}
+	clear(g.members)
+	g.members = g.members[:0]
+}

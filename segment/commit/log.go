@@ -1,0 +1,71 @@
+package commit
+
+import (
+	"time"
+
+	"millrace/segment/journal"
+)
+
+// Log is what the pipeline knows of a log. The pipeline decides when a write runs. The log says which bytes the write covers, and
+// applies its result.
+//
+// A log must have at most one commit and one write-back queued or in flight. It queues a commit with Pipeline.Push, and a write-back by
+// returning needsWriteback. The pipeline then calls StartWriteback once.
+type Log interface {
+	// Dispatch chooses how to make the queued commit durable. If group is not nil, the log may add its entry to it.
+	Dispatch(pass Pass, group *journal.Group) (choice Choice, needsWriteback bool)
+	// StartCommit fills in w as a direct commit. If it returns false, the log has cancelled its commit or has pushed itself again.
+	StartCommit(pass Pass, w *Write) bool
+	// StartWriteback fills in w as a write-back. If it returns false, the log has cancelled its write-back.
+	StartWriteback(pass Pass, w *Write) bool
+	// FinishWrite ends a direct commit or a write-back. err is the result of the write.
+	FinishWrite(pass Pass, err error) (needsWriteback bool)
+	// FinishGroup ends a commit that was in a group. If durable is set, the journal file of that generation holds the log's entry.
+	// Otherwise the bytes are still uncommitted.
+	FinishGroup(pass Pass, generation uint64, durable bool) (needsWriteback bool)
+}
+
+// Choice is a log's answer to Dispatch.
+type Choice int8
+
+const (
+	// Cancelled means that the log has nothing to commit now. It pushes itself again when it has.
+	Cancelled Choice = iota
+	// JoinedGroup means that the log has added its entry to the group. The pipeline will call FinishGroup.
+	JoinedGroup
+	// NeedsGroup means that the log got no group, or one without enough room. The pipeline will call Dispatch again.
+	NeedsGroup
+	// NeedsWrite means that the log commits directly. The pipeline will call StartCommit.
+	NeedsWrite
+)
+
+// Pass is what the writer reads once in a pass of its loop, so that it need not lock the journal and the memory pool for each log.
+type Pass struct {
+	// JournalRoom is the size in bytes of the largest group that the journal can take. A checkpoint can take that room away before the
+	// group is submitted. The group then ends as not durable.
+	JournalRoom int64
+	// Pressure is the value of Memory.Pressure.
+	Pressure int
+}
+
+// Memory is the pool that holds the logs' bytes until they are in their files. slab.Pool documents the methods.
+type Memory interface {
+	Pressure() int
+	HighUsage() bool
+}
+
+// Dir is what the pipeline knows of its log dir. No method may block.
+type Dir interface {
+	// Err returns why the log dir is offline, or nil.
+	Err() error
+	// Fail takes the log dir offline.
+	Fail(err error)
+	// JournalMayGrow reports whether further journal files can be created.
+	JournalMayGrow() bool
+	// GroupWritten is called after each durable group. The journal may need another file or a checkpoint now.
+	GroupWritten()
+	// WriteEnded is called for each write that has completed or failed. durable tells a commit from a write-back.
+	WriteEnded(begun, ended time.Time, durable bool)
+	// MemoryFreed is called after the logs have finished some writes, which may have released memory.
+	MemoryFreed()
+}

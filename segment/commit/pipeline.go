@@ -1,0 +1,275 @@
+package commit
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/net/handoff"
+	"millrace/segment/journal"
+	"millrace/segment/uring"
+)
+
+// EngineDepth is the number of operations that a pipeline's engine must take at once.
+const EngineDepth = WriteDepth + journal.Depth
+
+// Options are the parts of a log dir that a Pipeline works with. All are required.
+type Options struct {
+	Engine  uring.Engine // not started yet; the pipeline starts and closes it
+	Journal *journal.Journal
+	Memory  Memory
+	Dir     Dir
+	Stats   *Stats // receives the counts
+}
+
+// Pipeline writes the logs and the journal of one log dir.
+type Pipeline struct {
+	opts  Options
+	pacer pacer
+
+	mu      sync.Mutex
+	pending []Log // pushed and not yet taken
+	closing bool
+	// sleeping is set while the writer is blocked in the engine or about to be. New work must then wake it.
+	sleeping   atomic.Bool
+	stopped    chan struct{} // closed when the writer has ended
+	dead       atomic.Bool   // the engine failed, so the operations in flight never complete
+	pinged     atomic.Bool   // Ping awaits an answer
+	awaitsDisk atomic.Bool   // the writer is in the engine, with operations in flight
+
+	// Used by the writer only.
+	taken    []Log // the previous pending list, reused
+	pass     Pass
+	writes   writes
+	groups   groups
+	inFlight int // operations in the engine
+	done     []*uring.Op
+}
+
+// Start starts the writer of a new Pipeline.
+func Start(o Options) (*Pipeline, error) {
+	p := &Pipeline{opts: o, stopped: make(chan struct{})}
+	if err := errors.Join(p.writes.init(o.Engine.Depth()-journal.Depth), p.groups.init()); err != nil {
+		p.unmap()
+		return nil, err
+	}
+	started := make(chan error, 1)
+	go p.run(started)
+	if err := <-started; err != nil {
+		p.unmap()
+		return nil, fmt.Errorf("I/O engine %s: %w", o.Engine.Name(), err)
+	}
+	return p, nil
+}
+
+func (p *Pipeline) unmap() {
+	p.writes.unmap()
+	p.groups.unmap()
+}
+
+// Push queues a commit of the log. The caller must call Wake or WakeSoon afterwards, unless the writer has called it.
+func (p *Pipeline) Push(l Log) {
+	p.mu.Lock()
+	p.pending = append(p.pending, l)
+	p.mu.Unlock()
+}
+
+// Pending returns the number of logs that were pushed, and that the writer has not looked at yet.
+func (p *Pipeline) Pending() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.pending)
+}
+
+// Wake wakes the writer if it sleeps.
+func (p *Pipeline) Wake() {
+	if p.sleeping.Load() && p.sleeping.CompareAndSwap(true, false) {
+		p.opts.Engine.Wake()
+	}
+}
+
+// WakeSoon leaves the wake-up to the end of the caller's handoff scope. A request for many logs then wakes the writer only once, and the
+// writer does not preempt a caller that holds a lock.
+func (p *Pipeline) WakeSoon() {
+	if p.sleeping.Load() && p.sleeping.CompareAndSwap(true, false) {
+		handoff.Notify(p.opts.Engine)
+	}
+}
+
+// Ping asks the writer for a sign of life, and reports whether it has answered the previous ping or waits for the disk.
+// An idle writer answers too. Ping does not wait for the answer.
+func (p *Pipeline) Ping() (answered bool) {
+	answered = p.awaitsDisk.Load()
+	answered = !p.pinged.Swap(true) || answered
+	p.Wake()
+	return answered
+}
+
+// Dead reports whether the engine has failed. The writes in flight then never finish, and their memory must not be reused.
+func (p *Pipeline) Dead() bool { return p.dead.Load() }
+
+// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Only one goroutine may call it and
+// CheckpointEnded, in turn.
+func (p *Pipeline) CheckpointStarted() { p.pacer.checkpointStarted(time.Now()) }
+
+// CheckpointEnded ends the pacing that CheckpointStarted has begun.
+func (p *Pipeline) CheckpointEnded() {
+	p.pacer.checkpointEnded(time.Now())
+	p.Wake() // a paced group need not wait any longer
+}
+
+// Close waits until the writer has finished all queued work and exited.
+func (p *Pipeline) Close() {
+	p.mu.Lock()
+	p.closing = true
+	p.mu.Unlock()
+	p.Wake()
+	<-p.stopped
+}
+
+// run is the writer's loop. The package comment describes its four steps.
+func (p *Pipeline) run(started chan<- error) {
+	defer close(p.stopped)
+	engine := p.opts.Engine
+	err := engine.Start()
+	started <- err
+	if err != nil {
+		return
+	}
+	for {
+		if p.pinged.Load() {
+			p.pinged.Store(false)
+		}
+		closing := p.takePending()
+		p.startReady()
+		if p.inFlight == 0 && closing && p.groups.empty() && p.writes.empty() {
+			break
+		}
+		p.sleeping.Store(true)
+		if p.mustNotSleep(closing) && p.sleeping.CompareAndSwap(true, false) {
+			continue
+		}
+		p.awaitsDisk.Store(p.inFlight > 0)
+		p.done, err = engine.Wait(p.done[:0])
+		p.awaitsDisk.Store(false)
+		p.sleeping.Store(false)
+		if len(p.done) > 0 {
+			p.finishDone()
+		}
+		if err != nil {
+			// The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory stays with the engine.
+			p.dead.Store(true)
+			p.opts.Journal.Abort()
+			p.opts.Dir.Fail(fmt.Errorf("I/O engine %s: %w", engine.Name(), err))
+			return
+		}
+	}
+	engine.Close()
+	p.unmap()
+}
+
+// takePending begins a pass, and dispatches the pushed logs. It reports whether Close was called.
+func (p *Pipeline) takePending() (closing bool) {
+	p.mu.Lock()
+	p.pending, p.taken = p.taken[:0], p.pending
+	closing = p.closing
+	p.mu.Unlock()
+	p.pass = Pass{JournalRoom: p.opts.Journal.Room(), Pressure: p.opts.Memory.Pressure()}
+	for _, l := range p.taken {
+		if isNext := p.groups.waiting.Len() == 0; !p.dispatch(l, isNext) {
+			p.groups.waiting.Push(l)
+		}
+	}
+	clear(p.taken)
+	return closing
+}
+
+// mustNotSleep reports whether work arrived before sleeping was set, in which case no wake-up will follow.
+func (p *Pipeline) mustNotSleep(closing bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.pending) > 0 || p.closing != closing || p.pinged.Load()
+}
+
+// dispatch asks a log for its choice, and adds the log to the group or to a queue. It returns false if the log must wait for a place in a
+// group: the group is full, or isNext is false because other logs have waited longer.
+func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
+	var content *journal.Group
+	if isNext {
+		content = p.groups.filling.content
+	}
+	choice, needsWriteback := l.Dispatch(p.pass, content)
+	switch choice {
+	case JoinedGroup:
+		p.groups.filling.members = append(p.groups.filling.members, l)
+	case NeedsWrite:
+		p.writes.commits.Push(l)
+	}
+	if needsWriteback {
+		p.writes.writebacks.Push(l)
+	}
+	return choice != NeedsGroup
+}
+
+// startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also
+// writes the bytes that a write-back would.
+func (p *Pipeline) startReady() {
+	for again := true; again; {
+		for p.writes.canStartCommit() {
+			p.startWrite(p.writes.commits.Pop(), directCommit)
+		}
+		p.fillGroup() // may queue direct commits
+		if p.submitGroup() {
+			p.pass.JournalRoom = p.opts.Journal.Room()
+			continue
+		}
+		if again = p.writes.canStartCommit(); again {
+			continue
+		}
+		for p.writes.canStartWriteback(p.opts.Memory) {
+			p.startWrite(p.writes.writebacks.Pop(), writeback)
+			again = true // a commit or a group may have waited for the queue to shrink
+		}
+	}
+}
+
+// launch gives an operation to the engine.
+func (p *Pipeline) launch(op *uring.Op) {
+	p.inFlight++
+	p.opts.Stats.InFlight.Add(1)
+	p.opts.Engine.Queue(op)
+}
+
+// finishDone handles the completed operations.
+func (p *Pipeline) finishDone() {
+	scope := handoff.Begin()
+	for i, op := range p.done {
+		p.inFlight--
+		switch owner := op.Owner.(type) {
+		case *Write:
+			p.account(op, owner.begun)
+			p.finishWrite(owner)
+		case *group:
+			p.account(op, owner.begun)
+			p.completeGroup(owner)
+		}
+		p.done[i] = nil
+	}
+	p.opts.Dir.MemoryFreed()
+	scope.Wake()
+}
+
+// account updates the statistics for a finished operation.
+func (p *Pipeline) account(op *uring.Op, begun time.Time) {
+	s, now := p.opts.Stats, time.Now()
+	s.InFlight.Add(-1)
+	if op.Durable {
+		s.Flushes.Add(1)
+	}
+	s.latency.Record(now.Sub(begun), firstLatencyBound)
+	p.opts.Dir.WriteEnded(begun, now, op.Durable)
+	s.Writes.Add(1)
+	s.WrittenBytes.Add(int64(op.Bytes))
+}

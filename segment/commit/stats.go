@@ -1,0 +1,31 @@
+package commit
+
+import (
+	"sync/atomic"
+	"time"
+
+	"millrace/net/wait"
+)
+
+// firstLatencyBound is the bound of the first bucket of WriteLatency.
+const firstLatencyBound = 16 * time.Microsecond
+
+// Stats holds a pipeline's gauges, and its counters since it was started.
+type Stats struct {
+	Writes        atomic.Int64 // write operations
+	WrittenBytes  atomic.Int64 // including rewrites of partial blocks
+	Flushes       atomic.Int64 // durable writes
+	InFlight      atomic.Int64 // writes in flight
+	JournalWrites atomic.Int64 // commit groups written to the journal
+	JournalLogs   atomic.Int64 // logs in those groups, summed
+	JournalBytes  atomic.Int64 // size of those groups with padding, excluding zero-filling
+
+	latency wait.HistogramCounters
+}
+
+// WriteLatency returns the durations of the writes so far.
+func (s *Stats) WriteLatency() wait.Histogram {
+	h := wait.Histogram{FirstBound: firstLatencyBound}
+	s.latency.AddTo(&h)
+	return h
+}

@@ -1,0 +1,140 @@
+package commit
+
+import (
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
+	"millrace/segment/journal"
+	"millrace/segment/uring"
+)
+
+const (
+	// WriteDepth is how many of the logs' files are written at once. The kernel merges their flushes: with 16 partitions,
+	// a depth of 16 was a sixth to a third faster than 4.
+	WriteDepth = 16
+	// writebackDepth limits the write-backs in flight, because they compete with commits for the disk: with 1,024
+	// partitions, 6 was a quarter faster than 15. The limit is lifted when memory is short.
+	writebackDepth = 6
+	// reservedWritebacks is how many Writes commits must leave to write-backs. Otherwise a stream of direct commits
+	// would starve write-back, and the journal could never be recycled.
+	reservedWritebacks = 2
+)
+
+// writeKind says why a log's own file is written.
+type writeKind int8
+
+const (
+	directCommit writeKind = iota // a durable write of uncommitted bytes
+	writeback                     // a write without a flush, of bytes that the journal has
+)
+
+// Write is one write to a log's own file. The log fills it in, and the writer submits it.
+type Write struct {
+	op    uring.Op
+	iov   []unix.Iovec
+	block []byte // mapped, and so aligned for direct I/O
+	// newBytes is how much of the write the file did not have before. With direct I/O, a write also repeats and pads partial blocks.
+	newBytes int
+	kind     writeKind
+	log      Log
+	begun    time.Time
+}
+
+// Begin starts to describe a write to fd at the byte position off, after which the file has newBytes more.
+func (w *Write) Begin(fd int, off int64, newBytes int) {
+	w.op.Fd, w.op.Off = fd, off
+	w.op.Bytes, w.newBytes = 0, newBytes
+	w.iov = w.iov[:0]
+}
+
+// Add appends b to the write. b must not change until FinishWrite.
+func (w *Write) Add(b []byte) {
+	w.iov = append(w.iov, uring.Iovec(b))
+	w.op.Bytes += len(b)
+}
+
+// Block returns one aligned block of memory that belongs to the write. A log uses it to pad its last, partial block.
+func (w *Write) Block() []byte { return w.block }
+
+// writes shares a fixed set of Writes between direct commits and write-backs. Only the writer uses it.
+type writes struct {
+	commits            wait.Queue[Log] // logs that wait for a direct commit
+	writebacks         wait.Queue[Log] // logs that wait for a write-back
+	free               []*Write
+	writebacksInFlight int
+	// owedBytes is the size of the last commit group, minus what has been written to the logs' files since. See yieldsToWriteback.
+	owedBytes int
+}
+
+func (s *writes) init(depth int) error {
+	for range depth {
+		block, err := unix.Mmap(-1, 0, journal.Block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+		if err != nil {
+			return fmt.Errorf("mmap: %w", err)
+		}
+		w := &Write{block: block}
+		w.op.Owner = w
+		s.free = append(s.free, w)
+	}
+	return nil
+}
+
+func (s *writes) unmap() {
+	for _, w := range s.free {
+		_ = unix.Munmap(w.block)
+	}
+	s.free = nil
+}
+
+func (s *writes) empty() bool { return s.commits.Len()+s.writebacks.Len() == 0 }
+
+// canStartCommit reports whether a commit is queued and a Write is free that is not reserved for write-back.
+func (s *writes) canStartCommit() bool {
+	reserved := min(s.writebacks.Len(), max(reservedWritebacks-s.writebacksInFlight, 0))
+	return s.commits.Len() > 0 && len(s.free) > reserved
+}
+
+// canStartWriteback reports whether a write-back is queued and may start. Beyond their reserved share, write-backs
+// leave one Write free for commits.
+func (s *writes) canStartWriteback(memory Memory) bool {
+	mayTakeLast := len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
+	if s.writebacks.Len() == 0 || len(s.free) <= 1 && !mayTakeLast {
+		return false
+	}
+	return s.writebacksInFlight < writebackDepth || memory.HighUsage()
+}
+
+// startWrite lets the log fill in a free Write, and submits it if the log still needs it.
+func (p *Pipeline) startWrite(l Log, kind writeKind) {
+	s := &p.writes
+	w := s.free[len(s.free)-1]
+	switch {
+	case kind == directCommit && l.StartCommit(p.pass, w):
+	case kind == writeback && l.StartWriteback(p.pass, w):
+		s.writebacksInFlight++
+	default:
+		return
+	}
+	s.free = s.free[:len(s.free)-1]
+	w.log, w.kind = l, kind
+	w.op.Iov, w.op.Durable = w.iov, kind == directCommit
+	w.begun = time.Now()
+	p.launch(&w.op)
+}
+
+// finishWrite tells the log of a finished Write, and frees the Write.
+func (p *Pipeline) finishWrite(w *Write) {
+	s := &p.writes
+	if needsWriteback := w.log.FinishWrite(p.pass, w.op.Err); needsWriteback {
+		s.writebacks.Push(w.log)
+	}
+	if w.kind == writeback {
+		s.writebacksInFlight--
+	}
+	s.owedBytes = max(s.owedBytes-w.newBytes, 0)
+	w.log = nil
+	s.free = append(s.free, w)
+}

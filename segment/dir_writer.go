@@ -1,0 +1,52 @@
+package segment
+
+import (
+	"time"
+
+	"millrace/segment/commit"
+	"millrace/segment/uring"
+)
+
+// Engine carries the writer's operations to the disk.
+type Engine = uring.Engine
+
+// WriterThreads returns roughly how many threads the writer of one log dir keeps in system calls, for the given
+// DirOptions.Engine.
+func WriterThreads(engine string) int {
+	if uring.UsesRing(engine) {
+		return 2
+	}
+	return commit.EngineDepth + 1
+}
+
+// startWriter starts the commit pipeline of the log dir.
+func (d *Dir) startWriter(engine Engine) (err error) {
+	d.writer, err = commit.Start(commit.Options{
+		Engine: d.disk.Engine(engine), Journal: d.journal, Memory: d.pool, Dir: writerEvents{d}, Stats: &d.stats.Stats,
+	})
+	return err
+}
+
+// writerEvents implements commit.Dir.
+type writerEvents struct{ dir *Dir }
+
+func (e writerEvents) Err() error           { return e.dir.offline() }
+func (e writerEvents) Fail(err error)       { e.dir.fail(err) }
+func (e writerEvents) JournalMayGrow() bool { return e.dir.preallocator.canAllocate() }
+func (e writerEvents) MemoryFreed()         { e.dir.memoryWaiters.wakeIfAvailable(e.dir.memoryFull) }
+
+func (e writerEvents) GroupWritten() {
+	if e.dir.journal.NeedsFile() {
+		e.dir.preallocator.wake()
+	}
+	if e.dir.checkpointer.needed() {
+		e.dir.checkpointer.wake()
+	}
+}
+
+func (e writerEvents) WriteEnded(begun, ended time.Time, durable bool) {
+	if durable {
+		e.dir.loader.NoteCommit()
+	}
+	e.dir.stalls.pauses.completed(begun, ended, e.dir.opts.StallTimeout)
+}
