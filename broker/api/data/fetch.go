@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/api/readfilter"
 	"millrace/broker/node/replica"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -40,18 +39,23 @@ type fetchOp struct {
 
 	*fetchSet // points to serving.partitions or to own
 	own       fetchSet
-	start     int // the entry that is read first
 	ranges    []segment.Range
 	resp      wire.FetchResponse
 	parts     []server.Part
 	collected
 	nearby nearbyReplicas
-	hiding hiding
+	progress
+}
 
-	roleChanged bool         // a partition has changed its role since it was first read, so the response is due
-	wait        *fetchWait   // not nil while the fetch is parked
-	wasCold     bool         // a cold read has already returned the fetch to its event loop
-	skippedDir  *segment.Dir // the log dir for which the current cold read got no slot
+// progress is what a fetch remembers from one pass over its partitions to the next. It is zero when a fetch begins.
+type progress struct {
+	start        int // the entry that is read first
+	hiding       hiding
+	roleChanged  bool         // a partition has changed its role since it was first read, so the response is due
+	waitExtended bool         // the fetch waits for its first byte longer than the client has asked; see tierWaitMs
+	wait         *fetchWait   // not nil while the fetch is parked
+	wasCold      bool         // a cold read has already returned the fetch to its event loop
+	skippedDir   *segment.Dir // the log dir for which the current cold read got no slot
 }
 
 // collected summarizes one pass over the partitions of a fetch.
@@ -81,6 +85,7 @@ type fetchEntry struct {
 	changed   bool        // in set.changed; guarded by set.mu
 	forgotten bool
 	fetchResult
+	search search
 }
 
 // fetchPosition is what the client has last requested of a partition.
@@ -91,11 +96,10 @@ type fetchPosition struct {
 	lastFetchedEpoch   int32
 }
 
-// fetchResult is what one fetch has read of a partition. It is zero between fetches, so a session keeps no deleted partition in memory.
+// fetchResult is what the last read of a partition has found. It is zero between fetches, so a session keeps no deleted partition in memory.
 type fetchResult struct {
 	partition      *replication.Partition
 	seenChanges    uint64 // partition.Changes before the read
-	skippedBy      int64  // how far the fetch offset was raised to reach the log start offset
 	err            int16
 	preferred      int32 // the replica that the client should read from instead, or -1
 	highWatermark  int64
@@ -103,16 +107,21 @@ type fetchResult struct {
 	logStart       int64
 	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
 	omitted        bool                // unchanged, and left out of an incremental response
-	hides          bool                // the topic may hide records
-	skipsDeleted   bool                // a fetch offset below the log start offset is no error
 	awaitsFollower bool                // a nearby follower may become preferred, which fires no trigger
-	scanned        bool                // some pass of the fetch has searched the partition for visible records
-	endsHidden     bool                // all records from the fetch offset on are hidden
-	endsInMarker   bool                // the last offset has a transaction marker, which a fetch at that offset gets
 	first, n       int                 // the entry's data is ranges[first : first+n]
 	bytes          int
 	aborted        []segment.AbortedTxn // only for read_committed
-	awaited        readfilter.Awaited   // the answer without which the entry's first visible record cannot be found, or nil
+}
+
+// emptyResult is the result before a read has found anything.
+var emptyResult = fetchResult{
+	preferred: -1, highWatermark: -1, lastStable: -1, logStart: -1, diverging: wire.DivergingEpoch{Epoch: -1, EndOffset: -1},
+}
+
+// forgetResult ends the entry's part in a fetch.
+func (e *fetchEntry) forgetResult() {
+	e.fetch.fetchOffset -= e.search.skippedBy
+	e.fetchResult, e.search = fetchResult{}, search{}
 }
 
 // replicaRole is the role of a replica in one leader epoch.
@@ -283,12 +292,18 @@ func (op *fetchOp) step() {
 // satisfied reports whether the response is due: there are enough bytes, there is an error, or waiting would not help
 // (KIP-74).
 func (op *fetchOp) satisfied() bool {
-	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() ||
-		op.req.MaxWaitMs <= 0 || op.full && len(op.entries) == 0 || op.r.Conn.Closed()
+	mayNotWait := op.req.MaxWaitMs <= 0 && !op.waitExtended
+	hasNoPartitions := op.full && len(op.entries) == 0
+	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() || mayNotWait || hasNoPartitions || op.r.Conn.Closed()
 }
 
 // minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
-func (op *fetchOp) minBytes() int { return min(int(op.req.MinBytes), op.maxBytes) }
+func (op *fetchOp) minBytes() int {
+	if op.waitExtended {
+		return min(1, op.maxBytes)
+	}
+	return min(int(op.req.MinBytes), op.maxBytes)
+}
 
 // tierWaitMs is how long a fetch waits for the remote store or for a verdict although it has asked for less, like Kafka's
 // remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
@@ -311,71 +326,99 @@ func (op *fetchOp) collect(block bool) error {
 	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
 	// sent.
 	op.limited = op.limited || op.outOfFiles && op.bytes > 0
-	if (op.awaitsTier || op.scanned.awaitsVerdict) && op.bytes == 0 && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
-		op.deadline = op.deadline.Add(op.r.MaxWait(tierWaitMs * time.Millisecond))
-		op.req.MaxWaitMs, op.req.MinBytes = tierWaitMs, 1
+	if op.bytes == 0 && (op.awaitsTier || op.scanned.awaitsVerdict) {
+		op.extendWait()
 	}
 	return nil
 }
 
-// read reads one partition.
+// extendWait gives a fetch that has asked for less than tierWaitMs that much more time, unless its wait is over already.
+func (op *fetchOp) extendWait() {
+	if !op.waitExtended && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
+		op.deadline, op.waitExtended = op.deadline.Add(op.r.MaxWait(tierWaitMs*time.Millisecond)), true
+	}
+}
+
+// The reasons for which a read finds no records now, but may find some when it is repeated.
+var (
+	errAwaitsTier = errors.New("the records are being loaded from the remote store")
+	errOutOfFiles = errors.New("no file descriptor is available for the records")
+)
+
+// read replaces the result of an entry. The only possible error is segment.ErrWouldBlock. Any other error is for the client, and
+// becomes the entry's error code.
 func (op *fetchOp) read(e *fetchEntry, block bool) error {
-	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
-	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
-	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
-	e.aborted, e.preferred, e.awaitsFollower = nil, -1, false
-	e.hides, e.endsHidden, e.endsInMarker, e.skipsDeleted = false, false, false, false
+	e.fetchResult, e.search.end, op.hiding.entry = emptyResult, endNotHidden, entryHiding{}
+	e.first = len(op.ranges)
+	err := op.readPartition(e, block)
+	if err == nil || err == segment.ErrWouldBlock {
+		return err
+	}
+	op.drop(e.first)
+	switch err {
+	case errAwaitsTier:
+		op.awaitsTier = true
+	case errOutOfFiles:
+		op.outOfFiles = true
+	default:
+		e.err = ErrorCode(err)
+		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
+	}
+	return nil
+}
+
+// readPartition checks the client's position in the partition, and reads the records there if this replica should serve them.
+func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 	if err := op.find(e); err != nil {
-		e.err, e.partition = ErrorCode(err), nil
-		return nil
+		e.partition = nil
+		return err
 	}
 	offsets := e.partition.Offsets()
 	if err := cmp.Or(e.checkFollowerOffset(offsets), e.checkLeaderOffset(offsets)); err != nil {
-		e.err = ErrorCode(err)
-		return nil
+		return err
 	}
 	e.highWatermark, e.lastStable, e.logStart = offsets.HighWatermark, offsets.LastStable, offsets.LogStart
-	if op.diverged(e) {
-		return nil
+	if err := e.checkDivergence(); err != nil || e.diverging.Epoch >= 0 {
+		return err
 	}
 	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
 		return nil
 	}
 	op.skipDeleted(e)
-	var err error
+	return op.readRecords(e, offsets.LogEnd, block)
+}
+
+// readRecords adds as many of the entry's records to the response as fit.
+func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err error) {
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
-	if limit <= 0 && !first {
-		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > offsets.LogEnd {
-			err = segment.ErrOffsetOutOfRange
-		}
-	} else if op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e) {
-		op.outOfFiles = true
-		return nil
-	} else {
+	switch hasRoom := limit > 0 || first; {
+	case !hasRoom && (e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd):
+		err = segment.ErrOffsetOutOfRange
+	case !hasRoom:
+	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
+		return errOutOfFiles
+	default:
 		err = op.readLog(e, limit, first, block)
 	}
 	switch {
 	case err == nil:
+		op.countRanges(e)
+		op.limited = op.limited || op.cutShort(e, first)
 	case err == segment.ErrWouldBlock:
-		return err
 	case err == replication.ErrTierBusy || errors.Is(err, replication.ErrTierFailed):
+		return errAwaitsTier
+	case op.wasDeletedDuringRead(e, err):
 		op.drop(e.first)
-		op.awaitsTier = true
-		return nil
-	case e.skipsDeleted && errors.Is(err, segment.ErrOffsetOutOfRange) && e.partition.LogStartOffset() > e.logStart:
-		op.drop(e.first)
-		return op.read(e, block) // the records were deleted during the read
+		return op.read(e, block)
 	case segment.IsTransient(err):
-		op.drop(e.first)
-		op.outOfFiles = true
-		return nil
-	default:
-		op.drop(e.first)
-		e.err = ErrorCode(err)
-		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
-		return nil
+		return errOutOfFiles
 	}
+	return err
+}
+
+// countRanges makes the ranges from e.first on the entry's data.
+func (op *fetchOp) countRanges(e *fetchEntry) {
 	e.n = len(op.ranges) - e.first
 	for _, x := range op.ranges[e.first:] {
 		e.bytes += x.Len
@@ -383,8 +426,6 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 			op.files++
 		}
 	}
-	op.limited = op.limited || op.cutShort(e, first)
-	return nil
 }
 
 // cutShort reports whether the partition has more data that waiting would not add to the response: the entry reached
@@ -444,28 +485,25 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	if t.Config().FiltersFetches {
-		return op.lookupHiding(t, e)
+		return op.lookupHiding(t, e.key.index)
 	}
 	return t.Lookup(e.key.index)
 }
 
-// diverged reports whether the client's last fetched epoch ended before its fetch offset. The client then has records
+// checkDivergence sets e.diverging if the client's last fetched epoch ended before its fetch offset. The client then has records
 // that this log does not have (KIP-595).
-func (op *fetchOp) diverged(e *fetchEntry) bool {
+func (e *fetchEntry) checkDivergence() error {
 	if e.fetch.lastFetchedEpoch < 0 {
-		return false
+		return nil
 	}
 	epoch, end := endOfEpoch(e.partition, e.fetch.lastFetchedEpoch)
 	if epoch < 0 { // the log never had this epoch, so the point of divergence is unknown
-		e.err = kerr.OffsetOutOfRange.Code
-		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
-		return true
+		return kerr.OffsetOutOfRange
 	}
-	if epoch == e.fetch.lastFetchedEpoch && end >= e.fetch.fetchOffset {
-		return false
+	if epoch != e.fetch.lastFetchedEpoch || end < e.fetch.fetchOffset {
+		e.diverging = wire.DivergingEpoch{Epoch: epoch, EndOffset: end}
 	}
-	e.diverging = wire.DivergingEpoch{Epoch: epoch, EndOffset: end}
-	return true
+	return nil
 }
 
 // drop releases the ranges from index first on.
@@ -493,8 +531,8 @@ func (op *fetchOp) free() {
 	clear(op.parts)
 	clear(op.ranges)
 	op.ranges, op.parts = op.ranges[:0], op.parts[:0]
-	op.s, op.r, op.session, op.wait = nil, nil, nil, nil
-	op.resp.B, op.hiding = nil, hiding{}
-	op.full, op.wasCold, op.roleChanged, op.start = false, false, false, 0
+	op.s, op.r, op.resp.B = nil, nil, nil
+	op.session, op.full = nil, false
+	op.progress = progress{}
 	fetchOps.Put(op)
 }

@@ -107,7 +107,7 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 }
 
 func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {
-	if e.hides {
+	if op.hiding.entry.rules != nil {
 		return op.readVisible(e, limit, minOne, block)
 	}
 	o := segment.ReadOptions{Offset: e.fetch.fetchOffset, MaxBytes: limit, MinOne: minOne, Block: block}
@@ -116,15 +116,16 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	}
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
 	// The tests follow the read, so that they cover every batch that was read.
+	hides := false
 	if err == nil && !op.readsStored() {
-		e.hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
-		if !e.hides {
-			e.hides, err = op.hasBatchToHide(e, block)
+		hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
+		if !hides {
+			hides, err = op.hasBatchToHide(e, block)
 		}
 	}
-	if e.hides {
+	if hides {
 		op.drop(e.first)
-		e.aborted, op.hiding.rules = nil, op.s.opts.Filter.DefaultRules()
+		e.aborted, op.hiding.entry.rules = nil, op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
 	if err == nil && op.r.Meter != nil {

@@ -15,7 +15,10 @@ const hiddenEndWait = 100 * time.Millisecond
 // noteHiddenEnd notes that all records from the entry's offset on are hidden. A new fetch is then answered soon, because the
 // application may be waiting for its position to reach the end offset. A fetch that has already waited keeps its deadline.
 func (op *fetchOp) noteHiddenEnd(e *fetchEntry) {
-	e.endsHidden, op.scanned.endsHidden = true, true
+	e.search.end, op.scanned.endsHidden = endHidden, true
+	if op.hiding.entry.endsInMarker {
+		e.search.end = endHiddenButForMarker
+	}
 	acceptsFewBytes := op.minBytes() <= batch.HeaderSize
 	if soon := time.Now().Add(hiddenEndWait); !op.hiding.hasParked && acceptsFewBytes && soon.Before(op.deadline) {
 		op.deadline = soon
@@ -25,14 +28,14 @@ func (op *fetchOp) noteHiddenEnd(e *fetchEntry) {
 // skipHiddenEnds moves the client past the hidden records at the end of its partitions, as far as the response has room.
 func (op *fetchOp) skipHiddenEnds() {
 	for _, e := range op.entries {
-		if !e.endsHidden {
+		if e.search.end == endNotHidden {
 			continue
 		}
 		end := op.bound(e)
-		if e.endsInMarker && e.fetch.fetchOffset < end-1 {
+		if e.search.end == endHiddenButForMarker && e.fetch.fetchOffset < end-1 {
 			end-- // the next fetch gets the stored marker, without which librdkafka's position and committed offset stay behind
 		}
-		b := batch.Skip(e.fetch.fetchOffset-e.skippedBy, end)
+		b := batch.Skip(e.fetch.fetchOffset-e.search.skippedBy, end)
 		if op.bytes > 0 && op.bytes+len(b) > op.maxBytes {
 			return
 		}
@@ -45,7 +48,7 @@ func (op *fetchOp) skipHiddenEnds() {
 
 // hasBatchToHide reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
 // clients without transactions deliver as a record, or an empty batch, which several clients mishandle (see batch.Skip). Compaction,
-// mirrors and restores store such batches. It also sets e.endsInMarker. The only possible error is segment.ErrWouldBlock.
+// mirrors and restores store such batches. It also sets endsInMarker. The only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
 	ranges, plainFrom := op.ranges[e.first:], e.partition.Log().PlainFrom()
 	read := segment.BytesIn(ranges)
@@ -55,7 +58,8 @@ func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ erro
 	}
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {
 		hide := h.IsResetMarker() || h.Count() == 0
-		found, e.endsInMarker = found || hide, !hide && h.IsControl() && h.NextOffset() == op.bound(e)
+		found = found || hide
+		op.hiding.entry.endsInMarker = !hide && h.IsControl() && h.NextOffset() == op.bound(e)
 		return found || h.NextOffset() < plainFrom
 	})
 	if err == segment.ErrWouldBlock {

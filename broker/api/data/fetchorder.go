@@ -69,7 +69,7 @@ func (op *fetchOp) noteResumePoint() {
 
 // isLeftOut reports whether an entry without data may have records to return.
 func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
-	return !e.endsFetch() && !e.endsHidden && e.fetch.fetchOffset < op.bound(e)
+	return !e.endsFetch() && e.search.end == endNotHidden && e.fetch.fetchOffset < op.bound(e)
 }
 
 // entryAt returns the entry that is read in the i-th place.
@@ -81,10 +81,10 @@ func (op *fetchOp) rotateSession() {
 	var firstScanned *fetchEntry
 	for i := range op.entries {
 		e := op.entryAt(i)
-		if e.bytes > 0 || e.scanned {
+		if e.bytes > 0 || e.search.scanned {
 			op.moveToBack(e)
 		}
-		if e.scanned && firstScanned == nil {
+		if e.search.scanned && firstScanned == nil {
 			firstScanned = e
 		}
 	}

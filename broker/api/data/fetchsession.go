@@ -88,8 +88,7 @@ func (op *fetchOp) beginFull() {
 func (op *fetchOp) leaveSession() {
 	if x := op.serving; x != nil {
 		for _, e := range x.partitions.entries {
-			e.fetch.fetchOffset -= e.skippedBy
-			e.fetchResult = fetchResult{}
+			e.forgetResult()
 		}
 		op.s.sessions.leave(x)
 	}

@@ -110,11 +110,12 @@ func (e *fetchEntry) watch() {
 // change. It must follow a complete pass. An entry with records stays active, whatever has kept them out of a response.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {
-		if e.mustReport() || e.fetch.fetchOffset < op.bound(e) || e.skippedBy > 0 || e.awaitsFollower {
+		if e.mustReport() || e.fetch.fetchOffset < op.bound(e) || e.search.skippedBy > 0 || e.awaitsFollower {
 			return false
 		}
 		e.watch()
-		e.active, e.fetchResult = false, fetchResult{}
+		e.active = false
+		e.forgetResult()
 		return true
 	})
 }

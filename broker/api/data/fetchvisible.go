@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"millrace/broker/api/readfilter"
@@ -26,59 +27,89 @@ const (
 
 // hiding is the state of a fetch that concerns topics with hidden records.
 type hiding struct {
-	rules     readfilter.Rules // of the entry that is being read
-	passes    int              // that ended before they had found a record or the end
+	entry     entryHiding
+	passes    int // that ended before they had found a record or the end
 	hasParked bool
 	bytes     int                 // scanned in those passes
 	session   *readfilter.Session // nil until the first scan
 }
 
+// entryHiding is what applies to the entry that is being read.
+type entryHiding struct {
+	rules        readfilter.Rules // nil if the entry hides no records
+	skipsDeleted bool             // a fetch offset below the log start offset is no error
+	endsInMarker bool             // the last offset has a transaction marker, which a fetch at that offset gets
+}
+
+// search is how far one fetch has come in looking for the visible records of a partition. It is zero if nothing is hidden.
+type search struct {
+	skippedBy int64              // how far the fetch offset was raised to reach the log start offset
+	awaited   readfilter.Awaited // the answer without which the first visible record cannot be found, or nil
+	scanned   bool               // some pass of the fetch has scanned the partition
+	end       hiddenEnd          // as of the last read
+}
+
+// hiddenEnd says whether all records from the fetch offset to the end of a partition are hidden.
+type hiddenEnd int8
+
+const (
+	endNotHidden hiddenEnd = iota
+	endHidden
+	endHiddenButForMarker // the last offset has a transaction marker
+)
+
 // scanned summarizes the search for visible records in one pass over the partitions of a fetch.
 type scanned struct {
 	bytes         int
 	unfinished    bool // a partition has offsets that were not examined
-	endsHidden    bool // an entry has endsHidden set
-	awaitsVerdict bool // an entry has awaited set
+	endsHidden    bool // an entry's end is hidden
+	awaitsVerdict bool // an entry's search awaits an answer
 }
 
 // lookupHiding is lookup for a topic that the Filter applies to.
-func (op *fetchOp) lookupHiding(named *replica.Topic, e *fetchEntry) (*replication.Partition, error) {
+func (op *fetchOp) lookupHiding(named *replica.Topic, index int32) (*replication.Partition, error) {
 	stored := op.s.opts.Replicas.Source(named)
 	if stored == nil {
 		return nil, replica.ErrUnknownPartition
 	}
 	if stored != named || !op.readsStored() { // the readers of one topic may have no right to read all of another
-		op.hiding.rules, e.skipsDeleted = op.s.opts.Filter.FetchRules(named.Config(), stored.Config())
-		e.hides = op.hiding.rules != nil
+		op.hiding.entry.rules, op.hiding.entry.skipsDeleted = op.s.opts.Filter.FetchRules(named.Config(), stored.Config())
 	}
-	return stored.Lookup(e.key.index)
+	return stored.Lookup(index)
 }
 
 // skipDeleted continues a fetch at the log start offset, as after a gap that compaction has left. Given
 // OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
 func (op *fetchOp) skipDeleted(e *fetchEntry) {
-	if e.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
-		e.fetch.fetchOffset, e.skippedBy = e.logStart, e.skippedBy+e.logStart-e.fetch.fetchOffset
+	h := &op.hiding.entry
+	if h.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
+		e.search.skippedBy += e.logStart - e.fetch.fetchOffset
+		e.fetch.fetchOffset = e.logStart
 	}
-	if e.skippedBy > 0 && !e.hides { // the client would not drop the deleted records of the first batch
-		e.hides, op.hiding.rules = true, op.s.opts.Filter.DefaultRules()
+	if e.search.skippedBy > 0 && h.rules == nil { // the client would not drop the deleted records of the first batch
+		h.rules = op.s.opts.Filter.DefaultRules()
 	}
+}
+
+// wasDeletedDuringRead reports whether err means that skipDeleted has to skip further.
+func (op *fetchOp) wasDeletedDuringRead(e *fetchEntry, err error) bool {
+	return op.hiding.entry.skipsDeleted && errors.Is(err, segment.ErrOffsetOutOfRange) && e.partition.LogStartOffset() > e.logStart
 }
 
 // readVisible is readRanges for an entry that hides records. On the event loop it can only tell that all remaining
 // records are known to be hidden.
 func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) error {
-	source := readfilter.Source{Partition: e.partition, Rules: op.hiding.rules, Isolation: replication.Isolation(op.req.Isolation)}
+	source := readfilter.Source{Partition: e.partition, Rules: op.hiding.entry.rules, Isolation: replication.Isolation(op.req.Isolation)}
 	offset, end := e.fetch.fetchOffset, op.bound(e)
-	if e.awaited != nil && e.awaited.Pending() {
+	if e.search.awaited != nil && e.search.awaited.Pending() {
 		op.scanned.awaitsVerdict = true
 		return nil
 	}
-	e.awaited = nil
+	e.search.awaited = nil
 	switch {
 	case offset < e.logStart || offset > e.partition.LogEndOffset():
 		return segment.ErrOffsetOutOfRange
-	case offset == end && e.skippedBy > 0: // a client that reads up to the end would otherwise wait for the deleted records
+	case offset == end && e.search.skippedBy > 0: // a client that reads up to the end would otherwise wait for the deleted records
 		op.noteHiddenEnd(e)
 		return nil
 	case offset >= end:
@@ -104,12 +135,12 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		Room:         func() int { return op.s.copies.Room(conn) },
 		Hold:         func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },
 	})
-	op.ranges, e.scanned = ranges, true
+	op.ranges, e.search.scanned = ranges, true
 	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
 	switch found := len(ranges) > e.first; {
 	case err != nil:
 	case result.Awaited != nil && !found:
-		e.awaited, op.scanned.awaitsVerdict = result.Awaited, true
+		e.search.awaited, op.scanned.awaitsVerdict = result.Awaited, true
 	case result.Next < end:
 		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
 		op.limited = op.limited || found
@@ -121,11 +152,11 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 
 // watchAwaited wakes a parked fetch when the first answer that it awaits has come. The fetch then parks again for the next one.
 func (w *fetchWait) watchAwaited(entries []*fetchEntry) {
-	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.awaited != nil })
+	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.search.awaited != nil })
 	if i < 0 {
 		return
 	}
-	awaited := entries[i].awaited
+	awaited := entries[i].search.awaited
 	ctx, cancel := context.WithCancel(context.Background())
 	w.cancelAwait = cancel
 	go func() {

@@ -84,7 +84,7 @@ func TestReadingATopicWithoutFeaturesDoesNotAllocate(t *testing.T) {
 		}
 		op.release()
 	})
-	if allocs > 0 || op.entries[0].scanned {
+	if allocs > 0 || op.entries[0].search.scanned {
 		t.Errorf("%v allocations and %+v", allocs, op.scanned)
 	}
 }
