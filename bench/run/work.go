@@ -38,6 +38,8 @@ type work struct {
 	cut     bool
 	// warmUp is the time at the start of the phase that is left out of its latencies.
 	warmUp time.Duration
+	// segmentBytes is the segment.bytes of the topics.
+	segmentBytes int
 	// features is the queue.features of the topics.
 	features string
 	// length is the sending time of the delay mode, and the measured time of the lateness mode.
@@ -96,6 +98,9 @@ func (w work) loadArgs(topic string) []string {
 	}
 	if w.replicas > 1 {
 		args = append(args, "--rf", strconv.Itoa(w.replicas), "--topic-config", "min.insync.replicas=2")
+	}
+	if w.segmentBytes > 0 {
+		args = append(args, "--topic-config", fmt.Sprint("segment.bytes=", w.segmentBytes))
 	}
 	if w.features != "" {
 		args = append(args, "--topic-config", "queue.features="+w.features)

@@ -22,7 +22,7 @@ type workloadsSuite struct {
 }
 
 // onRequest lists the scenarios and contenders that run only if a flag names them, which keeps a plain run within 40 minutes.
-var onRequest = []string{"disturbance", "rolling", rivalFlushed, oursPwritev2}
+var onRequest = []string{"disturbance", "compaction", "rolling", rivalFlushed, oursPwritev2}
 
 const (
 	recordBytes = 1024
@@ -69,6 +69,7 @@ func (s *workloadsSuite) flags(f *flag.FlagSet, o *options) {
 		{"perf-test", limitedNodes, all, s.measurePerfTests},
 		{"latency", limitedNodes, all, s.measureLatency},
 		{"disturbance", limitedNodes, all, s.measureDisturbance},
+		{"compaction", limitedNodes, all, s.measureCompaction},
 		throughput("three-nodes", limitedClusters, onThreeNodes),
 		{"pause", warmCluster, inFailovers, measurePause},
 		{"rolling", warmCluster, inFailovers, measureRollingRestart},
@@ -79,7 +80,7 @@ func (s *workloadsSuite) flags(f *flag.FlagSet, o *options) {
 	f.DurationVar(&s.length, "length", 8*time.Second, "measured time of a round")
 	f.DurationVar(&s.lead, "lead", 3*time.Second, "time for which the load runs in each round before it is measured")
 	f.DurationVar(&s.warm, "warm", time.Minute, "time limit of the warm-up of one node in one scenario")
-	f.Float64Var(&s.coldGB, "cold-gb", 3, "GB of record values that the catch-up and disturbance scenarios read from disk")
+	f.Float64Var(&s.coldGB, "cold-gb", 3, "GB of record values that the catch-up and disturbance scenarios read from disk, and that are compacted")
 	f.Int64Var(&o.memoryMiB, "memory-mib", 8<<10, "memory limit of each node, if the machine has room for all that run side by side")
 	f.StringVar(&s.before, "before", "", "compare with this build of Millrace instead of the other --peers")
 }
