@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"millrace/index"
 	"millrace/segment/batch"
+	"millrace/segment/deleter"
+	"millrace/segment/iosched"
 	"millrace/segment/vfs"
 )
 
@@ -23,6 +26,14 @@ const (
 // cleanedStep is how many bytes of a compacted segment are preallocated at a time.
 const cleanedStep = 16 << 20
 
+const (
+	// cleanedPieceBytes is the size of the largest write to a compacted segment.
+	cleanedPieceBytes = 1 << 20
+	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. A commit's flush includes what others have
+	// written to the disk's cache, and with buffered I/O it may wait for their dirty pages.
+	cleanedSyncBytes = 8 << 20
+)
+
 // Cleaned is a compacted segment that is being written to replace a group of segments. One goroutine uses it, and ends
 // with Replace or Discard.
 type Cleaned struct {
@@ -33,6 +44,7 @@ type Cleaned struct {
 	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
 	fill       int
 	written    int64
+	synced     int64
 	allocated  int64
 	groupBytes int64 // total size of the group
 
@@ -146,12 +158,27 @@ func (c *Cleaned) flush(n int) error {
 	if err := c.allocate(c.written + int64(n)); err != nil {
 		return fmt.Errorf("allocate at %d: %w", c.allocated, err)
 	}
-	if err := c.log.dir.disk.WriteAt(c.fd, c.buf[:n], c.written); err != nil {
-		return fmt.Errorf("at %d: %w", c.written, err)
+	for piece := range slices.Chunk(c.buf[:n], cleanedPieceBytes) {
+		var err error
+		c.log.dir.scheduler.Do(iosched.Compaction, func() { err = c.writePiece(piece) })
+		if err != nil {
+			return fmt.Errorf("at %d: %w", c.written, err)
+		}
 	}
-	c.written += int64(n)
 	c.fill = 0
 	return nil
+}
+
+func (c *Cleaned) writePiece(piece []byte) error {
+	disk := c.log.dir.disk
+	if err := disk.WriteAt(c.fd, piece, c.written); err != nil {
+		return err
+	}
+	if c.written += int64(len(piece)); c.written-c.synced < cleanedSyncBytes {
+		return nil
+	}
+	c.synced = c.written
+	return disk.Fsync(c.fd)
 }
 
 // allocate preallocates the file up to at least need bytes, in steps that are capped by the size of the group. It never
@@ -237,8 +264,22 @@ func (c *Cleaned) close() {
 	}
 }
 
+// shrink frees the blocks of an unfinished file in steps. Freeing a large file at once stalls all commits on the disk, and every
+// rewrite that has changed nothing is discarded. On a disk that is short of space, the blocks are needed at once.
+func (c *Cleaned) shrink() {
+	d := c.log.dir
+	if c.fd < 0 || d.space.Low() { // Replace closes the file before it renames it
+		return
+	}
+	var err error
+	for size := c.written - deleter.StepBytes; size > 0 && err == nil; size -= deleter.StepBytes {
+		d.scheduler.Do(iosched.Compaction, func() { err = d.disk.Truncate(c.fd, size) })
+	}
+}
+
 // Discard abandons the segment and leaves the log unchanged. It does nothing after a successful Replace.
 func (c *Cleaned) Discard() {
+	c.shrink()
 	c.close()
 	l := c.log
 	if c.committed || l.isClosed() { // the path may belong to a re-created partition; the next start cleans up

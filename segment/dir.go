@@ -19,6 +19,7 @@ import (
 	"millrace/segment/deleter"
 	"millrace/segment/dirmeta"
 	"millrace/segment/filecache"
+	"millrace/segment/iosched"
 	"millrace/segment/journal"
 	"millrace/segment/pagecache"
 	"millrace/segment/slab"
@@ -78,7 +79,7 @@ type Dir struct {
 	// Files and disk space.
 	space          *space.Manager
 	files          *filecache.Cache
-	loader         *pagecache.Loader
+	scheduler      *iosched.Scheduler // of opts.Device
 	openLogs       openLogs
 	segmentCreator segmentCreator
 	deleter        *deleter.Deleter
@@ -130,6 +131,7 @@ type Dir struct {
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, deletedInJournal: map[topicPartition]uint64{}}
+	d.scheduler = o.Device.scheduler
 	d.space = space.NewManager(d.disk, o.Path, d.log)
 	if err := d.open(); err != nil {
 		if d.lock != nil {
@@ -182,8 +184,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.pool = d.newPool()
 	maxOpen, maxReading := fileLimits(d.opts.Dirs)
-	d.loader = pagecache.NewLoader()
-	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.loader)
+	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, pagecache.NewLoader(d.scheduler))
 	d.openLogs = openLogs{limit: maxOpen, highFile: highFile(), logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.limit = d.opts.MaxOpenLogs
@@ -197,7 +198,7 @@ func (d *Dir) open() (err error) {
 		return err
 	}
 	d.housekeeping = newHousekeeping(d)
-	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
+	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Scheduler: d.scheduler, Logger: d.log,
 		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
 	d.stalls.worker = newWorker()
 	go d.stalls.run(d)

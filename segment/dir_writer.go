@@ -44,9 +44,15 @@ func (e writerEvents) GroupWritten() {
 	}
 }
 
+func (e writerEvents) WriteStarted(durable bool) {
+	if durable {
+		e.dir.scheduler.CommitStarted()
+	}
+}
+
 func (e writerEvents) WriteEnded(begun, ended time.Time, durable bool) {
 	if durable {
-		e.dir.loader.NoteCommit()
+		e.dir.scheduler.CommitEnded()
 	}
 	e.dir.stalls.pauses.completed(begun, ended, e.dir.opts.StallTimeout)
 }

@@ -43,6 +43,8 @@ type DirOptions struct {
 	// symbolic link, only files with known names are deleted with the log.
 	SideFilePrefixes []string
 
+	Device *Device // from Devices (one of its own)
+
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
 	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
 	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
@@ -79,6 +81,9 @@ type DirOptions struct {
 func (o DirOptions) withDefaults() DirOptions {
 	o.SlabBytes = cmp.Or(o.SlabBytes, defaultSlabBytes)
 	o.CheckpointBytes = cmp.Or(o.CheckpointBytes, defaultCheckpointBytes)
+	if o.Device == nil {
+		o.Device = newDevice()
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -111,11 +111,11 @@ const (
 	replayWriteBytes = 1 << 20
 )
 
-// journalSize returns the size of the largest journal file and the most files. Together they take a sixteenth of the
-// file system, unless that is below the minimum.
+// journalSize returns the size of the largest journal file and the most files. The journals of a file system take a
+// sixteenth of it, unless that is below the minimum.
 func (d *Dir) journalSize() (bytes int64, files int) {
 	total, _ := d.Usage()
-	share := total / 16
+	share := total / 16 / max(d.opts.Device.dirs, 1)
 	if d.opts.JournalBytes > 0 {
 		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}

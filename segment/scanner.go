@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/iosched"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -32,6 +33,15 @@ func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 		return nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
 	}
 	return s, nil
+}
+
+// scheduleReads makes each read of a scanner a piece of background work.
+func (d *Dir) scheduleReads(s *scan.Scanner, kind iosched.Kind) {
+	pread := s.Pread
+	s.Pread = func(fd int, b []byte, off int64) (n int, err error) {
+		d.scheduler.Do(kind, func() { n, err = pread(fd, b[:min(len(b), scan.WindowBytes)], off) })
+		return n, err
+	}
 }
 
 // scanPath is scanFile for any file, which it opens read-only.

@@ -56,6 +56,7 @@ func (f *fixture) Name() string { return "fake" }
 func (f *fixture) Start() error { return nil }
 func (f *fixture) Depth() int   { return EngineDepth }
 func (f *fixture) Wake()        { wait.Wake(f.woken) }
+func (f *fixture) Submit()      {}
 func (f *fixture) Close()       {}
 
 func (f *fixture) Queue(op *uring.Op) {
@@ -84,6 +85,7 @@ func (f *fixture) Wait(done []*uring.Op) ([]*uring.Op, error) {
 func (f *fixture) HighUsage() bool                         { return false }
 func (f *fixture) JournalMayGrow() bool                    { return false }
 func (f *fixture) GroupWritten()                           {}
+func (f *fixture) WriteStarted(bool)                       {}
 func (f *fixture) WriteEnded(_, _ time.Time, durable bool) {}
 func (f *fixture) MemoryFreed()                            {}
 

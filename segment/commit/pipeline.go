@@ -45,6 +45,7 @@ type Pipeline struct {
 	writes   writes
 	groups   groups
 	inFlight int // operations in the engine
+	flushing int // those of them that are durable
 	done     []*uring.Op
 }
 
@@ -138,7 +139,7 @@ func (p *Pipeline) run(started chan<- error) {
 	if err != nil {
 		return
 	}
-	for {
+	for woken := time.Now(); ; {
 		if p.pinged.Load() {
 			p.pinged.Store(false)
 		}
@@ -152,22 +153,33 @@ func (p *Pipeline) run(started chan<- error) {
 			continue
 		}
 		p.awaitsDisk.Store(p.inFlight > 0)
+		engine.Submit()
+		p.opts.Stats.BusyNs.Add(int64(time.Since(woken)))
 		p.done, err = engine.Wait(p.done[:0])
+		woken = time.Now()
 		p.awaitsDisk.Store(false)
 		p.sleeping.Store(false)
 		if len(p.done) > 0 {
 			p.finishDone()
 		}
 		if err != nil {
-			// The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory stays with the engine.
-			p.dead.Store(true)
-			p.opts.Journal.Abort()
-			p.opts.Dir.Fail(fmt.Errorf("I/O engine %s: %w", engine.Name(), err))
+			p.die(err)
 			return
 		}
 	}
 	engine.Close()
 	p.unmap()
+}
+
+// die handles a failure of the engine. The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory
+// stays with the engine.
+func (p *Pipeline) die(err error) {
+	p.dead.Store(true)
+	p.opts.Journal.Abort()
+	p.opts.Dir.Fail(fmt.Errorf("I/O engine %s: %w", p.opts.Engine.Name(), err))
+	for now := time.Now(); p.flushing > 0; p.flushing-- { // other log dirs on the disk must not wait for them
+		p.opts.Dir.WriteEnded(now, now, true)
+	}
 }
 
 // takePending begins a pass, and dispatches the pushed logs. It reports whether Close was called.
@@ -238,7 +250,11 @@ func (p *Pipeline) startReady() {
 // launch gives an operation to the engine.
 func (p *Pipeline) launch(op *uring.Op) {
 	p.inFlight++
+	if op.Durable {
+		p.flushing++
+	}
 	p.opts.Stats.InFlight.Add(1)
+	p.opts.Dir.WriteStarted(op.Durable)
 	p.opts.Engine.Queue(op)
 }
 
@@ -266,6 +282,7 @@ func (p *Pipeline) account(op *uring.Op, begun time.Time) {
 	s, now := p.opts.Stats, time.Now()
 	s.InFlight.Add(-1)
 	if op.Durable {
+		p.flushing--
 		s.Flushes.Add(1)
 	}
 	s.latency.Record(now.Sub(begun), firstLatencyBound)

@@ -19,6 +19,7 @@ type Stats struct {
 	JournalWrites atomic.Int64 // commit groups written to the journal
 	JournalLogs   atomic.Int64 // logs in those groups, summed
 	JournalBytes  atomic.Int64 // size of those groups with padding, excluding zero-filling
+	BusyNs        atomic.Int64 // time in which the writer was not asleep
 
 	latency wait.HistogramCounters
 }

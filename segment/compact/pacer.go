@@ -15,8 +15,6 @@ const (
 	yieldInterval = 100 * time.Microsecond
 	// yieldTime is the length of such a sleep.
 	yieldTime = 20 * time.Microsecond
-	// maxWritePause bounds the sleep after a write.
-	maxWritePause = 20 * time.Millisecond
 	// recordsPerClockCheck is the number of records between two readings of the clock.
 	recordsPerClockCheck = 64
 )
@@ -52,14 +50,6 @@ func (p *pacer) yield() {
 	p.records = 0
 	if time.Since(p.lastSleep) >= yieldInterval {
 		p.sleep(yieldTime)
-	}
-}
-
-// afterWrite leaves the disk idle for as long as an append took. A quick append only filled a buffer, and needs no
-// pause.
-func (p *pacer) afterWrite(took time.Duration) {
-	if took >= yieldInterval {
-		p.sleep(min(took, maxWritePause))
 	}
 }
 

@@ -3,7 +3,6 @@ package compact
 import (
 	"fmt"
 	"math"
-	"time"
 
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -66,11 +65,9 @@ func (g *groupPass) batch(b batch.Batch) error {
 	if left.HasDeleteHorizon() && (left.BaseTimestamp() > g.expiryMs || !b.HasDeleteHorizon()) {
 		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
 	}
-	began := time.Now()
 	if err := g.out.Append(left); err != nil {
 		return err
 	}
-	g.pacer.afterWrite(time.Since(began))
 	return g.account(len(b), len(left))
 }
 

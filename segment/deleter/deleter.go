@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/net/wait"
+	"millrace/segment/iosched"
 	"millrace/segment/vfs"
 )
 
@@ -17,9 +18,6 @@ const (
 	// retryDelay is how long a deletion is postponed at a time, and maxInUseWait how long in total if the file is open.
 	retryDelay   = time.Second
 	maxInUseWait = time.Minute
-	// minPause is the shortest pause that is worth taking, because a sleeping thread wakes up late.
-	minPause = time.Millisecond
-	maxPause = 100 * time.Millisecond
 )
 
 var (
@@ -29,8 +27,9 @@ var (
 
 // Options configures a Deleter.
 type Options struct {
-	FS     vfs.FS
-	Logger *slog.Logger
+	FS        vfs.FS
+	Scheduler *iosched.Scheduler
+	Logger    *slog.Logger
 	// OwnsFile reports whether a file name is one of the caller's. When a scheduled path is a symbolic link to a
 	// directory, only such files are deleted from that directory, which may be the root of a disk or hold other data.
 	OwnsFile func(name string) bool
@@ -45,10 +44,8 @@ type Deleter struct {
 	wake chan struct{} // capacity 1
 	done chan struct{}
 
-	pauseDebt time.Duration // sum of the pauses that were too short to take; used by run only
-
 	mu        sync.Mutex
-	expedited atomic.Bool // ignore delays and take no pauses; written under mu
+	expedited atomic.Bool // ignore delays and the scheduler; written under mu
 	jobs      []*job      // including the one in progress
 }
 
@@ -170,19 +167,22 @@ func (d *Deleter) runJob(j *job) error {
 			left = append(left, path)
 			continue
 		}
-		began := time.Now()
-		_, linked := vfs.LinkedDir(path) // by the time of a retry, its target may belong to another partition
-		if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
-			time.AfterFunc(retryDelay, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
-		} else if err != nil {
-			d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
-		}
-		if err := d.pause(time.Since(began)); err != nil {
+		if err := d.step(func() { d.removeOrRetry(path) }); err != nil {
 			left = append(left, j.paths[i+1:]...)
 			return err
 		}
 	}
 	return nil
+}
+
+// removeOrRetry removes a path. If that fails for lack of file descriptors, it schedules the path again.
+func (d *Deleter) removeOrRetry(path string) {
+	_, linked := vfs.LinkedDir(path) // by the time of a retry, its target may belong to another partition
+	if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
+		time.AfterFunc(retryDelay, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
+	} else if err != nil {
+		d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
+	}
 }
 
 // reschedule keeps a job for the paths that are left, or ends it if there are none.
@@ -195,16 +195,15 @@ func (d *Deleter) reschedule(j *job, left []string) {
 	}
 }
 
-// pause leaves the disk to others for as long as the last step used it. Its only error is errClosed.
-func (d *Deleter) pause(took time.Duration) error {
+// step calls piece when the scheduler allows it, or at once on a full disk. Afterwards it returns errClosed if the Deleter is closing.
+func (d *Deleter) step(piece func()) error {
+	if d.expedited.Load() {
+		piece()
+	} else {
+		d.opts.Scheduler.Do(iosched.Deletion, piece)
+	}
 	if wait.IsClosed(d.quit) {
 		return errClosed
-	}
-	if d.expedited.Load() {
-		d.pauseDebt = 0
-	} else if d.pauseDebt += min(took, maxPause); d.pauseDebt >= minPause {
-		time.Sleep(d.pauseDebt)
-		d.pauseDebt = 0
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/iosched"
 	"millrace/segment/vfs"
 )
 
@@ -82,12 +83,12 @@ func TestOnlyUnusedFilesAreTruncatedBeforeUnlinking(t *testing.T) {
 
 // stopped returns a Deleter without its goroutine, for the test to drive.
 func stopped() *Deleter {
-	return &Deleter{opts: Options{FS: vfs.OS{}, Logger: slog.New(slog.DiscardHandler)}}
+	return &Deleter{opts: Options{Scheduler: iosched.New(), FS: vfs.OS{}, Logger: slog.New(slog.DiscardHandler)}}
 }
 
 // The kernel zeroes the truncated part of a huge page, even if a socket or a pipe still has to send it.
 func TestShrinkingClearsNothingThatIsBeingSent(t *testing.T) {
-	const size, sent = 2 * stepBytes, 16 << 10
+	const size, sent = 2 * StepBytes, 16 << 10
 	content := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 	path := filepath.Join(t.TempDir(), "segment")
 	if err := vfs.Create(vfs.OS{}, path, content, true); err != nil {
@@ -146,7 +147,7 @@ func TestARemovalThatLacksDescriptorsIsRetriedAfterAPauseEvenOnAFullDisk(t *test
 	path := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		disk, began := &failingFS{failures: 3, removed: make(chan string, 1)}, time.Now()
-		d := Start(Options{FS: disk, Logger: slog.New(slog.DiscardHandler), OnExpedited: func() {}})
+		d := Start(Options{Scheduler: iosched.New(), FS: disk, Logger: slog.New(slog.DiscardHandler), OnExpedited: func() {}})
 		defer d.Close()
 		d.Schedule(time.Hour, path)
 		d.Expedite()

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -13,13 +12,13 @@ import (
 )
 
 const (
-	// stepBytes is how much is truncated at a time. It must be a multiple of the largest folio of the page cache: the
+	// StepBytes is how much is truncated at a time. It must be a multiple of the largest folio of the page cache: the
 	// kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
-	stepBytes = 2 << 20
-	// maxPageBytes is the largest page size with which no folio is larger than stepBytes.
+	StepBytes = 2 << 20
+	// maxPageBytes is the largest page size with which no folio is larger than StepBytes.
 	maxPageBytes = 4096
 	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
-	minShrinkBytes = 4 * stepBytes
+	minShrinkBytes = 4 * StepBytes
 )
 
 // shrink truncates the large files at or below path. It returns errInUse if it had to skip an open file, and errClosed
@@ -67,14 +66,10 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 	} else if !only {
 		return errInUse
 	}
-	for size > 0 && !d.expedited.Load() {
-		began := time.Now()
-		size = (size - 1) &^ (stepBytes - 1)
-		if d.opts.FS.Truncate(fd, size) != nil {
-			return nil
-		}
-		if err := d.pause(time.Since(began)); err != nil {
-			return err
+	for size > 0 && err == nil && !d.expedited.Load() {
+		size = (size - 1) &^ (StepBytes - 1)
+		if closed := d.step(func() { err = d.opts.FS.Truncate(fd, size) }); closed != nil {
+			return closed
 		}
 	}
 	return nil

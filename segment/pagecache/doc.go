@@ -8,8 +8,7 @@
 // A block is read whole only if none of it can change, because a direct write evicts the pages that it touches and
 // waits for reads of them. At the end of a file that is still being written, only the requested bytes are read.
 //
-// A commit queues behind all reads in flight on its disk. While a log dir has recent commits, it therefore has one
-// large read in flight at a time.
+// A commit queues behind all reads in flight on its disk. Each large read therefore asks the disk's scheduler first.
 //
 // Any goroutine may call the package. Load waits for the disk, so an event loop must not call it.
 package pagecache

@@ -4,11 +4,10 @@ import (
 	"os"
 	"strconv"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"millrace/net/wait"
+	"millrace/segment/iosched"
 )
 
 const (
@@ -16,25 +15,13 @@ const (
 	blockSize = 2 << 20
 	// smallRead is the largest read that never waits for other reads, in bytes.
 	smallRead = 64 << 10
-	// commitWindow is how long after a commit further commits are expected.
-	commitWindow = time.Second
-	// maxSlotWait bounds the wait for another read, because a disk may retry an unreadable sector for seconds.
-	maxSlotWait = 250 * time.Millisecond
 )
 
 // Loader loads the files of one log dir.
-type Loader struct {
-	lastCommit wait.Moment
-	readSlot   chan struct{} // capacity 1; held during a large read while commits are expected
-}
+type Loader struct{ scheduler *iosched.Scheduler }
 
-// NewLoader returns a Loader.
-func NewLoader() *Loader {
-	return &Loader{readSlot: make(chan struct{}, 1)}
-}
-
-// NoteCommit records that a durable write to the log dir has completed. It does not block.
-func (l *Loader) NoteCommit() { l.lastCommit.Mark() }
+// NewLoader returns a Loader whose large reads ask the scheduler.
+func NewLoader(scheduler *iosched.Scheduler) *Loader { return &Loader{scheduler} }
 
 // File is a file that may be closed at any time.
 type File interface {
@@ -57,20 +44,15 @@ func (l *Loader) Load(f File, off int64, n int, stable int64) (err error) {
 func (l *Loader) loadSome(fd int, off, end, stable int64) (next int64, err error) {
 	block := off &^ (blockSize - 1)
 	next = min(block+blockSize, end)
-	if l.lastCommit.Age() <= commitWindow {
-		if next-off <= smallRead || Resident(fd, off, next) {
-			return next, loadPages(fd, off, next)
-		}
-		select {
-		case l.readSlot <- struct{}{}:
-			defer func() { <-l.readSlot }()
-		case <-time.After(maxSlotWait):
-		}
+	if l.scheduler.ExpectsCommits() && (next-off <= smallRead || Resident(fd, off, next)) {
+		return next, loadPages(fd, off, next)
 	}
-	if block+blockSize <= stable && loadBlock(fd, block) {
-		return next, nil
-	}
-	return next, loadPages(fd, off, next)
+	l.scheduler.Do(iosched.Read, func() {
+		if block+blockSize > stable || !loadBlock(fd, block) {
+			err = loadPages(fd, off, next)
+		}
+	})
+	return next, err
 }
 
 // loadBlock loads the block at off as one huge page if the kernel can, and reports whether the block was loaded.

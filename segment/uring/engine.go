@@ -39,6 +39,8 @@ type Engine interface {
 	Queue(op *Op)
 	// Depth returns the maximum number of operations in flight.
 	Depth() int
+	// Submit hands the queued operations to the kernel, which takes CPU time. Wait does so too, and reports any error.
+	Submit()
 	// Wait submits the queued operations and blocks until one completes or Wake is called. It appends the completed
 	// operations to done. After an error the engine is unusable, and the outcome of the operations in flight is
 	// unknown.

@@ -47,6 +47,8 @@ func (p *pwrite) Queue(op *Op) {
 	p.work <- op
 }
 
+func (p *pwrite) Submit() {}
+
 func (p *pwrite) Wait(done []*Op) ([]*Op, error) {
 	select {
 	case op := <-p.done:

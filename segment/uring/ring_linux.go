@@ -127,13 +127,22 @@ func (g *ring) prepare(op *Op) {
 	sqe.UserData = uint64(op.slot)
 }
 
+func (g *ring) Submit() { _ = g.submit() } // the operations stay queued, so Wait gets the error again
+
+func (g *ring) submit() error {
+	g.lockThreadWhileInFlight()
+	for g.r.SQReady() > 0 {
+		if _, err := g.r.Submit(); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
+			return fmt.Errorf("io_uring_enter: %w", err)
+		}
+	}
+	return nil
+}
+
 func (g *ring) Wait(done []*Op) ([]*Op, error) {
 	for before := len(done); ; {
-		g.lockThreadWhileInFlight()
-		for g.r.SQReady() > 0 {
-			if _, err := g.r.Submit(); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
-				return done, fmt.Errorf("io_uring_enter: %w", err)
-			}
+		if err := g.submit(); err != nil {
+			return done, err
 		}
 		_, err := unix.Poll(g.poll[:], -1)
 		if errors.Is(err, unix.EINTR) {

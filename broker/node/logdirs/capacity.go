@@ -33,18 +33,18 @@ func (s *Dirs) PartitionCapacity(im *meta.Image) (partitions int, limit string) 
 		partitions = s.opts.Memory.Partitions
 		limit = "partitions may use a quarter of the memory limit; raise MemoryMax or the container's memory limit"
 	}
-	inodes, counted := uint64(0), false
+	inodes, counted := uint64(0), map[*segment.Device]bool{}
 	for _, d := range s.Opened {
 		var st unix.Statfs_t
-		if d.Err() != nil || unix.Statfs(d.Path(), &st) != nil {
+		if counted[d.Device()] || d.Err() != nil || unix.Statfs(d.Path(), &st) != nil {
 			continue
 		}
 		if !space.LimitsInodes(&st) {
 			return partitions, limit
 		}
-		inodes, counted = inodes+st.Ffree, true
+		inodes, counted[d.Device()] = inodes+st.Ffree, true
 	}
-	if n := im.HostedCount + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
+	if n := im.HostedCount + int(min(inodes/inodesPerPartition, math.MaxInt32)); len(counted) > 0 && n < partitions {
 		partitions, limit = n, fmt.Sprintf("the log dirs have %d free inodes, and a partition needs up to %d", inodes, inodesPerPartition)
 	}
 	return partitions, limit

@@ -27,7 +27,8 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFi
 	if s.opts.Now != nil {
 		now = s.opts.Now
 	}
-	for _, path := range paths {
+	devices := segment.Devices(paths)
+	for i, path := range paths {
 		d, err := segment.OpenDir(segment.DirOptions{
 			Path:                   path,
 			NodeID:                 s.config.NodeID,
@@ -54,6 +55,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFi
 
 			HighWatermarkCheckpointInterval: s.config.Cluster.HighWatermarkCheckpointInterval,
 			Disk:                            s.opts.Files.InjectedDisk(path),
+			Device:                          devices[i],
 			Dirs:                            len(paths),
 			EmergencyReserve:                true,
 			SideFilePrefixes:                sideFilePrefixes,

@@ -1,0 +1,38 @@
+package segment
+
+import (
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/iosched"
+)
+
+// Device is what the log dirs on one file system share.
+type Device struct {
+	scheduler *iosched.Scheduler
+	dirs      int64
+}
+
+func newDevice() *Device { return &Device{scheduler: iosched.New()} }
+
+// Devices returns the value of DirOptions.Device for each of the absolute paths of a node's log dirs. A log dir that does not exist yet
+// is on the file system of its nearest parent that does.
+func Devices(paths []string) []*Device {
+	devices, byNumber := make([]*Device, len(paths)), map[uint64]*Device{}
+	for i, path := range paths {
+		var st unix.Stat_t
+		for unix.Stat(path, &st) != nil && path != filepath.Dir(path) {
+			path = filepath.Dir(path)
+		}
+		if byNumber[st.Dev] == nil {
+			byNumber[st.Dev] = newDevice()
+		}
+		devices[i] = byNumber[st.Dev]
+		devices[i].dirs++
+	}
+	return devices
+}
+
+// Device returns the file system of the log dir. The log dirs that share one return the same pointer.
+func (d *Dir) Device() *Device { return d.opts.Device }
