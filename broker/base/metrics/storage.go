@@ -45,6 +45,15 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		row("written_bytes_total", "Bytes written to disk, including rewrites of partial blocks.", Counter, func(d *segment.Dir) int64 { return d.Stats().WrittenBytes.Load() }),
 		row("flushes_total", "Disk writes that were durable on completion.", Counter, func(d *segment.Dir) int64 { return d.Stats().Flushes.Load() }),
 		row("queued_logs", "Logs waiting for the log dir's writer.", Gauge, func(d *segment.Dir) int64 { return d.QueuedLogs() }),
+		{
+			Name: "log_writer_busy_seconds_total", Kind: Counter, Labels: []string{"dir"},
+			Help: "Time in which the log dir's writer was not asleep. At a rate near 1, the node needs more log dirs.",
+			Read: func(emit func(float64, ...string)) {
+				for _, d := range dirs {
+					emit(float64(d.Stats().BusyNs.Load())/1e9, d.Path())
+				}
+			},
+		},
 		row("writes_in_flight", "Disk writes in progress.", Gauge, func(d *segment.Dir) int64 { return d.Stats().InFlight.Load() }),
 		row("segment_rolls_total", "Segments created.", Counter, func(d *segment.Dir) int64 { return d.Stats().SegmentRolls.Load() }),
 		row("segments_deleted_total", "Segments deleted.", Counter, func(d *segment.Dir) int64 { return d.Stats().SegmentsDeleted.Load() }),

@@ -218,3 +218,16 @@ func (d disk) checkFlushLatency() Finding {
 	}
 	return passed(check, detail)
 }
+
+// coresPerLogDir is about how many cores one log dir can keep busy, because its writer takes a sixth of the CPU time.
+const coresPerLogDir = 6
+
+func checkLogDirCount(dirs int, cores float64) Finding {
+	const check = "log dirs"
+	detail := fmt.Sprintf("%d for %.3g cores", dirs, cores)
+	if advised := int(cores / coresPerLogDir); dirs < advised {
+		return warning(check, detail+"; each has one writer, which limits the throughput of small batches",
+			fmt.Sprintf("# List %d directories in log.dirs. They may be on the same disk; see docs/sizing.md.", advised))
+	}
+	return passed(check, detail)
+}

@@ -175,7 +175,8 @@ func TestThePageOnBareMetalAndDoctorHaveTheSameChecks(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` ").FindAllStringSubmatch(process.ReadFile("../../../docs/bare-metal.md"), -1) {
 		advised[row[1]] = true
 	}
-	for _, f := range append(host{}.check(), disk{writes: writeTest{flushes: []time.Duration{0}}}.check()...) {
+	findings := append(host{}.check(), checkLogDirCount(1, 1))
+	for _, f := range append(findings, disk{writes: writeTest{flushes: []time.Duration{0}}}.check()...) {
 		if !advised[f.Check] {
 			t.Errorf("the page lacks the check %q", f.Check)
 		}
@@ -247,5 +248,16 @@ func TestEachFaultOfTheStoreGetsItsFix(t *testing.T) {
 	} {
 		c.status.URL = "file:///store"
 		t.Run(name, func(t *testing.T) { checkOnly(t, CheckStore(c.status, now), c.severity, c.fix) })
+	}
+}
+
+func TestManyCoresNeedSeveralLogDirs(t *testing.T) {
+	for cores, enough := range map[float64]int{0.5: 1, 8: 1, 32: 5, 96: 16} {
+		if f := checkLogDirCount(enough, cores); f.Severity != OK {
+			t.Errorf("%+v", f)
+		}
+		if enough > 1 {
+			checkOnly(t, []Finding{checkLogDirCount(enough-1, cores)}, Warning, fmt.Sprintf("List %d directories", enough))
+		}
 	}
 }

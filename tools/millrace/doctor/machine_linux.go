@@ -10,12 +10,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/base/process"
 	"millrace/tools/client/display"
 )
 
 // Run checks the machine and each log dir.
 func Run(ctx context.Context, o Options) []Finding {
 	findings := about("machine", readHost("/").check())
+	if len(o.LogDirs) > 0 {
+		findings = append(findings, about("machine", []Finding{checkLogDirCount(len(o.LogDirs), process.CPULimit("/"))})...)
+	}
 	for _, dir := range o.LogDirs {
 		if absolute, err := filepath.Abs(dir); err == nil {
 			dir = absolute

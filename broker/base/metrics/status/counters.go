@@ -26,6 +26,7 @@ type APICounters struct {
 // DiskCounters are the writes to one log dir.
 type DiskCounters struct {
 	WrittenBytes int64
+	WriterBusy   time.Duration
 	Writes       wait.Histogram
 }
 

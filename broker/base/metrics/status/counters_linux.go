@@ -49,7 +49,10 @@ func ReadCounters(srv *server.Server, dirs []*segment.Dir) Counters {
 	}
 	for _, d := range dirs {
 		c.CacheBytes += d.CachedBytes()
-		c.Disks = append(c.Disks, DiskCounters{WrittenBytes: d.Stats().WrittenBytes.Load(), Writes: d.Stats().WriteLatency()})
+		s := d.Stats()
+		c.Disks = append(c.Disks, DiskCounters{
+			WrittenBytes: s.WrittenBytes.Load(), WriterBusy: time.Duration(s.BusyNs.Load()), Writes: s.WriteLatency(),
+		})
 	}
 	return c
 }

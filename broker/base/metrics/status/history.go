@@ -49,8 +49,9 @@ func (h *history) record(r reading, topics []Topic) {
 		h.disks = append(h.disks, Disk{
 			Written: rate(d.WrittenBytes, h.last.Disks[i].WrittenBytes), Writes: round(float64(writes.Count()) / seconds),
 			FlushP50: quantileMs(writes, 0.5), FlushP99: quantileMs(writes, 0.99),
+			WriterBusy: round(min((d.WriterBusy-h.last.Disks[i].WriterBusy).Seconds()/seconds, 1)),
 		})
-		s.FlushP99 = max(s.FlushP99, h.disks[i].FlushP99)
+		s.add(Sample{FlushP99: h.disks[i].FlushP99, WriterBusy: h.disks[i].WriterBusy})
 	}
 	h.last, h.topics = r, slices.Clone(topics[:min(len(topics), maxTopics)])
 	h.samples = appendRecent(h.samples, s)
@@ -106,7 +107,10 @@ func (h *history) report(n *Node, q Query) {
 	from, step := n.Now.Time-int64(q.History.Seconds()), int64(max(q.Step.Truncate(Interval), Interval).Seconds())
 	n.History = mergeSteps(after(h.samples, from), step)
 	for i, d := range h.disks {
-		n.Disks[i].Written, n.Disks[i].Writes, n.Disks[i].FlushP50, n.Disks[i].FlushP99 = d.Written, d.Writes, d.FlushP50, d.FlushP99
+		disk := &n.Disks[i]
+		disk.Written, disk.Writes = d.Written, d.Writes
+		disk.FlushP50, disk.FlushP99 = d.FlushP50, d.FlushP99
+		disk.WriterBusy = d.WriterBusy
 	}
 	n.Topics = slices.Clone(h.topics)
 	for _, g := range h.groups {

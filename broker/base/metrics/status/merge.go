@@ -1,6 +1,6 @@
 package status
 
-// add adds the rates and gauges of o to s. Of the 99th percentiles, s keeps the higher.
+// add adds the rates and gauges of o to s. Of the 99th percentiles and of WriterBusy, s keeps the higher.
 func (s *Sample) add(o Sample) {
 	s.Time = max(s.Time, o.Time)
 	s.BytesIn += o.BytesIn
@@ -11,6 +11,7 @@ func (s *Sample) add(o Sample) {
 	s.Produce.add(o.Produce)
 	s.Fetch.add(o.Fetch)
 	s.FlushP99 = max(s.FlushP99, o.FlushP99)
+	s.WriterBusy = max(s.WriterBusy, o.WriterBusy)
 	s.Connections += o.Connections
 	s.CPU += o.CPU
 	s.RSSBytes += o.RSSBytes

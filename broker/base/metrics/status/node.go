@@ -68,6 +68,8 @@ type Sample struct {
 	Fetch   Latency `json:"fetch"` // without the wait for new records; its percentiles are those of the slowest phase
 	// FlushP99 is the 99th percentile of the disk writes of the slowest log dir.
 	FlushP99 float64 `json:"flush_p99_ms"`
+	// WriterBusy is the share of the time in which the busiest writer of a log dir was not asleep.
+	WriterBusy float64 `json:"writer_busy"`
 
 	Connections int64   `json:"connections"`
 	CPU         float64 `json:"cpu_cores"` // 1 is one busy core
@@ -98,6 +100,7 @@ type Disk struct {
 	Writes     float64 `json:"writes_per_second"`
 	FlushP50   float64 `json:"flush_p50_ms"`
 	FlushP99   float64 `json:"flush_p99_ms"`
+	WriterBusy float64 `json:"writer_busy"` // the share of the time in which its writer was not asleep
 }
 
 // Topic is the current traffic of a topic.

@@ -78,6 +78,7 @@ type Broker struct {
 	InFlight   float64        `json:"in_flight"`
 	Phases     status.Latency `json:"phases"` // of Produce or of Fetch
 	FlushP99Ms float64        `json:"flush_p99_ms"`
+	WriterBusy float64        `json:"writer_busy"`             // the share of the time in which the busiest writer of a log dir was not asleep
 	SentMBPerS float64        `json:"sent_mb_per_s"`           // to consumers and followers
 	LinkMBPerS float64        `json:"link_mb_per_s,omitempty"` // what the broker could send in the self-test
 }
@@ -107,7 +108,8 @@ var (
 	clientThread = Verdict{Name: "client", Advice: "Raise --clients."}
 	brokerCPU    = Verdict{Name: "broker CPU", Advice: "Give the broker more CPUs of its own, or add brokers. See `millrace profile`."}
 	sharedCPU    = Verdict{Name: "broker CPU", Advice: "Run the client on a machine of its own, or give this one more CPUs."}
-	brokerThread = Verdict{Name: "broker CPU", Advice: "Raise --clients, because one thread serves each connection."}
+	brokerThread = Verdict{Name: "broker CPU", Advice: "Raise --clients, because one event loop serves each connection."}
+	busyWriter   = Verdict{Name: "broker CPU", Advice: "Give the broker more log dirs, because each has one writer. They may share a disk."}
 	disk         = Verdict{Name: "disk", Advice: "Use faster or more disks, or --compression. If only flushes are slow, raise --clients."}
 	network      = Verdict{Name: "network", Advice: "Use a faster network, or --compression. Over a long distance, raise --clients."}
 	consumers    = Verdict{Name: "consumers", Advice: "See the limit of the consume test, or add --consumers=false."}
@@ -138,6 +140,7 @@ func (e Evidence) Judge() Verdict {
 	}
 	busiest := e.highest(func(b Broker) float64 { return b.CPU.Used / b.CPU.Limit })
 	delayed := e.highest(func(b Broker) float64 { return b.CPU.Waiting })
+	writing := e.highest(func(b Broker) float64 { return b.WriterBusy })
 	var local float64 // the cores that brokers used on the client's machine
 	for _, b := range e.Brokers {
 		if b.Local {
@@ -158,6 +161,8 @@ func (e Evidence) Judge() Verdict {
 		return sharedCPU.because(shares, e.MachineCPUs, local, e.CPU.Used)
 	case e.CPU.contended():
 		return clientCPU.because("The client competed with other processes, and got %v.", e.CPU)
+	case writing.WriterBusy >= nearlyAll:
+		return busyWriter.because("The writer of a log dir of broker %d was busy for %.0f%% of the time.", writing.ID, 100*writing.WriterBusy)
 	case e.ConsumersBehind:
 		return consumers.because("The producers paused, because the consumers were far behind.")
 	case e.Producers > 0 && !e.Raw && e.BufferUsed < half:
@@ -191,7 +196,7 @@ func (e Evidence) judgeWaits(b Broker) Verdict {
 	case !replicating && dominates(p.Disk):
 		return disk.because("Requests waited %.1f ms for the disk of broker %d.", p.Disk, b.ID)
 	case !replicating && dominates(p.Queue) && b.CPU.Used >= nearlyAll:
-		return brokerThread.because("Requests waited %.1f ms for a thread of broker %d.", p.Queue, b.ID)
+		return brokerThread.because("Requests waited %.1f ms for an event loop of broker %d.", p.Queue, b.ID)
 	case max(e.CPU.Used, b.CPU.Used) >= nearlyAll*connections:
 		return unclear.because("Either the network or one busy thread delayed the requests to broker %d.", b.ID)
 	case b.Local && b.CPU.Used >= half: // without a network, a request is in transit until the broker reads it

@@ -40,6 +40,7 @@ func TestTheLimitIsNamed(t *testing.T) {
 		{"CPU quota delays the disk", func(_ *Evidence, b *Broker) { b.CPU.Limit, b.Phases.Disk = 0.2, 45 }, brokerCPU, "0.20 of 0.2"},
 		{"follower's neighbors", func(e *Evidence, _ *Broker) { e.Brokers[1].CPU.Waiting = 2 }, brokerCPU, "Broker 2"},
 		{"one event loop", func(_ *Evidence, b *Broker) { b.CPU.Used, b.Phases.Queue = 1.1, 40 }, brokerThread, ""},
+		{"one writer", func(_ *Evidence, b *Broker) { b.WriterBusy, b.Phases.Disk = 0.95, 45 }, busyWriter, "95%"},
 		{"leader's disk", func(_ *Evidence, b *Broker) { b.Phases.Disk = 45 }, disk, "broker 1"},
 		{"backpressure fills the socket", func(_ *Evidence, b *Broker) { b.Phases.Disk = 9.5 }, disk, "broker 1"},
 		{"cold reads", func(e *Evidence, b *Broker) { e.Producers, e.BufferUsed, b.Phases.Disk = 0, 0, 45 }, disk, "broker 1"},

@@ -145,7 +145,8 @@ func (t Target) brokerEvidence(s *step, before, after status.Node) (b limit.Brok
 	mean := status.Mean(samples)
 	b = limit.Broker{
 		ID: after.ID, Engine: after.Engine, CPU: limit.CPU{Used: mean.CPU, Limit: after.CPULimit}, Phases: mean.Produce,
-		FlushP99Ms: mean.FlushP99, SentMBPerS: (mean.BytesOut + mean.BytesIn*float64(s.Replicas-1)) / 1e6,
+		FlushP99Ms: mean.FlushP99, WriterBusy: mean.WriterBusy,
+		SentMBPerS: (mean.BytesOut + mean.BytesIn*float64(s.Replicas-1)) / 1e6,
 	}
 	b.Local = slices.ContainsFunc(t.Cluster.Nodes, func(n load.Node) bool { return n.ID == b.ID && n.Local })
 	if s.name == Consume {

@@ -48,6 +48,7 @@ var diskTable = ui.Table[disk]{
 		"data":    func(d disk) any { return d.Data },
 		"written": func(d disk) any { return d.Activity.Written },
 		"flush":   func(d disk) any { return d.Activity.FlushP99 },
+		"writer":  func(d disk) any { return d.Activity.WriterBusy },
 	},
 }
 
@@ -103,3 +104,6 @@ func showBroker(r *ui.Request, s *snapshot) (ui.Response, error) {
 func unknownBroker(id string) error {
 	return ui.NotFound("Broker not found", "No broker with the ID "+id+" is registered in this cluster.")
 }
+
+// WriterPercent returns how much of the time the log dir's writer was busy.
+func (d disk) WriterPercent() float64 { return 100 * d.Activity.WriterBusy }
