@@ -34,14 +34,14 @@ type lane struct {
 // delay returns how long the next piece must wait at most, or 0 if it may start. asked is when that piece began to wait.
 // Ask again when a piece ends or the activity changes.
 func (l *lane) delay(asked, now time.Time, activity commitActivity) time.Duration {
-	patience := max(maxWait-now.Sub(asked), 0)
+	waitLeft := max(maxWait-now.Sub(asked), 0)
 	switch {
 	case activity == noCommits:
 		return 0
 	case !l.newestBegun.IsZero():
-		return patience
+		return waitLeft
 	case l.yields && activity == commitsInFlight && l.owed >= minYield:
-		return min(max(l.owed-now.Sub(l.lastEnd), 0), patience)
+		return min(max(l.owed-now.Sub(l.lastEnd), 0), waitLeft)
 	}
 	return 0
 }
