@@ -285,7 +285,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		return err
 	}
 	if b.memory.Cache > 0 {
-		b.watchers.Go(func() { memory.SizeCaches(b.running, b.dirs.Opened, b.memory.Cache) })
+		b.watchers.Go(func() { memory.SizeCache(b.running, b.dirs.Cache, b.memory.Cache) })
 	}
 	if newCluster {
 		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))

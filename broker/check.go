@@ -38,7 +38,7 @@ func Check(ctx context.Context, o Options, r *preflight.Report) {
 	}
 	inUse := logdirs.Check(b.config, r)
 	listeners.Check(r, inUse)
-	r.Works("cache: %s", b.memory.DescribeCache(cfg))
+	r.Works("cache: %s", b.memory.DescribeCache())
 	for _, w := range b.memory.Warnings(b.config) {
 		r.Logger().Warn(w)
 	}

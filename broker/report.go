@@ -57,7 +57,7 @@ func (b *Broker) Report() Report {
 	for name, p := range b.ports {
 		r.Ports[name] = strings.TrimSuffix(http.ConsoleURL(p.Addr(), b.tls.Of(config.HTTPListener)), "/")
 	}
-	r.Cache = b.memory.DescribeCache(b.config)
+	r.Cache = b.memory.DescribeCache()
 	r.Engine = b.dirs.Describe((*segment.Dir).Engine)
 	r.IO = b.dirs.Describe((*segment.Dir).IO)
 	return r

@@ -12,6 +12,7 @@ import (
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/pagecache"
+	"millrace/segment/slab"
 )
 
 // consume reads the log as a consumer does, in reads of maxBytes, and returns the batches.
@@ -37,7 +38,7 @@ func (w *watched) consume(maxBytes int) (all []byte) {
 // withCache opens a log dir whose cache is larger than its slab budget. cached is false if the file system lacks direct
 // I/O, so that the page cache has the recent data.
 func withCache(h *harness) (d *segment.Dir, cached bool) {
-	h.opts.SlabBytes, h.opts.CacheBytes, h.cfg.SegmentBytes = 8<<20, 64<<20, 5<<20
+	h.opts.SlabBytes, h.opts.Cache, h.cfg.SegmentBytes = 8<<20, slab.NewCache(64<<20), 5<<20
 	d = h.open()
 	return d, d.IO() == "direct"
 }

@@ -10,17 +10,14 @@ import (
 )
 
 func (d *Dir) newPool() *slab.Pool {
-	if d.directFlag == 0 { // buffered writes leave recent data in the page cache
+	if d.opts.Cache == nil || d.directFlag == 0 { // buffered writes leave recent data in the page cache
 		return slab.New(d.opts.SlabBytes)
 	}
-	return slab.NewWithCache(d.opts.SlabBytes, d.opts.CacheBytes)
+	return slab.NewWithCache(d.opts.SlabBytes, d.opts.Cache)
 }
 
-// CachedBytes returns the memory that holds data behind the hot tail.
+// CachedBytes returns the part of DirOptions.Cache that holds this log dir's data.
 func (d *Dir) CachedBytes() int64 { return d.pool.CachedBytes() }
-
-// LimitCache bounds that memory, unless DirOptions.CacheBytes is 0, and frees the excess. It never waits for the disk.
-func (d *Dir) LimitCache(bytes int64) { d.pool.LimitCache(bytes) }
 
 // memoryWaiters lets appenders wait until writes in flight have freed slab memory.
 type memoryWaiters struct {

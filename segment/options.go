@@ -8,6 +8,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/producer"
+	"millrace/segment/slab"
 	"millrace/segment/space"
 )
 
@@ -37,8 +38,8 @@ type DirOptions struct {
 	CheckpointBytes int64
 	// CopierBytes is the size from which a commit group is copied by a goroutine other than the writer (never).
 	CopierBytes int
-	// CacheBytes is the memory for data that has left the hot tail, until Dir.LimitCache changes it (none).
-	CacheBytes int64
+	// Cache keeps data that has left the hot tail. The log dirs of a node share it (none).
+	Cache *slab.Cache
 
 	EmergencyReserve bool // see package space
 	// SideFilePrefixes begin the names of the side files that do not begin with an offset. If a partition directory is a

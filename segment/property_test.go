@@ -15,6 +15,7 @@ import (
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
+	"millrace/segment/slab"
 )
 
 // model is what a log should be: batches in order.
@@ -46,7 +47,7 @@ func TestLogBehavesLikeAList(t *testing.T) {
 		h.cfg.IndexIntervalBytes = int32(rapid.SampledFrom([]int{0, 200, 4096}).Draw(rt, "index interval"))
 		h.cfg.Durability = rapid.SampledFrom([]segment.Durability{segment.Flush, segment.Replicated, segment.Async}).Draw(rt, "durability")
 		h.cfg.Compact = rapid.Bool().Draw(rt, "compact")
-		h.opts.SlabBytes, h.opts.CacheBytes = 4<<20, rapid.SampledFrom([]int64{0, 8 << 20}).Draw(rt, "cache bytes")
+		h.opts.SlabBytes, h.opts.Cache = 4<<20, slab.NewCache(rapid.SampledFrom([]int64{0, 8 << 20}).Draw(rt, "cache bytes"))
 		disk := &blocklessDisk{Disk: segmenttest.NewDisk()}
 		h.opts.Disk = disk
 		s := &listTest{rt: rt, h: h, m: &model{}, disk: disk}

@@ -2,6 +2,7 @@ package slab
 
 import (
 	stdlist "container/list"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,18 +14,27 @@ const (
 	emptyTimeout = time.Minute
 )
 
-// cache holds the chunks that have left the budget. Guarded by Pool.mu, except for the atomic fields.
-type cache struct {
+// Cache holds the chunks that have left the budget of their pool. The pools of a node share one cache, so the newest data
+// displaces the oldest, whichever log dir it belongs to.
+type Cache struct {
+	lendable int64        // the limit of lent
+	lent     atomic.Int64 // bytes that readers hold in copies and in chunks
+
+	mu     sync.Mutex
 	limit  int64        // the size above which the oldest chunk is reused for new data
 	chunks stdlist.List // of *chunk; the empty ones, and then the others from the oldest on
-
-	lent atomic.Int64 // bytes that readers hold in copies and in chunks
-	read atomic.Int64 // bytes that readers were given
 }
 
-func (c *cache) bytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
+// NewCache returns a cache of up to the given number of bytes. With 0 it never holds anything.
+func NewCache(bytes int64) *Cache { return &Cache{limit: bytes, lendable: LendableBytes(bytes)} }
 
-// cached is the state of a chunk that is or was in the cache. Guarded by Pool.mu.
+// enabled reports whether the cache was created with a size.
+func (c *Cache) enabled() bool { return c.lendable > 0 }
+
+// bytes returns the size of the cache. c.mu must be held.
+func (c *Cache) bytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
+
+// cached is the state of a chunk that is or was in the cache. Guarded by Cache.mu, which from then on also guards chunk.used.
 type cached struct {
 	until   time.Time
 	element *stdlist.Element // in cache.chunks; nil once the chunk has left
@@ -51,7 +61,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 		p.unpark(s)
 		p.inUse -= int64(len(s.mem))
 	}
-	ch.cached = &cached{until: time.Now().Add(cacheTimeout), element: p.cache.chunks.PushBack(ch)}
+	p.cache.add(ch)
 	p.mapped -= ChunkSize
 	p.minFree = min(p.minFree, p.mapped-p.inUse)
 	return true
@@ -73,8 +83,21 @@ func resume(slabs []*Slab) {
 	}
 }
 
-// drop makes a cached slab unreadable. An empty chunk is the next to be reused.
-func (c *cache) drop(s *Slab) {
+// add makes ch the newest chunk. The mutex of its pool must be held.
+func (c *Cache) add(ch *chunk) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ch.cached = &cached{until: time.Now().Add(cacheTimeout), element: c.chunks.PushBack(ch)}
+	ch.pool().cachedBytes.Add(ChunkSize)
+}
+
+// drop makes a cached slab unreadable, unless it has been recycled since the given generation. An empty chunk is the next to be reused.
+func (c *Cache) drop(s *Slab, generation uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.Readable(generation) {
+		return
+	}
 	s.state.Add(1 << 32)
 	if s.chunk.used--; s.chunk.used == 0 {
 		s.chunk.cached.until = time.Now().Add(emptyTimeout)
@@ -82,12 +105,29 @@ func (c *cache) drop(s *Slab) {
 	}
 }
 
+// expire makes the chunks of a pool the next to be removed by trim.
+func (c *Cache) expire(p *Pool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.chunks.Front(); e != nil; {
+		next := e.Next()
+		if ch := e.Value.(*chunk); ch.pool() == p {
+			ch.cached.until = time.Time{}
+			c.chunks.MoveToFront(e)
+		}
+		e = next
+	}
+}
+
 // takeFirst removes the first chunk, as long as there is one that is due, until it finds one without a reader. The caller
 // owns the mapping of that chunk.
-func (c *cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
+func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for e := c.chunks.Front(); e != nil && due(e.Value.(*chunk)); e = c.chunks.Front() {
 		ch := c.chunks.Remove(e).(*chunk)
 		ch.cached.element = nil
+		ch.pool().cachedBytes.Add(-ChunkSize)
 		for _, s := range ch.slabs {
 			s.state.Add(1 << 32)
 		}
@@ -99,19 +139,15 @@ func (c *cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 }
 
 // takeSurplus returns memory for new data, unless the cache may grow instead.
-func (c *cache) takeSurplus() (_ mapping, ok bool) {
+func (c *Cache) takeSurplus() (_ mapping, ok bool) {
 	return c.takeFirst(func(ch *chunk) bool { return ch.used == 0 || c.bytes() > c.limit })
 }
 
-// trimCache unmaps the chunks that are too old or too many. Appends go on meanwhile.
-func (p *Pool) trimCache(now time.Time) {
-	due := func(ch *chunk) bool {
-		return p.cache.bytes() > p.cache.limit || !now.Before(ch.cached.until)
-	}
+// trim unmaps the chunks that are too old or too many. Appends go on meanwhile.
+func (c *Cache) trim(now time.Time) {
+	due := func(ch *chunk) bool { return c.bytes() > c.limit || !now.Before(ch.cached.until) }
 	for {
-		p.mu.Lock()
-		m, ok := p.cache.takeFirst(due)
-		p.mu.Unlock()
+		m, ok := c.takeFirst(due)
 		if !ok {
 			return
 		}
@@ -119,20 +155,21 @@ func (p *Pool) trimCache(now time.Time) {
 	}
 }
 
-// LimitCache changes the size of the cache, if the pool was created with one. It returns when the oldest
-// chunks beyond that size are unmapped, except for those that readers hold.
-func (p *Pool) LimitCache(bytes int64) {
-	p.mu.Lock()
-	if p.hasCache {
-		p.cache.limit = bytes
-	}
-	p.mu.Unlock()
-	p.trimCache(time.Now())
+// SetLimit changes the size of the cache. It returns when the oldest chunks beyond that size are unmapped, except for those
+// that readers hold. It never waits for a disk.
+func (c *Cache) SetLimit(bytes int64) {
+	c.mu.Lock()
+	c.limit = bytes
+	c.mu.Unlock()
+	c.trim(time.Now())
 }
 
-// CachedBytes returns the memory that the cache has now.
-func (p *Pool) CachedBytes() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.cache.bytes()
+// Size returns the memory that the cache has now, and the size to which it may grow.
+func (c *Cache) Size() (bytes, limit int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes(), c.limit
 }
+
+// CachedBytes returns the part of the cache that holds the data of this pool.
+func (p *Pool) CachedBytes() int64 { return p.cachedBytes.Load() }

@@ -63,7 +63,7 @@ func countReadable(t *testing.T, all []stored) (n int) {
 }
 
 func withCache(t *testing.T, chunks int64) *Pool {
-	p := NewWithCache(2*ChunkSize, chunks*ChunkSize)
+	p := NewWithCache(2*ChunkSize, NewCache(chunks*ChunkSize))
 	t.Cleanup(p.Close)
 	return p
 }
@@ -89,6 +89,46 @@ func TestTheCacheKeepsTheNewestDataBeyondTheBudget(t *testing.T) {
 	}
 }
 
+func TestNewDataOfOnePoolDisplacesOldDataOfAnother(t *testing.T) {
+	idle := withCache(t, 8)
+	busy := NewWithCache(2*ChunkSize, idle.cache)
+	old := store(t, idle, Large, 10*ChunkSize)
+	recent := store(t, busy, Large, 8*ChunkSize)
+	wantReadable(t, busy, recent)
+	if idle.CachedBytes() != 2*ChunkSize || busy.CachedBytes() != 6*ChunkSize {
+		t.Errorf("the idle pool has %+v, and the busy one %+v", idle.Stats(), busy.Stats())
+	}
+
+	busy.Close()
+	wantReadable(t, idle, old[12:])
+	if size, _ := idle.cache.Size(); size != 2*ChunkSize {
+		t.Errorf("the cache has %d bytes after one pool has closed", size)
+	}
+}
+
+func TestPoolsThatShareACacheGiveReadersRightBytesOrNone(t *testing.T) {
+	cache := NewCache(4 * ChunkSize)
+	var pools sync.WaitGroup
+	for c := range classes {
+		pools.Go(func() {
+			p := NewWithCache(2*ChunkSize, cache)
+			defer p.Close()
+			for range 4 {
+				for i, s := range store(t, p, c, 4*ChunkSize) {
+					s.readable(t)
+					if i%3 == 0 {
+						p.Drop(s.Slab, s.generation)
+					}
+				}
+			}
+		})
+	}
+	pools.Wait()
+	if size, _ := cache.Size(); size != 0 || cache.lent.Load() != 0 {
+		t.Errorf("%d bytes are cached and %d lent after all pools have closed", size, cache.lent.Load())
+	}
+}
+
 func TestOtherDataNeitherEntersNorEvictsTheCache(t *testing.T) {
 	p := withCache(t, 4)
 	cached := store(t, p, Large, 4*ChunkSize)
@@ -111,7 +151,7 @@ func TestReadersGetRightBytesOrNoneWhileTheCacheChanges(t *testing.T) {
 			})
 		}
 		for chunks := int64(8); chunks > 0; chunks-- {
-			p.LimitCache(chunks * ChunkSize)
+			p.cache.SetLimit(chunks * ChunkSize)
 			store(t, p, c, ChunkSize)
 		}
 		readers.Wait()
@@ -150,17 +190,17 @@ func TestReadersHoldOnlyAPartOfTheCache(t *testing.T) {
 func TestALowerLimitFreesTheOldestDataAtOnce(t *testing.T) {
 	p := withCache(t, 8)
 	all := store(t, p, Large, 10*ChunkSize)
-	p.LimitCache(2 * ChunkSize)
+	p.cache.SetLimit(2 * ChunkSize)
 	wantReadable(t, p, all[12:])
 	if n := countReadable(t, all[:12]); n != 0 || p.CachedBytes() != 2*ChunkSize {
 		t.Errorf("%d old slabs are readable: %+v", n, p.Stats())
 	}
-	p.LimitCache(0)
+	p.cache.SetLimit(0)
 	store(t, p, Large, 4*ChunkSize)
 	if p.CachedBytes() != 0 {
 		t.Errorf("with a limit of 0: %+v", p.Stats())
 	}
-	p.LimitCache(9 * ChunkSize)
+	p.cache.SetLimit(9 * ChunkSize)
 	store(t, p, Large, 12*ChunkSize)
 	if p.CachedBytes() != 9*ChunkSize {
 		t.Errorf("with a limit above the first size: %+v", p.Stats())
@@ -201,7 +241,7 @@ func TestTheMemoryOfDroppedDataIsReturnedSoon(t *testing.T) {
 	for _, s := range all[4:12] {
 		p.Drop(s.Slab, s.generation)
 	}
-	p.trimCache(time.Now().Add(emptyTimeout))
+	p.cache.trim(time.Now().Add(emptyTimeout))
 	wantReadable(t, p, all[:4])
 	if got := p.CachedBytes(); got != 2*ChunkSize {
 		t.Errorf("the cache has %d bytes", got)
@@ -219,7 +259,7 @@ func TestDataBesideTheSlabOfAnIdleLogIsKept_Long(t *testing.T) {
 
 func storeBesideIdleSlab(t *testing.T, cacheChunks int) {
 	for c := range classes {
-		p := NewWithCache(16*ChunkSize, int64(cacheChunks)*ChunkSize)
+		p := NewWithCache(16*ChunkSize, NewCache(int64(cacheChunks)*ChunkSize))
 		idle := p.GetCacheable(c)
 		all := store(t, p, c, cacheChunks*ChunkSize)
 		wantReadable(t, p, all)

@@ -53,6 +53,8 @@ type chunk struct {
 	cached *cached // set when the chunk moves to the cache, from which only its mapping returns
 }
 
+func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }
+
 // mapChunk adds a chunk to the budget and carves it into free slabs of kind k. It reports whether there was memory.
 func (p *Pool) mapChunk(k kind) bool {
 	m, ok := p.cache.takeSurplus()

@@ -33,11 +33,11 @@
 // oldest parked slab is in such a chunk, the whole chunk moves to the cache without a copy (cache.go). All logs thus keep
 // the same span of time, and reads neither add to the cache nor reorder it.
 //
-// The owner of the pool adapts the cache to the machine's memory with LimitCache. A chunk leaves the cache a minute after
-// its data is dropped, after 15 minutes, or when the cache is full. So that slow readers cannot keep it from shrinking, a small
+// The pools of a node share one [Cache], which its owner adapts to the machine's memory with SetLimit. A chunk leaves the cache a minute
+// after its data is dropped, after 15 minutes, or when the cache is full. So that slow readers cannot keep it from shrinking, a small
 // read gets a copy, and all readers together hold at most LendableBytes (read.go).
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. The pool's mutex is last in the lock order.
+// All methods may be called from any goroutine. The pool's mutex and then the cache's are last in the lock order.
 package slab

@@ -25,9 +25,9 @@ type Stats struct {
 	Evictions int64 // number of evicted slabs
 	Refused   int64 // number of Gets that returned nil
 
-	Cached     int64 // the size of the cache, which is not part of Mapped
-	CacheRead  int64 // read from the cache
-	CacheLimit int64 // the size that it may have now
+	Cached     int64 // the pool's part of the cache, which is not part of Mapped
+	CacheRead  int64 // read from that part
+	CacheLimit int64 // the size that the whole cache may have now
 }
 
 type list struct{ wait.List[Slab, *Slab] }
@@ -38,8 +38,9 @@ type Pool struct {
 	working int64 // the part of the budget for unwritten data; the rest is for readers
 	limit   int64 // the budget plus the permitted overcommit
 
-	hasCache bool
-	lendable int64 // the limit of cache.lent; 0 without a cache
+	cache       *Cache
+	cachedBytes atomic.Int64 // the pool's part of the cache
+	cacheRead   atomic.Int64 // bytes that readers were given from that part
 
 	// heldByReaders is set while readers hold so much memory that appends may find none.
 	heldByReaders atomic.Bool
@@ -57,23 +58,19 @@ type Pool struct {
 	evictions   int64
 	refused     int64
 	closed      bool
-	cache       cache
 
 	minFree      int64 // lowest amount of free mapped memory since minFreeSince
 	minFreeSince time.Time
 }
 
 // New creates a pool with the given budget in bytes. No memory is mapped until the first Get.
-func New(budget int64) *Pool { return NewWithCache(budget, 0) }
+func New(budget int64) *Pool { return NewWithCache(budget, NewCache(0)) }
 
-// NewWithCache creates a pool that keeps up to cacheBytes of older data beyond its budget.
-func NewWithCache(budget, cacheBytes int64) *Pool {
+// NewWithCache creates a pool that moves older data to the cache, which other pools may share.
+func NewWithCache(budget int64, cache *Cache) *Pool {
 	budget = max(budget, 2*ChunkSize)
 	working := min(budget, workingBytes)
-	return &Pool{
-		budget: budget, working: working, limit: budget + max(working/4, ChunkSize),
-		lendable: LendableBytes(cacheBytes), hasCache: cacheBytes > 0, cache: cache{limit: cacheBytes},
-	}
+	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize), cache: cache}
 }
 
 // workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
@@ -84,7 +81,7 @@ const workingBytes = 256 << 20
 func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false), p.limit) }
 
 // GetCacheable is like Get, for data that should move to the cache when it would be evicted.
-func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.hasCache), p.limit) }
+func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.cache.enabled()), p.limit) }
 
 // GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for logs that the broker cannot work without.
 func (p *Pool) GetUrgent(c Class) *Slab { return p.get(kindOf(c, false), p.limit+urgentBytes) }
@@ -295,7 +292,7 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 	switch {
 	case !s.Readable(generation):
 	case s.chunk.cached != nil:
-		p.cache.drop(s)
+		p.cache.drop(s, generation)
 	case s.parked:
 		p.unpark(s)
 		p.dropLocked(s)
@@ -332,7 +329,7 @@ func (p *Pool) trim(now time.Time, idle time.Duration) {
 	p.trimParked(now, idle)
 	p.trimFree(now, idle)
 	p.mu.Unlock()
-	p.trimCache(now)
+	p.cache.trim(now)
 }
 
 func (p *Pool) trimParked(now time.Time, idle time.Duration) {
@@ -386,7 +383,7 @@ func (p *Pool) unmapFree(bytes int64) {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
-	p.cache.limit = 0
+	p.cache.expire(p)
 	for s := p.oldest.First; s != nil; s = p.oldest.First {
 		p.unpark(s)
 		p.dropLocked(s)
@@ -397,11 +394,12 @@ func (p *Pool) Close() {
 
 // Stats returns a snapshot of the pool's counters.
 func (p *Pool) Stats() Stats {
+	_, cacheLimit := p.cache.Size()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return Stats{
 		Budget: p.budget, Mapped: p.mapped, InUse: p.inUse, Parked: p.parked,
 		Evictions: p.evictions, Refused: p.refused,
-		Cached: p.cache.bytes(), CacheLimit: p.cache.limit, CacheRead: p.cache.read.Load(),
+		Cached: p.cachedBytes.Load(), CacheLimit: cacheLimit, CacheRead: p.cacheRead.Load(),
 	}
 }

@@ -66,7 +66,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 		s.releaseCached()
 		return nil, nil, false
 	}
-	s.pool.cache.read.Add(int64(to - from))
+	s.pool.cacheRead.Add(int64(to - from))
 	return s.mem[from:to:to], (*lentSlab)(s), true
 }
 
@@ -88,7 +88,7 @@ func (s *Slab) Copy(dst []byte, generation uint32, from int) bool {
 		defer s.Release()
 	case inCache:
 		defer s.releaseCached()
-		s.pool.cache.read.Add(int64(len(dst)))
+		s.pool.cacheRead.Add(int64(len(dst)))
 	}
 	copy(dst, s.mem[from:])
 	return true
@@ -119,26 +119,36 @@ func (s *Slab) acquire(generation uint32) access {
 	switch {
 	case s.TryRetain(generation): // moveToCache has given up
 		return retained
-	case s.Readable(generation) && s.chunk.cached != nil:
-		s.chunk.cached.readers++
+	case s.chunk.cached != nil && s.retainCached(generation):
 		return inCache
 	}
 	return recycled
 }
 
+// retainCached begins a read of a cached slab. It reports false if the slab has been recycled since the given generation.
+func (s *Slab) retainCached(generation uint32) bool {
+	s.pool.cache.mu.Lock()
+	defer s.pool.cache.mu.Unlock()
+	if !s.Readable(generation) {
+		return false
+	}
+	s.chunk.cached.readers++
+	return true
+}
+
 // releaseCached ends a read of a cached slab.
 func (s *Slab) releaseCached() {
-	s.pool.mu.Lock()
+	s.pool.cache.mu.Lock()
 	c := s.chunk.cached
 	c.readers--
 	last := c.readers == 0 && c.element == nil
-	s.pool.mu.Unlock()
+	s.pool.cache.mu.Unlock()
 	if last {
 		s.chunk.unmap()
 	}
 }
 
-// LendableBytes returns how much memory the readers of a cache of the given size may hold. LimitCache cannot free it.
+// LendableBytes returns how much memory the readers of a cache of the given size may hold. Cache.SetLimit cannot free it.
 func LendableBytes(cacheBytes int64) int64 {
 	if cacheBytes == 0 {
 		return 0
@@ -148,7 +158,7 @@ func LendableBytes(cacheBytes int64) int64 {
 
 // lend reserves n bytes for a reader of the cache, and reports whether they were available.
 func (p *Pool) lend(n int) bool {
-	if p.cache.lent.Add(int64(n)) <= p.lendable {
+	if p.cache.lent.Add(int64(n)) <= p.cache.lendable {
 		return true
 	}
 	p.cache.lent.Add(-int64(n))
@@ -156,4 +166,4 @@ func (p *Pool) lend(n int) bool {
 }
 
 // CacheHeldByReaders reports whether readers hold so much of the cache that others may have to read the files.
-func (p *Pool) CacheHeldByReaders() bool { return p.cache.lent.Load() > p.lendable/4*3 }
+func (p *Pool) CacheHeldByReaders() bool { return p.cache.lent.Load() > p.cache.lendable/4*3 }

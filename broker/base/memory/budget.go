@@ -19,7 +19,7 @@ import (
 // unless the memory limit is too small for them.
 type Budget struct {
 	Slabs        int64 // log.slab.bytes of each log dir
-	Cache        int64 // each log dir's share of log.cache.bytes; SizeCaches adapts it to the other shares and the available memory
+	Cache        int64 // log.cache.bytes, for all log dirs; SizeCache adapts it to the available memory
 	Dedupe       int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
 	Input        int64 // unanswered requests
 	Output       int64 // unsent responses, excluding record data
@@ -78,7 +78,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 	dirs := int64(len(c.LogDirs))
 	m := Budget{
 		Slabs:  c.SlabBytes,
-		Cache:  max(c.CacheBytes, 0) / max(dirs, 1),
+		Cache:  max(c.CacheBytes, 0),
 		Dedupe: math.MaxInt64,
 		Output: maxOutputBytes,
 		Frame:  int64(c.SocketRequestMaxBytes),
@@ -98,7 +98,7 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 	}
 	if limit > 0 {
 		m.Slabs = min(m.Slabs, max(min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs, 2*slab.ChunkSize))
-		m.Cache = cacheBytes(c.CacheBytes, limit, m.Slabs*dirs) / dirs
+		m.Cache = cacheBytes(c.CacheBytes, limit, m.Slabs)
 		m.Dedupe = limit / 16
 		m.Output = min(m.Output, limit/16)
 		m.Queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
@@ -129,8 +129,9 @@ func NewBudget(c *config.Broker, limit int64) Budget {
 // maxDefaultCacheBytes bounds the default size of the cache, each 2 MiB of which may need one of the process's memory maps.
 const maxDefaultCacheBytes = 32 << 30
 
-// cacheBytes sizes the caches from the memory that the slabs and the heap usually leave unused. A configured size is
-// reduced to three quarters of that.
+// cacheBytes sizes the cache from the memory that the heap and the slabs of one log dir usually leave unused. A configured size is
+// reduced to three quarters of that. Further log dirs do not lower the size, because they may be idle. If they do use their slabs
+// and memory gets short, SizeCache shrinks the cache.
 func cacheBytes(configured, limit, slabs int64) int64 {
 	spare := max(limit-max(nonSlabBytes, slabs+nonSlabBytes*3/4), 0)
 	if configured < 0 {
@@ -156,11 +157,11 @@ func (m *Budget) CallWindow(otherBrokers func() int) call.Window {
 }
 
 // DescribeCache tells an operator how much the resident memory may grow by the cache.
-func (m *Budget) DescribeCache(c *config.Broker) string {
+func (m *Budget) DescribeCache() string {
 	if m.Cache == 0 {
 		return "none; consumers that are behind read the disk (log.cache.bytes)"
 	}
-	return fmt.Sprintf("up to %d MiB of resident memory for consumers that are behind (log.cache.bytes)", m.Cache*int64(len(c.LogDirs))>>20)
+	return fmt.Sprintf("up to %d MiB of resident memory for consumers that are behind (log.cache.bytes)", m.Cache>>20)
 }
 
 // programBytes is the resident part of the executable, which Go's memory limit does not count.
@@ -174,7 +175,7 @@ const programBytes = 40 << 20
 func LimitHeap(c *config.Broker, limit int64) {
 	m, dirs := NewBudget(c, limit), len(c.LogDirs)
 	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
-	others := (m.Slabs/4*5+slab.LendableBytes(m.Cache))*int64(dirs) + programBytes + limit/8
+	others := m.Slabs/4*5*int64(dirs) + slab.LendableBytes(m.Cache) + programBytes + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))
 }
 

@@ -24,44 +24,34 @@ const (
 	// Bounds of the time between two samples.
 	minSampleInterval = 25 * time.Millisecond
 	maxSampleInterval = time.Second
-	// smallCacheBytes is the size below which the caches are not worth waking an idle node more often.
+	// smallCacheBytes is the size below which the cache is not worth waking an idle node more often.
 	smallCacheBytes = 128 << 20
 	// growthDivisor is the part of the memory beyond the reserve that a node may take until its next sample.
 	growthDivisor = 3
 )
 
-// Cache is the cache of one log dir; see segment.Dir.
+// Cache is the cache that the log dirs share; see slab.Cache.
 type Cache interface {
-	CachedBytes() int64
-	LimitCache(bytes int64)
+	Size() (bytes, limit int64)
+	SetLimit(bytes int64)
 }
 
-// SizeCaches adapts the caches to the available memory until ctx ends. Each cache has a share of the given bytes, and may also
-// use what the others leave of theirs.
-func SizeCaches[C Cache](ctx context.Context, caches []C, share int64) {
+// SizeCache adapts the cache to the available memory until ctx ends. The cache never gets more than maxBytes.
+func SizeCache(ctx context.Context, cache Cache, maxBytes int64) {
 	s := findSystem("/")
-	for wait.Sleep(ctx.Done(), roundDown(resize(caches, share, s.supplies()))) {
+	for wait.Sleep(ctx.Done(), roundDown(resize(cache, maxBytes, s.supplies()))) {
 	}
 }
 
-// resize sets the limit of each cache, and returns the time until the next sample.
-func resize[C Cache](caches []C, share int64, supplies []supply) time.Duration {
+// resize sets the limit of the cache, and returns the time until the next sample.
+func resize(cache Cache, maxBytes int64, supplies []supply) time.Duration {
 	spare, available := spareBytes(supplies)
-	sizes, total := make([]int64, len(caches)), int64(0)
-	for i, c := range caches {
-		sizes[i] = c.CachedBytes()
-		total += sizes[i]
+	if spare > 0 {
+		spare /= growthDivisor
 	}
-	for i, c := range caches {
-		ofOthers := total - sizes[i]
-		most := max(share, share*int64(len(caches))-ofOthers)
-		if spare > 0 {
-			c.LimitCache(min(most, sizes[i]+spare/growthDivisor/int64(len(caches))))
-		} else {
-			c.LimitCache(min(most, int64(float64(sizes[i])*float64(max(total+spare, 0))/float64(max(total, 1)))))
-		}
-	}
-	if total < smallCacheBytes {
+	size, _ := cache.Size()
+	cache.SetLimit(min(max(size+spare, 0), maxBytes))
+	if size < smallCacheBytes {
 		return maxSampleInterval
 	}
 	untilExhausted := time.Duration(float64(available) / fastestAllocation * float64(time.Second))

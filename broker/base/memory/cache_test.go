@@ -13,8 +13,8 @@ const gib = 1 << 30
 // fullCache always has as much data as its limit allows.
 type fullCache struct{ bytes, most int64 }
 
-func (c *fullCache) CachedBytes() int64     { return c.bytes }
-func (c *fullCache) LimitCache(bytes int64) { c.bytes = min(bytes, c.most) }
+func (c *fullCache) Size() (bytes, limit int64) { return c.bytes, c.bytes }
+func (c *fullCache) SetLimit(bytes int64)       { c.bytes = min(bytes, c.most) }
 
 func TestNodesOnOneMachineLeaveAReserveAndYieldToOtherPrograms(t *testing.T) {
 	nodes := []*fullCache{{most: 8 * gib}, {most: 8 * gib}, {most: 8 * gib}}
@@ -24,7 +24,7 @@ func TestNodesOnOneMachineLeaveAReserveAndYieldToOtherPrograms(t *testing.T) {
 	step := func(others int64) {
 		seen := []supply{machine(others)} // all sample at the same moment
 		for _, n := range nodes {
-			resize([]Cache{n}, 8*gib, seen)
+			resize(n, 8*gib, seen)
 		}
 	}
 	for range 20 {
@@ -42,13 +42,13 @@ func TestNodesOnOneMachineLeaveAReserveAndYieldToOtherPrograms(t *testing.T) {
 	}
 }
 
-func TestTheTightestLimitSizesTheCachesAndTheirSampling(t *testing.T) {
-	busy, empty := &fullCache{bytes: 3 * gib, most: 4 * gib}, &fullCache{most: 4 * gib}
-	interval := resize([]Cache{busy, empty}, 4*gib, []supply{{256 * gib, 200 * gib}, {8 * gib, gib}})
-	if busy.bytes != 2*gib || empty.bytes != 0 || interval > 100*time.Millisecond {
-		t.Errorf("caches of %d and %d MiB, sampled after %v", busy.bytes>>20, empty.bytes>>20, interval)
+func TestTheTightestLimitSizesTheCacheAndItsSampling(t *testing.T) {
+	busy := &fullCache{bytes: 3 * gib, most: 4 * gib}
+	interval := resize(busy, 4*gib, []supply{{256 * gib, 200 * gib}, {8 * gib, gib}})
+	if busy.bytes != 2*gib || interval > 100*time.Millisecond {
+		t.Errorf("a cache of %d MiB, sampled after %v", busy.bytes>>20, interval)
 	}
-	resize([]Cache{busy}, 4*gib, nil)
+	resize(busy, 4*gib, nil)
 	if busy.bytes != 0 {
 		t.Errorf("%d MiB are cached although the available memory is unknown", busy.bytes>>20)
 	}
@@ -67,19 +67,6 @@ func TestTheCacheTakesHalfOfTheMemoryBeyondOneGiB(t *testing.T) {
 		}
 		if w := b.Warnings(cfg.WithCeilings(b.Ceilings(cfg, 0))); (len(w) > 0) != (c.configured > c.want) {
 			t.Errorf("%+v: the warnings are %q", c, w)
-		}
-	}
-}
-
-func TestABusyLogDirUsesTheCacheThatTheOthersLeaveAndGivesItBack(t *testing.T) {
-	busy, other := &fullCache{most: 100 * gib}, &fullCache{}
-	for _, wants := range []int64{0, gib, 100 * gib} {
-		other.most = wants
-		for range 10 {
-			resize([]Cache{busy, other}, 2*gib, []supply{{256 * gib, 200 * gib}})
-		}
-		if want := min(wants, 2*gib); other.bytes != want || busy.bytes != 4*gib-want {
-			t.Errorf("if the other wants %d MiB, the caches have %d and %d MiB", wants>>20, busy.bytes>>20, other.bytes>>20)
 		}
 	}
 }

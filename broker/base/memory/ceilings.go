@@ -20,7 +20,7 @@ const maxBatchBytes = 500 << 20
 func (m *Budget) Ceilings(c *config.Broker, connections int) map[string]int64 {
 	ceilings := map[string]int64{
 		"log.slab.bytes":                    m.Slabs,
-		"log.cache.bytes":                   m.Cache * int64(len(c.LogDirs)),
+		"log.cache.bytes":                   m.Cache,
 		"log.cleaner.dedupe.buffer.size":    m.Dedupe,
 		"group.coordinator.max.bytes":       m.State.Groups,
 		"share.coordinator.state.max.bytes": m.State.ShareState,
@@ -49,8 +49,7 @@ func (m *Budget) Warnings(c *config.Broker) []string {
 	for _, name := range slices.Sorted(maps.Keys(m.Ceilings(c, 0))) {
 		most, _ := c.Ceiling(name)
 		noticed := c.IsSet(name) || name == "log.slab.bytes" || name == config.RequestMaxBytes
-		rounding := int64(len(c.LogDirs)) - 1 // of the cache's division among the dirs
-		if noticed && most < c.Configured(name)-rounding && name != config.MessageMaxBytes {
+		if noticed && most < c.Configured(name) && name != config.MessageMaxBytes {
 			to := fmt.Sprintf("%d MiB", most>>20)
 			if name == "max.connections" {
 				to = fmt.Sprintf("%d (as may the limit on open files)", most)

@@ -4,7 +4,7 @@
 // enforces it itself. Without a memory limit, the configured sizes apply. A feature that keeps state for clients adds a
 // field to [StateBudget].
 //
-// Only the caches of recent data have a size that changes. [SizeCaches] has one goroutine, which shrinks them when the
+// Only the cache of recent data has a size that changes. [SizeCache] has one goroutine, which shrinks it when the
 // machine or a cgroup is short of memory.
 //
 // A [Watch] has one goroutine, which samples the heap and the server's request memory. Any goroutine may read its result.

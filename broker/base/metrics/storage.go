@@ -79,7 +79,7 @@ func Storage(dirs []*segment.Dir, lost []string) []Metric {
 		row("slab_used_bytes", "Bytes of slab memory in use.", Gauge, func(d *segment.Dir) int64 { return d.SlabStats().InUse }),
 		row("cache_bytes", "Bytes of memory that keep records for consumers that are behind.", Gauge, func(d *segment.Dir) int64 { return d.SlabStats().Cached }),
 		row("cache_read_bytes_total", "Bytes read from that cache.", Counter, func(d *segment.Dir) int64 { return d.SlabStats().CacheRead }),
-		row("cache_limit_bytes", "The size to which that cache may grow now. It falls when memory is short.", Gauge, func(d *segment.Dir) int64 { return d.SlabStats().CacheLimit }),
+		row("cache_limit_bytes", "The size to which that cache may grow now. It falls when memory is short. The log dirs share the cache, so all report the same value.", Gauge, func(d *segment.Dir) int64 { return d.SlabStats().CacheLimit }),
 		row("slab_refused_total", "Appends delayed or refused for lack of slab memory.", Counter, func(d *segment.Dir) int64 { return d.SlabStats().Refused }),
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/node/replica"
 	"millrace/segment"
+	"millrace/segment/slab"
 	"millrace/segment/vfs"
 )
 
@@ -35,6 +36,7 @@ type Dirs struct {
 	Opened   []*segment.Dir // includes those that have failed since
 	Lost     []Lost
 	Metadata *segment.Dir // the member of Opened that holds the metadata log
+	Cache    *slab.Cache  // recent records of all log dirs
 
 	opts         Options
 	log          *slog.Logger

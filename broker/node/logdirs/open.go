@@ -16,6 +16,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/slab"
 )
 
 // Open opens the log dirs under one cluster ID. paths is the result of distinctDirs: from here on a dir is known by its
@@ -28,6 +29,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFi
 	if s.opts.Now != nil {
 		now = s.opts.Now
 	}
+	s.Cache = slab.NewCache(s.opts.Memory.Cache)
 	devices := segment.Devices(paths)
 	for i, path := range paths {
 		d, err := segment.OpenDir(segment.DirOptions{
@@ -40,7 +42,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string, sideFi
 			JournalBytes:           s.config.JournalBytes,
 			CopierBytes:            copierBytes(process.CPULimit("/") / float64(len(paths))),
 			SlabBytes:              s.opts.Memory.Slabs,
-			CacheBytes:             s.opts.Memory.Cache,
+			Cache:                  s.Cache,
 			ProducerBudget:         s.opts.Memory.State.Producers,
 			MaxSegments:            s.opts.Memory.State.Segments / int64(len(paths)),
 			Now:                    now,

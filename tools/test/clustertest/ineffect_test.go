@@ -167,7 +167,7 @@ func appliedByStorage(b *broker.Broker, im *meta.Image) applied {
 		"metadata.log.dir":                              orSpecial(metadata, metadata == dir.Path, ""),
 		"cordoned.log.dirs":                             im.Config.Cordoned,
 		"log.slab.bytes":                                fieldAt(b, "dirs.Opened.0.pool.budget"),
-		"log.cache.bytes":                               dir.CacheBytes,
+		"log.cache.bytes":                               fieldAt(b, "memory.Cache"),
 		"log.journal.file.bytes":                        dir.JournalBytes,
 		"log.engine":                                    dir.Engine,
 		"log.io":                                        dir.IO,
