@@ -195,7 +195,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Queue: d.Device().deletions, Logger: d.log,
-		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
+		AppendedBytes: d.stats.AppendedBytes.Load, OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
 	d.stalls.worker = newWorker()
 	go d.stalls.run(d)
 	d.fileWorker = startWorkQueue(func(job func()) {

@@ -30,6 +30,8 @@ type Options struct {
 	FS     vfs.FS
 	Queue  *iosched.Queue
 	Logger *slog.Logger
+	// AppendedBytes returns the number of bytes that were appended to the log dir so far. Deletion keeps pace with it.
+	AppendedBytes func() int64
 	// OwnsFile reports whether a file name is one of the caller's. When a scheduled path is a symbolic link to a
 	// directory, only such files are deleted from that directory, which may be the root of a disk or hold other data.
 	OwnsFile func(name string) bool
@@ -43,6 +45,8 @@ type Deleter struct {
 	quit chan struct{}
 	wake chan struct{} // capacity 1
 	done chan struct{}
+
+	appendedAtStep int64 // Options.AppendedBytes at the last truncation, or when the goroutine woke up; only that goroutine uses it
 
 	mu        sync.Mutex
 	expedited atomic.Bool // ignore delays and the scheduler; written under mu
@@ -124,6 +128,7 @@ func (d *Deleter) run() {
 		case <-d.wake:
 		case <-timer.C:
 		}
+		d.appendedAtStep = d.opts.AppendedBytes()
 		for j := d.dueJob(); j != nil; j = d.dueJob() {
 			if d.runJob(j) != nil {
 				return

@@ -83,7 +83,40 @@ func TestOnlyUnusedFilesAreTruncatedBeforeUnlinking(t *testing.T) {
 
 // stopped returns a Deleter without its goroutine, for the test to drive.
 func stopped() *Deleter {
-	return &Deleter{opts: Options{Queue: new(iosched.Scheduler).NewQueue(), FS: vfs.OS{}, Logger: slog.New(slog.DiscardHandler)}}
+	return &Deleter{opts: Options{
+		Queue: new(iosched.Scheduler).NewQueue(), FS: vfs.OS{}, Logger: slog.New(slog.DiscardHandler), AppendedBytes: func() int64 { return 0 },
+	}}
+}
+
+// appendsMeanwhile is a file system on which a fixed number of bytes is appended during each truncation.
+type appendsMeanwhile struct {
+	vfs.OS
+	bytesPerStep, steps int64
+}
+
+func (a *appendsMeanwhile) Truncate(fd int, size int64) error {
+	a.steps++
+	return a.OS.Truncate(fd, size)
+}
+
+func (a *appendsMeanwhile) appended() int64 { return a.steps * a.bytesPerStep }
+
+func TestDeletionOutpacesAppendsAndKeepsSmallStepsUnderALightLoad(t *testing.T) {
+	const size = 100 * StepBytes
+	for _, bytesPerStep := range []int64{4096, StepBytes, 5 * StepBytes} {
+		path := filepath.Join(t.TempDir(), "segment")
+		if err := errors.Join(os.WriteFile(path, nil, 0o644), os.Truncate(path, size)); err != nil {
+			t.Fatal(err)
+		}
+		d, disk := stopped(), &appendsMeanwhile{bytesPerStep: bytesPerStep}
+		d.opts.FS, d.opts.AppendedBytes = disk, disk.appended
+		if err := d.truncateGradually(path, size); err != nil {
+			t.Fatal(err)
+		}
+		if disk.appended() > size*2/3 || bytesPerStep < StepBytes && disk.steps != size/StepBytes {
+			t.Errorf("%d steps have freed %d bytes while %d were appended", disk.steps, size, disk.appended())
+		}
+	}
 }
 
 // The kernel zeroes the truncated part of a huge page, even if a socket or a pipe still has to send it.
@@ -147,7 +180,9 @@ func TestARemovalThatLacksDescriptorsIsRetriedAfterAPauseEvenOnAFullDisk(t *test
 	path := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		disk, began := &failingFS{failures: 3, removed: make(chan string, 1)}, time.Now()
-		d := Start(Options{Queue: new(iosched.Scheduler).NewQueue(), FS: disk, Logger: slog.New(slog.DiscardHandler), OnExpedited: func() {}})
+		o := stopped().opts
+		o.FS, o.OnExpedited = disk, func() {}
+		d := Start(o)
 		defer d.Close()
 		d.Schedule(time.Hour, path)
 		d.Expedite()

@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// StepBytes is how much is truncated at a time. It must be a multiple of the largest folio of the page cache: the
+	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the largest folio of the page cache: the
 	// kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
 	StepBytes = 2 << 20
+	// paceFactor is how many times faster than appends deletion is at least. The surplus works off a backlog.
+	paceFactor = 2
 	// maxPageBytes is the largest page size with which no folio is larger than StepBytes.
 	maxPageBytes = 4096
 	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
@@ -67,12 +69,20 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 		return errInUse
 	}
 	for size > 0 && err == nil && !d.expedited.Load() {
-		size = (size - 1) &^ (StepBytes - 1)
+		size = max(size-1-d.owedBytes(), 0) &^ (StepBytes - 1)
 		if closed := d.step(func() { err = d.opts.FS.Truncate(fd, size) }); closed != nil {
 			return closed
 		}
 	}
 	return nil
+}
+
+// owedBytes returns how much the next step must free at least, so that deletion outpaces the appends since the last step. A disk that
+// writes a gigabyte in a second would otherwise fill faster than steps of StepBytes can free it. Under a light load, the result is small.
+func (d *Deleter) owedBytes() int64 {
+	before := d.appendedAtStep
+	d.appendedAtStep = d.opts.AppendedBytes()
+	return paceFactor * (d.appendedAtStep - before)
 }
 
 // onlyDescriptor reports whether fd, which is open for writing, is the only open descriptor of its file. The kernel
