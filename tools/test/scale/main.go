@@ -102,7 +102,12 @@ func (s scenario) runIn(ctx context.Context, o options, dir string) (err error) 
 	ctx, cancel := context.WithTimeout(ctx, scenarioLimit)
 	defer cancel()
 	c := &cluster{options: o}
-	if c.Cluster, err = rig.NewCluster(o.Binary, dir, s.nodes, s.settings); err != nil {
+	settings := s.settings
+	if slices.Contains(settings, noCache) {
+		// These scenarios bound the memory of a node that has 256 MiB of slabs, and the config is per log dir.
+		settings = append(slices.Clone(settings), fmt.Sprint("log.slab.bytes=", (256<<20)/o.logDirs))
+	}
+	if c.Cluster, err = rig.NewCluster(o.Binary, dir, s.nodes, settings); err != nil {
 		return err
 	}
 	if s.memory > 0 {
@@ -167,6 +172,8 @@ func (c *cluster) timed(what string, target time.Duration, f func() error) error
 // checkResources fails if a node has ever had more resident memory than the limit, or has too many open files.
 func (c *cluster) checkResources(limitBytes int64) error {
 	const filesLimit = 20_000
+	const logDirBytes = 8e6 // the fixed memory of each further log dir, as docs/sizing.md gives it
+	limitBytes += int64(c.logDirs-1) * logDirBytes
 	var peakBytes, files int64
 	for _, n := range c.Nodes {
 		usage, usageErr := proc.Of(n.PID())
