@@ -6,6 +6,7 @@ func clusterCommand() *cobra.Command {
 	return parent("cluster", "Check, repair, grow and shrink the cluster",
 		"  millrace cluster status",
 		clusterStatusCommand(),
+		clusterCanStopCommand(),
 		clusterVoterCommand(),
 		clusterBalanceCommand(),
 		clusterDrainCommand(),

@@ -205,3 +205,24 @@ func TestListsWarnOfPartitionsThatAreOfflineWhileAllBrokersRun(t *testing.T) {
 		tr.wantOutput("", line, 0, "WARNING: partition orders-0 is offline")
 	}
 }
+
+func TestClusterCanStop(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	tr := newTranscript(t, c.Node(1).Addr)
+	c.CreateTopic("orders", [][]int32{{1, 2, 3}, {2, 3, 1}})
+	c.CreateTopic("pair", [][]int32{{1, 2}})
+	c.CreateTopic("strict", [][]int32{{2, 3}}, "min.insync.replicas", "2")
+	c.CreateTopic("single", [][]int32{{3}})
+	tr.await("topic list", "single")
+	tr.run("cluster can-stop 1")
+	tr.run("cluster can-stop 3 --wait 1h")
+	tr.run("cluster can-stop 3 --accept-outage --json")
+	tr.run("cluster can-stop 7")
+
+	c.Stop(c.Node(3))
+	tr.await("cluster status", "voter 3 is not in contact")
+	tr.run("cluster can-stop 1 --accept-outage")
+	c.Start(c.Node(3))
+	tr.run("cluster can-stop 1 --wait 1m")
+}
