@@ -170,7 +170,7 @@ func checkReadAhead(a pagecache.ReadAhead) Finding {
 		return passed(check, fmt.Sprintf("%d KiB", a.KiB))
 	}
 	device := filepath.Base(filepath.Dir(filepath.Dir(a.Setting)))
-	return warning(check, fmt.Sprintf("a read-ahead of %d KiB on %s lets consumers of old data delay producers", a.KiB, device),
+	return mistuned(check, fmt.Sprintf("a read-ahead of %d KiB on %s lets consumers of old data delay producers", a.KiB, device),
 		"echo 1024 | sudo tee "+a.Setting,
 		fmt.Sprintf(`echo 'ACTION=="add|change", KERNEL=="%s", ATTR{queue/read_ahead_kb}="1024"' | sudo tee -a /etc/udev/rules.d/60-read-ahead.rules`, device))
 }

@@ -24,6 +24,8 @@ type Finding struct {
 	Detail   string   `json:"detail"`
 	// Fix holds shell commands, and comments that start with "#". It is empty if Severity is OK or Unknown.
 	Fix []string `json:"fix,omitempty"`
+	// Automatic means that a script may run Fix as it is. Such a fix changes only a setting of the kernel, and makes the check pass.
+	Automatic bool `json:"automatic,omitempty"`
 }
 
 // Options configures Run.
@@ -73,6 +75,13 @@ func unknown(check, detail string) Finding {
 
 func warning(check, detail string, fix ...string) Finding {
 	return Finding{Check: check, Severity: Warning, Detail: detail, Fix: fix}
+}
+
+// mistuned returns a warning with an automatic fix.
+func mistuned(check, detail string, fix ...string) Finding {
+	f := warning(check, detail, fix...)
+	f.Automatic = true
+	return f
 }
 
 func problem(check, detail string, fix ...string) Finding {

@@ -169,7 +169,7 @@ func (h host) checkOpenFiles() Finding {
 func (h host) checkMemoryMaps() Finding {
 	const check, name = "memory maps", "vm.max_map_count"
 	if n, ok := h.sysctls[name]; ok && n < minMemoryMaps {
-		return warning(check, fmt.Sprintf("the memory map limit of %d is low for many partitions", n), setSysctl(name, 1048576))
+		return mistuned(check, fmt.Sprintf("the memory map limit of %d is low for many partitions", n), setSysctl(name, 1048576))
 	}
 	return h.sysctl(check, name)
 }
@@ -177,7 +177,7 @@ func (h host) checkMemoryMaps() Finding {
 func (h host) checkBacklog() Finding {
 	const check, name = "listen backlog", "net.core.somaxconn"
 	if n, ok := h.sysctls[name]; ok && n < minBacklog {
-		return warning(check, fmt.Sprintf("a backlog of %d drops connections when many clients reconnect at once", n), setSysctl(name, 4096))
+		return mistuned(check, fmt.Sprintf("a backlog of %d drops connections when many clients reconnect at once", n), setSysctl(name, 4096))
 	}
 	return h.sysctl(check, name)
 }
@@ -188,7 +188,7 @@ func (h host) checkSwap() Finding {
 	case !h.swap:
 		return passed(check, "none")
 	case h.sysctls[name] > 10:
-		return warning(check, h.sysctl(check, name).Detail+", so the kernel may swap out the broker in favor of the page cache",
+		return mistuned(check, h.sysctl(check, name).Detail+", so the kernel may swap out the broker in favor of the page cache",
 			setSysctl(name, 1))
 	}
 	return h.sysctl(check, name)
@@ -197,7 +197,7 @@ func (h host) checkSwap() Finding {
 func (h host) checkOvercommit() Finding {
 	const check, name = "overcommit", "vm.overcommit_memory"
 	if h.sysctls[name] == 2 {
-		return warning(check, "strict accounting can refuse the broker's buffers while memory is free", setSysctl(name, 0))
+		return mistuned(check, "strict accounting can refuse the broker's buffers while memory is free", setSysctl(name, 0))
 	}
 	return h.sysctl(check, name)
 }
@@ -224,9 +224,9 @@ func (h host) checkHugePages() Finding {
 	}
 	switch h.hugePages {
 	case "always":
-		return warning(check, "the mode \"always\" inflates the memory of Go programs; Millrace asks for huge pages where they help", fix...)
+		return mistuned(check, "the mode \"always\" inflates the memory of Go programs; Millrace asks for huge pages where they help", fix...)
 	case "never":
-		return warning(check, "the mode \"never\" denies the huge pages that Millrace asks for, which costs CPU time", fix...)
+		return mistuned(check, "the mode \"never\" denies the huge pages that Millrace asks for, which costs CPU time", fix...)
 	case "":
 		return passed(check, "the kernel has none")
 	}
@@ -237,7 +237,7 @@ func (h host) checkGovernor() Finding {
 	const check = "CPU governor"
 	for _, governor := range h.governors {
 		if governor != "performance" {
-			return warning(check, governor+" lowers the frequency between requests, which adds latency",
+			return mistuned(check, governor+" lowers the frequency between requests, which adds latency",
 				"echo performance | sudo tee "+governorFiles,
 				"echo 'w "+governorFiles+" - - - - performance' | sudo tee /etc/tmpfiles.d/millrace-governor.conf")
 		}
