@@ -95,7 +95,7 @@ install:
 	stage=$$(mktemp -d) && trap 'rm -rf $$stage' EXIT && tools/release/packages/stage.sh bin/millrace $$stage && \
 		PREFIX=$(PREFIX) DESTDIR=$(DESTDIR) $$stage/install.sh
 
-## dist: build tarballs, debs, rpms and the client commands for macOS and Windows in dist/ (ARCHES=amd64 CLIENTS= builds one)
+## dist: build tarballs, debs, rpms, the Helm chart, the Ansible collection and the client commands for macOS and Windows in dist/ (ARCHES=amd64 CLIENTS= builds one)
 dist:
 	tools/release/packages/dist.sh
 
@@ -197,7 +197,7 @@ test.monitoring = tools/test/monitoring/run.sh $(ARGS)
 test.bench = tools/test/bench/limits.sh && tools/test/bench/run.sh
 ##   helm: run the Helm chart on a real Kubernetes through an upgrade, failures and scaling; needs root (one: ARGS=secured)
 test.helm = $(image-files) && OLD_BIN=$(OLD_BIN) tools/test/helm/run.sh $(ARGS)
-##   packages: install the packages under a real systemd in sandboxes; run the operating guides, compose.yaml and Testcontainers; needs root
+##   packages: install the packages under a real systemd in sandboxes; run the operating guides, the Ansible playbooks, compose.yaml and Testcontainers; needs root
 test.packages = CLIENTS= tools/release/packages/dist.sh && $(image-files) && tools/test/packages/run.sh $(ARGS)
 
 ## race: run the Go tests, also the slow ones, with the race detector

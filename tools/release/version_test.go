@@ -12,3 +12,10 @@ func TestTheChartHasTheVersion(t *testing.T) {
 		t.Errorf("Chart.yaml lacks %q (%v)", want, err)
 	}
 }
+
+func TestTheAnsibleCollectionHasTheVersion(t *testing.T) {
+	galaxy, err := os.ReadFile("ansible/galaxy.yml")
+	if want := "\nversion: " + file; err != nil || !strings.Contains(string(galaxy), want) {
+		t.Errorf("galaxy.yml lacks %q (%v)", want, err)
+	}
+}

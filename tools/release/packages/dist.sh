@@ -80,4 +80,5 @@ for system in ${CLIENTS-darwin/amd64 darwin/arm64 windows/amd64}; do
 	client "${system%/*}" "${system#*/}"
 done
 tools/release/helm/package.sh "$VERSION" dist
+tools/release/packages/collection.sh "$VERSION" dist
 (cd dist && sha256sum millrace* | tee SHA256SUMS)

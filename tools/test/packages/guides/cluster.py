@@ -84,5 +84,6 @@ class Cluster:
     def restart(self, node):
         """Follows "Rolling restart" for one node."""
         self.await_health("^The (cluster is|brokers are) healthy")  # a store needs attention until all nodes have it
+        self.admin.follow("millrace cluster can-stop 1 *", form="{} --accept-outage", **{"stop 1": f"stop {node.number}"})
         node.follow("sudo systemctl restart millrace")
         eventually(lambda: self.admin.follow("* millrace ready --in-sync *", "^ok", **{"10.0.0.1": node.address}))

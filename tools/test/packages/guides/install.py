@@ -54,7 +54,7 @@ def by_hand(c):
 
 def upgrade(c):
     """A rolling upgrade from the previous release, in which one node goes back once."""
-    old_deb, = c.cache.glob("previous/*.deb")
+    old_deb, = c.cache.glob("1.0.0/*.deb")
     c.install(old_deb)
     version = host(f"{pages.ROOT}/tools/release/packages/version.sh")
     first = c.nodes[0]

@@ -10,6 +10,7 @@ import install
 import measure
 import operate
 import pages
+import playbooks
 import resize
 import secure
 import slips
@@ -26,6 +27,7 @@ PARTS = {
     "measure": [fresh, *measure.STEPS],
     "resize": [fresh, *resize.STEPS],
     "slips": [fresh, *slips.STEPS],
+    "ansible": playbooks.STEPS,
 }
 
 chosen = sys.argv[2].partition(":")[2]

@@ -7,7 +7,7 @@ ROOT = Path(__file__).resolve().parents[4]
 # A page with a heading counts only in that section.
 PAGES = ["docs/first-cluster.md#Run it securely on three machines", "OPERATIONS.md"] + [
     f"docs/{name}.md"
-    for name in "cluster growing security production-checklist profiling benchmarking sizing quotas bare-metal".split()]
+    for name in "cluster growing security production-checklist profiling benchmarking sizing quotas bare-metal ansible".split()]
 # Code within a sentence is a command if it is a program's name with arguments. Other code of several words, such as a message,
 # begins with a word that is not here.
 INLINE = re.compile(r"(\w+=\S+ )*(dmesg$|(sudo|(bin/|\./)?millrace|\w+ctl|make|go|ssh|date|curl|perf|cat|echo|mount|mkfs\S*|ls\w*|rm) )")
