@@ -25,6 +25,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
 	tokens := admin.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
+	logLevel := admin.LogLevel{NodeID: b.config.NodeID, Level: b.logLevel, Logger: b.log, Forward: b.forwarder.Forward}
 	return []*dispatch.API{
 		dispatch.Hot(kmsg.Produce, 3, 13, b.data.BeginProduce).ForBrokers(deadLettersAndAudit).Costs(cost.Records),
 		dispatch.Hot(kmsg.Fetch, 4, 18, b.data.BeginFetch).Costs(cost.Partitions),
@@ -67,7 +68,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.DescribeDelegationToken, 1, 3, access.DescribeDelegationToken, tokens.Describe).ReadOnly().Costs(cost.Filter.That(cost.Lists)),
 		dispatch.Async(kmsg.DeleteGroups, 0, 3, access.DeleteGroups, b.groups.DeleteGroups).Costs(cost.Entities.That(cost.Defers)),
 		b.forwardedAPI(kmsg.ElectLeaders, 0, 2, access.ElectLeaders).Costs(cost.Partitions.Collecting()),
-		b.forwardedAPI(kmsg.IncrementalAlterConfigs, 0, 1, access.IncrementalAlterConfigs).Costs(cost.Topics.That(cost.Waits)),
+		dispatch.Sync(kmsg.IncrementalAlterConfigs, 0, 1, access.IncrementalAlterConfigs, logLevel.IncrementalAlterConfigs).Costs(cost.Topics.That(cost.Waits)),
 		b.forwardedAPI(kmsg.AlterPartitionAssignments, 0, 1, access.AlterPartitionAssignments).Costs(cost.Replicas.That(cost.Waits)),
 		b.forwardedAPI(kmsg.ListPartitionReassignments, 0, 0, access.ListPartitionReassignments).ReadOnly().Costs(cost.Partitions.Collecting()),
 		dispatch.Async(kmsg.OffsetDelete, 0, 0, access.OffsetDelete, b.groups.OffsetDelete).Costs(cost.Partitions.That(cost.Defers)),

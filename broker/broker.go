@@ -43,6 +43,8 @@ type Options struct {
 	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
 	Memory   int64                         // memory limit of the process in bytes; 0 means none. See memory.LimitHeap.
 	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
+	// LogLevel is the minimum level of Logger, which admin clients read and change. If it is nil, their changes have no effect.
+	LogLevel *slog.LevelVar
 	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
 	InCluster func()
 	// Pending, if not nil, reports that the caller has yet to apply its definitions. The health checks then say that the node is not ready.
@@ -70,6 +72,7 @@ type Broker struct {
 	version       string
 	clusterID     string
 	log           *slog.Logger
+	logLevel      *slog.LevelVar
 	recentLog     status.RecentLog // has the lines of log from level info on
 	startup       *status.Startup  // sees those lines too
 	badRequests   *badrequest.Log
@@ -147,6 +150,9 @@ func (o Options) withDefaults() Options {
 	if o.Pending == nil {
 		o.Pending = func() bool { return false }
 	}
+	if o.LogLevel == nil {
+		o.LogLevel = new(slog.LevelVar)
+	}
 	if o.InCluster == nil {
 		o.InCluster = func() {}
 	}
@@ -166,7 +172,7 @@ func newBroker(o *Options) *Broker {
 	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
-	b.log, b.pending, b.nearMisses = o.Logger, o.Pending, o.Config.NearMisses
+	b.log, b.logLevel, b.pending, b.nearMisses = o.Logger, o.LogLevel, o.Pending, o.Config.NearMisses
 	b.running, b.stop = context.WithCancel(context.Background())
 	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
 	b.tls = security.NewTLS(b.running, o.Logger)

@@ -140,7 +140,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.httpRouter.Cluster = gateway.Cluster{
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,
 	}
-	b.admin = admin.New(b.meta.Image, b.forwarder, b.dirs, b.client.Unreachable)
+	b.admin = admin.New(b.meta.Image, b.forwarder, b.dirs, b.client.Unreachable, b.logLevel)
 	if !b.config.Cluster.IsController && quorum.HasVoter(b.meta.Members().Voters, b.config.NodeID) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
 	}

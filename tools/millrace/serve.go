@@ -76,10 +76,11 @@ func serveCommand() *cobra.Command {
 			if err := sandbox.CheckPaths(append([]string{store, cfg.Audit.File}, cfg.LogDirs...)...); err != nil {
 				return err
 			}
-			log, flush, err := newLogger(logLevel, cfg.LogsJSON(), sandbox.Explain)
+			level, err := parseLogLevel(logLevel)
 			if err != nil {
 				return err
 			}
+			log, flush := newLogger(level, cfg.LogsJSON(), sandbox.Explain)
 			defer flush()
 			if !strings.Contains(engines, "ring") {
 				log.Warn("this build lacks the io_uring engine; `make build` builds the full program")
@@ -90,14 +91,14 @@ func serveCommand() *cobra.Command {
 			for _, w := range warnings {
 				log.Warn(w.Message, w.Attrs...)
 			}
-			return sandbox.Explain(serve(cmd.Context(), cfg, s.storage(), &file, log, flush, drain, readyLine))
+			return sandbox.Explain(serve(cmd.Context(), cfg, s.storage(), &file, log, level, flush, drain, readyLine))
 		},
 	}
 	s.register(cmd.Flags())
 	cmd.Flags().StringVar(&file.path, "apply", "",
 		"before the node is ready, apply the definitions in `FILE`, except those that could lose data (default $"+applyVariable+")")
 	cmd.Flags().BoolVar(&check, "check", false, "do not start: list what works, what has no effect and what must change, and exit with 1 if something must")
-	cmd.Flags().StringVar(&logLevel, "log-level", "info", "minimum log `LEVEL`: debug, info, warn or error")
+	cmd.Flags().StringVar(&logLevel, "log-level", "info", "minimum log `LEVEL`: debug, info, warn or error; cluster log-level changes it while the node runs")
 	cmd.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long shutdown waits for requests in progress before it flushes the logs")
 	cmd.Flags().StringVar(&readyLine, "ready-line", "", "print `TEXT` when the node serves")
 	cmd.Flags().Lookup("ready-line").Hidden = true
@@ -148,8 +149,8 @@ var clockOffset func() time.Duration
 
 // serve runs a node until a signal arrives or the node fails. It returns nil only after a clean shutdown. flush writes
 // out the queued log lines.
-func serve(ctx context.Context, cfg *config.Broker, storage membership.Storage, file *startFile, log *slog.Logger, flush func(),
-	drain time.Duration, readyLine string) error {
+func serve(ctx context.Context, cfg *config.Broker, storage membership.Storage, file *startFile, log *slog.Logger, level *slog.LevelVar,
+	flush func(), drain time.Duration, readyLine string) error {
 	// Keep running if the reader of the log goes away. By default, Go exits when stderr is a broken pipe.
 	signal.Ignore(syscall.SIGPIPE)
 	// Catch signals before starting, so that one sent during a long recovery is not lost.
@@ -169,7 +170,7 @@ func serve(ctx context.Context, cfg *config.Broker, storage membership.Storage, 
 	memory.LimitHeap(cfg, memoryLimit)
 	server.StopGnetPool()
 	b, err := broker.Start(starting, broker.Options{
-		Config: cfg, Logger: log, Version: release.Version(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit,
+		Config: cfg, Logger: log, LogLevel: level, Version: release.Version(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit,
 		ClockOffset: clockOffset,
 		Starting:    systemd.Starting,
 		InCluster:   cancelOnSignal,

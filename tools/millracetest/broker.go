@@ -151,8 +151,10 @@ func (b *Broker) Restart() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	log := slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if b.node, err = broker.Start(ctx, broker.Options{Config: cfg, Logger: log, Version: "test", Cores: 1}); err != nil {
+	level := new(slog.LevelVar)
+	level.Set(slog.LevelWarn)
+	log := slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: level}))
+	if b.node, err = broker.Start(ctx, broker.Options{Config: cfg, Logger: log, LogLevel: level, Version: "test", Cores: 1}); err != nil {
 		b.t.Fatalf("millracetest: start the broker: %v", err)
 	}
 }

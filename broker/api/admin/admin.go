@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
@@ -24,6 +25,7 @@ type Admin struct {
 	dirs    LogDirs
 	// unreachable returns the active brokers that do not answer this one.
 	unreachable func() []int32
+	logLevel    slog.Leveler
 
 	// all caches the topic list of the last Metadata response for all topics.
 	all atomic.Pointer[allTopics]
@@ -33,8 +35,8 @@ type Admin struct {
 }
 
 // New returns an Admin. unreachable returns the active brokers that do not answer this one, and must not block.
-func New(image func() *meta.Image, creator TopicCreator, dirs LogDirs, unreachable func() []int32) *Admin {
-	a := &Admin{image: image, creator: creator, dirs: dirs, unreachable: unreachable}
+func New(image func() *meta.Image, creator TopicCreator, dirs LogDirs, unreachable func() []int32, logLevel slog.Leveler) *Admin {
+	a := &Admin{image: image, creator: creator, dirs: dirs, unreachable: unreachable, logLevel: logLevel}
 	a.recent.Store(&recentBrokers{})
 	return a
 }

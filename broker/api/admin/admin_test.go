@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"log/slog"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,7 +36,7 @@ func open(t *testing.T, props map[string]string) *bench {
 	t.Helper()
 	store, _ := metatest.Open(t, props)
 	b := &bench{t: t, store: store}
-	b.Admin = admin.New(store.Image, b, b, func() []int32 { return nil })
+	b.Admin = admin.New(store.Image, b, b, func() []int32 { return nil }, slog.LevelInfo)
 	b.commit(createTopic("b.b", 1)...)
 	b.commit(createTopic("a", 3)...)
 	b.commit(createTopic("__consumer_offsets", 2)...)

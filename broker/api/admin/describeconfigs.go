@@ -44,7 +44,7 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 		topic, add := shareableTopic(im, r), ticket.AddShared
 		out.Configs = recent.find(topic)
 		if out.Configs == nil {
-			fillConfigs(&out, im, req, r)
+			a.fillConfigs(&out, im, req, r)
 			recent.add(topic, out.Configs)
 			add = ticket.Add
 		}
@@ -57,8 +57,10 @@ func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsReques
 }
 
 // fillConfigs sets the configs or the error of the answer to r.
-func fillConfigs(out *kmsg.DescribeConfigsResponseResource, im *meta.Image, req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource) {
-	entries, failure, message := describe(im, r)
+func (a *Admin) fillConfigs(
+	out *kmsg.DescribeConfigsResponseResource, im *meta.Image, req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource,
+) {
+	entries, failure, message := a.describe(im, r)
 	if failure != nil {
 		out.ErrorCode, out.ErrorMessage = failure.Code, &message
 	}
@@ -113,7 +115,7 @@ func (rc *recentConfigs) add(t *meta.Topic, configs []kmsg.DescribeConfigsRespon
 }
 
 // describe returns the configs of a resource, or an error and its message.
-func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.Entry, *kerr.Error, string) {
+func (a *Admin) describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.Entry, *kerr.Error, string) {
 	switch meta.ResourceType(r.ResourceType) {
 	case meta.TopicResource:
 		if err := meta.ValidateTopicName(r.ResourceName); err != nil {
@@ -140,11 +142,10 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		if r.ResourceName == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
 		}
-		// Millrace has no per-logger levels.
 		if message := notThisBroker(im, r.ResourceName, ""); message != "" {
 			return nil, kerr.InvalidRequest, message
 		}
-		return nil, nil, ""
+		return []config.Entry{{Name: config.RootLogger, Value: new(logLevelName(a.logLevel.Level())), Source: config.DynamicBrokerLogger}}, nil, ""
 	case meta.GroupResource:
 		if r.ResourceName == "" {
 			return nil, kerr.InvalidRequest, "Group name must not be empty"

@@ -146,7 +146,7 @@ func TestDescribeConfigsOfBrokers(t *testing.T) {
 	if c := b.configs(4, meta.TopicResource, "a", "retention.ms").Configs[0]; c.Source != kmsg.ConfigSourceDynamicBrokerConfig || *c.Value != "2000" {
 		t.Errorf("the topic has %s", chain(c))
 	}
-	if got := b.configs(4, meta.BrokerLoggerResource, "1"); got.ErrorCode != 0 || len(got.Configs) != 0 {
+	if got := b.configs(4, meta.BrokerLoggerResource, "1"); got.ErrorCode != 0 || len(got.Configs) != 1 || *got.Configs[0].Value != "INFO" {
 		t.Errorf("loggers: error %d, %d configs", got.ErrorCode, len(got.Configs))
 	}
 }

@@ -1,9 +1,10 @@
 // Package admin answers the requests that read the cluster's state: topics, nodes, configs, features, log dirs and
-// the metadata quorum. Tokens describes delegation tokens, and forwards their changes to the controller.
+// the metadata quorum. Tokens describes delegation tokens, and forwards their changes to the controller. LogLevel changes
+// the level of the node's log.
 //
 // Each response is built from one meta.Image, so it never mixes two states. Only the health and sizes of log dirs,
 // the times at which brokers were fenced and the unreachable brokers come from elsewhere. The package takes no locks and
-// changes nothing itself. When Metadata auto-creates a topic, it hands the creation to the controller and waits briefly
+// changes no metadata itself. When Metadata auto-creates a topic, it hands the creation to the controller and waits briefly
 // for the result.
 //
 // The image is this broker's own, and may be behind the controller's. A broker that is fenced or cut off still answers

@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -223,7 +224,7 @@ func BenchmarkMetadataOfAllTopics(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	a := admin.New(store.Image, nil, &bench{}, func() []int32 { return nil })
+	a := admin.New(store.Image, nil, &bench{}, func() []int32 { return nil }, slog.LevelInfo)
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 13
 	var buf []byte

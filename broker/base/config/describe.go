@@ -18,6 +18,9 @@ type Entry struct {
 	Synonyms  []SynonymEntry // the sources of the value, in order of precedence
 }
 
+// RootLogger is the only config of a BROKER_LOGGER resource. Its value is the node's log level.
+const RootLogger = "root"
+
 // SynonymEntry is one source of a config's value.
 type SynonymEntry struct {
 	Name   string

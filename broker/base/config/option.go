@@ -14,6 +14,7 @@ const (
 	DynamicDefaultBroker Source = 3
 	StaticBroker         Source = 4
 	Default              Source = 5
+	DynamicBrokerLogger  Source = 6
 	DynamicClientMetrics Source = 7
 	DynamicGroup         Source = 8
 )

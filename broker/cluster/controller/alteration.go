@@ -167,8 +167,6 @@ func (a *alteration) apply(rs *Rules, im *meta.Image) (map[string]string, *apiEr
 		return a.applyGroup(rs, im)
 	case meta.ClientMetricsResource:
 		return a.applyClientMetrics(im)
-	case meta.BrokerLoggerResource:
-		return nil, a.alterLogger(im)
 	}
 	return nil, errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
 }

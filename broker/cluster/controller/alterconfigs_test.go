@@ -105,7 +105,6 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 
 		{"unknown client metrics key", meta.ClientMetricsResource, "m", []op{{"foo", set, text("1")}}, 42, "Unknown client metrics configuration: foo"},
 		{"no client metrics subscription", meta.ClientMetricsResource, "", []op{{"interval.ms", set, text("1000")}}, 42, "Subscription name can't be empty"},
-		{"logger", meta.BrokerLoggerResource, "1", []op{{"kafka", set, text("INFO")}}, 40, "Logger kafka does not exist!"},
 		{"unknown type", 3, "m", []op{{"foo", set, text("1")}}, 42, "Unknown resource type 3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

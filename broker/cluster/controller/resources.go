@@ -195,17 +195,3 @@ func (a *alteration) applyClientMetrics(im *meta.Image) (map[string]string, *api
 	}
 	return next, nil
 }
-
-// alterLogger rejects any change of a BROKER_LOGGER resource: Millrace has no per-logger levels.
-func (a *alteration) alterLogger(im *meta.Image) *apiError {
-	if a.replace {
-		return errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
-	}
-	if id, err := strconv.ParseInt(a.resource.Name, 10, 32); err != nil || !isNode(im, int32(id)) {
-		return errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d but received %s", im.NodeID, a.resource.Name)
-	}
-	if len(a.ops) == 0 {
-		return nil
-	}
-	return errorf(kerr.InvalidConfig, "Logger %s does not exist!", a.ops[0].key)
-}

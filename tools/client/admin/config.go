@@ -24,6 +24,7 @@ type Scope struct {
 	Broker string // a node ID
 	// ClientMetrics names a subscription to the metrics of clients. It exists while it has a config.
 	ClientMetrics string
+	logger        string // a node ID; the only config is config.RootLogger
 }
 
 // configOwner is a Scope as requests and messages name it.
@@ -42,6 +43,8 @@ func (s Scope) owner() configOwner {
 	case s.ClientMetrics != "":
 		return configOwner{kmsg.ConfigResourceTypeClientMetrics, s.ClientMetrics, "client metrics", SourceClientMetrics,
 			config.ClientMetricsOption}
+	case s.logger != "":
+		return configOwner{kmsg.ConfigResourceTypeBrokerLogger, s.logger, "the logger of node", SourceNode, func(string) *config.Option { return nil }}
 	case s.Broker != "":
 		return configOwner{kmsg.ConfigResourceTypeBroker, s.Broker, "broker", SourceNode, configtable.All().BrokerOption}
 	}
@@ -236,7 +239,8 @@ func (c *Client) AlterScopes(ctx context.Context, dryRun bool, alterations ...Al
 		}
 	}
 	for _, a := range alterations {
-		if !dryRun && !c.atController && len(a.Changes) > 0 && a.Scope.Broker == "" { // a broker's own configs are changed and read at that broker
+		ofOneNode := a.Scope.Broker != "" || a.Scope.logger != "" // these configs are changed and read at that node
+		if !dryRun && !c.atController && len(a.Changes) > 0 && !ofOneNode {
 			c.awaitConfig(ctx, a.Scope, a.Changes[0])
 		}
 	}

@@ -17,5 +17,6 @@ func clusterCommand() *cobra.Command {
 		clusterMovesCommand(),
 		clusterUpgradeCommand(),
 		clusterSelfTestCommand(),
+		clusterLogLevelCommand(),
 	)
 }

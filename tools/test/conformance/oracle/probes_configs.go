@@ -123,6 +123,24 @@ func configProbes() []Probe {
 			r.askAny("broker 9", 4, describeConfigs(loggerResource, "9", "root"))
 			r.askAny("no broker", 4, describeConfigs(loggerResource, "", "root"))
 		}},
+		{Name: "alter-broker-logger", Rules: configRules, Play: func(r *Run) {
+			validate := func(label, node string, changes ...change) {
+				req := incrementalAlter(loggerResource, node, changes...)
+				req.ValidateOnly = true
+				r.askAny(label, 1, req)
+			}
+			debug := change{"root", opSet, new("DEBUG")}
+			validate("set", "1", debug)
+			validate("nothing", "1")
+			validate("twice", "1", debug, debug)
+			validate("broker 9", "9", debug)
+			validate("no broker", "", debug)
+			validate("unknown logger", "1", change{"no.such.logger", opSet, new("DEBUG")})
+			validate("lower case", "1", change{"root", opSet, new("debug")})
+			validate("null", "1", change{"root", opSet, nil})
+			validate("delete", "1", change{"root", opDel, nil})
+			validate("append", "1", change{"root", kmsg.IncrementalAlterConfigOpAppend, new("DEBUG")})
+		}},
 		{Name: "configs-group", Rules: configRules, Play: func(r *Run) {
 			r.askAny("answer", 4, describeConfigs(groupResource, r.Name("g")))
 			r.askAny("empty name", 4, describeConfigs(groupResource, ""))

@@ -84,6 +84,11 @@ def store_and_schemas(c):
     a.follow("millrace schema list")
 
 
+def log_level(c):
+    c.admin.follow("millrace cluster log-level debug *", "debug")
+    c.admin.follow("millrace cluster log-level info", "info")
+
+
 def stopped_node(c):
     node = c.nodes[0]
     c.admin.follow("millrace verify --cluster")
@@ -99,4 +104,4 @@ def stopped_node(c):
     c.await_health()
 
 
-STEPS = groups_and_queues, transactions, clients_and_quotas, mirrors, store_and_schemas, stopped_node
+STEPS = groups_and_queues, transactions, clients_and_quotas, mirrors, store_and_schemas, log_level, stopped_node
