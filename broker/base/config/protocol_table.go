@@ -27,7 +27,7 @@ var protocolTable = slices.Concat(heartbeatRows("consumer"), heartbeatRows("shar
 		Min: "group.share.min.record.lock.duration.ms", Max: "group.share.max.record.lock.duration.ms",
 		Doc: "How long a record stays locked for a member of a share group."},
 	limitRow("group.share.min.record.lock.duration.ms", "15000", Between(1000, 30000), "lowest share.record.lock.duration.ms"),
-	limitRow("group.share.max.record.lock.duration.ms", "60000", Between(30000, 3600000), "highest share.record.lock.duration.ms"),
+	limitRow("group.share.max.record.lock.duration.ms", "3600000", Between(30000, 3600000), "highest share.record.lock.duration.ms"),
 	{Name: "group.share.partition.max.record.locks", Type: Int, Default: "2000", Bounds: Between(100, 10000),
 		Min: "group.share.min.partition.max.record.locks", Max: "group.share.max.partition.max.record.locks",
 		Doc: "The maximum number of records of one partition that a share group has delivered and not finished."},

@@ -15,6 +15,8 @@ import (
 
 // differs names broker configs that Millrace describes in another way than Kafka, with the reason.
 var differs = map[string]string{
+	"group.share.max.record.lock.duration.ms": "higher, so that a lock of minutes needs no restart",
+
 	"listeners":                      "listeners cannot be altered at run time",
 	"listener.security.protocol.map": "likewise",
 	"node.id":                        "has a default",

@@ -163,13 +163,13 @@ func TestARefusedSettingChangesNothing(t *testing.T) {
 	n := startQueueNode(t)
 	for want, change := range map[string]func(*Settings){
 		"invalid attempts: this cluster allows 2 to 10": func(s *Settings) { s.Attempts = 11 },
-		"group.share.max.record.lock.duration.ms":       func(s *Settings) { s.LockMs = 1 << 30 },
-		"invalid filter":        func(s *Settings) { s.Filter = "region =" },
-		"invalid replicas":      func(s *Settings) { s.Replicas = 2 },
-		"invalid ordered":       func(s *Settings) { s.Ordered, s.Priorities = true, true },
-		"invalid backoff":       func(s *Settings) { s.BackoffMs = s.MaxBackoffMs + 1 },
-		"invalid max-job-bytes": func(s *Settings) { s.MaxJobBytes = 8 << 20 },
-		"invalid ttl":           func(s *Settings) { s.TTLMs = -1 },
+		"invalid lock: this cluster allows":             func(s *Settings) { s.LockMs = 1 << 30 },
+		"invalid filter":                                func(s *Settings) { s.Filter = "region =" },
+		"invalid replicas":                              func(s *Settings) { s.Replicas = 2 },
+		"invalid ordered":                               func(s *Settings) { s.Ordered, s.Priorities = true, true },
+		"invalid backoff":                               func(s *Settings) { s.BackoffMs = s.MaxBackoffMs + 1 },
+		"invalid max-job-bytes":                         func(s *Settings) { s.MaxJobBytes = 8 << 20 },
+		"invalid ttl":                                   func(s *Settings) { s.TTLMs = -1 },
 	} {
 		_, err := Create(t.Context(), n.client, "jobs", settingsWith(change), CreateOptions{})
 		n.wantRefusal(err, InvalidSetting, want)

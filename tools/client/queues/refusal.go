@@ -110,8 +110,8 @@ func (f Field) refusal(message string) *Refusal {
 	}
 	r := invalidSetting(f.Name, "this cluster allows %s to %s", text(low), text(high))
 	r.Advice = "to allow more, raise group.share.max." + strings.TrimPrefix(f.config, "share.") + " in the properties of every node and restart them"
-	if f.config == lockConfig {
-		r.Advice = "a worker can extend its lock for a longer job; " + r.Advice
+	if f.config == lockConfig { // the default of the limit is also its highest value
+		r.Advice = "a worker can extend its lock for a longer job"
 	}
 	return r
 }

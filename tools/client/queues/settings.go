@@ -76,7 +76,7 @@ var Fields = []Field{
 		UnitDuration, false, backoffConfig, math.MaxInt32, func(s *Settings) any { return &s.BackoffMs }},
 	{"max-backoff", "Longest back-off", "the longest wait between two attempts",
 		UnitDuration, false, maxBackoffConfig, math.MaxInt32, func(s *Settings) any { return &s.MaxBackoffMs }},
-	{"lock", "Lock", "how long a worker may hold a job without extending its lock; a cluster's default is 30s, and its default range 15s to 1m",
+	{"lock", "Lock", "how long a worker may hold a job without extending its lock; a cluster's default is 30s, and its default range 15s to 1h",
 		UnitDuration, true, lockConfig, math.MaxInt32, func(s *Settings) any { return &s.LockMs }},
 	{"ttl", "Time to live", "the age at which a job expires and is dropped",
 		UnitDuration, false, ttlConfig, math.MaxInt64 / int64(time.Millisecond), func(s *Settings) any { return &s.TTLMs }},

@@ -134,7 +134,8 @@ func TestJobsThatCannotBeWrittenStayInTheQueue(t *testing.T) {
 func TestRiskySettingsAndWorkersAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	tr := singleNode(t, "topic create early --partitions 2")
-	tr.wantOutput("", "queue create jobs --lock 5m", 1, "allows 15s to 1m", "raise group.share.max.record.lock.duration.ms")
+	tr.wantOutput("", "queue create jobs --lock 2h", 1, "allows 15s to 1h", "can extend its lock")
+	tr.wantOutput("", "queue create video --lock 5m", 0)
 	tr.wantOutput("", "queue create jobs --ordered --partitions 4", 0, "partitioner=murmur2_random")
 	tr.wantOutput("", "queue create early --ordered --adopt", 0, "partitioner=murmur2_random")
 	tr.wantOutput("", "queue alter jobs --attempts 2", 0, "fewer than 3 attempts")
