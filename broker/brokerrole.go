@@ -204,6 +204,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		ShareState:       b.shareState,
 		HighWatermark:    b.inSyncHighWatermark,
 		Call:             b.calls.Call,
+		LogRefusal:       b.badRequests.MemberRefused,
 	})
 	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()

@@ -82,6 +82,9 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	}
 	m, notFound := membershipAs[G](g, h.group, t)
 	if r = cmp.Or(r, notFound); r != nil {
+		if h.epoch == joinEpoch {
+			r = sh.explainMismatch(h.client, h.group, t, r)
+		}
 		sh.AfterUnlock(func() { done(r) })
 		return
 	}

@@ -98,6 +98,7 @@ type joinOp struct {
 
 // reject answers with an error. sh is the locked shard.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
+	sh.explainMismatch(j.client, j.req.Group, ClassicType, refusalOf(err))
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
 	j.send(sh)
 }

@@ -33,8 +33,10 @@ type Options struct {
 	// HighWatermark returns that of this broker's replica, or 0 unless it is in sync in the leader epoch that t has.
 	HighWatermark func(t *meta.Topic, partition int32) int64
 	// Call sends a request to a broker. It must not block, and calls done once.
-	Call   func(node int32, req kmsg.Request, done func(kmsg.Response, error))
-	Config Config
+	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	// LogRefusal tells the operator why a client cannot join a group. It must not block, and may be nil.
+	LogRefusal func(c server.Client, group, reason string)
+	Config     Config
 	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets.
 	ExpiryMs func() int64
 }

@@ -39,7 +39,7 @@ func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
 	case naming.IsRedriveGroup(id):
 		return nil, refuse(kerr.InvalidGroupID, "The group stores the progress of a redrive, and cannot consume.")
 	case t != ShareType && sh.groups[id] == nil && sh.svc.isQueueGroup(id):
-		return nil, refuse(kerr.InvalidGroupID, "%s is the name of a queue, whose workers must be share consumers.", id)
+		return nil, refuse(kerr.InvalidGroupID, "%s", queueNeedsWorkers(id))
 	}
 	return sh.admitGroup(u, id)
 }

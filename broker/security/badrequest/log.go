@@ -144,6 +144,14 @@ func (l *Log) BatchRejected(r *server.Request, topic string, partition int32, co
 		"topic", topic, "partition", partition, "code", err.Message, "reason", reason, "user", c.Principal.Name)
 }
 
+// MemberRefused logs a client that cannot join a group.
+func (l *Log) MemberRefused(c server.Client, group, reason string) {
+	group = truncateName(group)
+	if l.Admit("refused member", c, group) {
+		l.log.Warn("refused a member of a group", "client", c.ID, "host", c.Host, "group", group, "reason", reason, "user", c.Principal.Name)
+	}
+}
+
 // NotForwarded logs a request that the active controller has not answered.
 func (l *Log) NotForwarded(c server.Client, key int16, err error) {
 	name := kmsg.NameForKey(key)

@@ -1,0 +1,35 @@
+package group
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/net/server"
+)
+
+func queueNeedsWorkers(id string) string {
+	return id + " is a queue, on which an ordinary consumer cannot work. " +
+		"Use a share consumer, the HTTP API or `millrace queue work`; see docs/queues.md#workers."
+}
+
+// explainMismatch logs a refusal to join as a member of the type t, if the cause is the kind of the group. It returns the refusal
+// with the reason as its message. The log is all that explains a refused JoinGroup, whose response has no message.
+func (sh *shard) explainMismatch(c server.Client, id string, t Type, r *refusal) *refusal {
+	isMismatch := r.err == kerr.InconsistentGroupProtocol || r.err == kerr.GroupIDNotFound || r.err == kerr.InvalidGroupID
+	if !isMismatch {
+		return r
+	}
+	reason := *cmp.Or(r.message, &r.err.Description)
+	if g := sh.groups[id]; g != nil && g.membership.kind() != t && r.message == nil {
+		reason = fmt.Sprintf("The group is a %s group. %s", g.membership.kind(), reason)
+	}
+	if t != ShareType && sh.svc.isQueueGroup(id) {
+		reason = queueNeedsWorkers(id)
+	}
+	if log := sh.svc.opts.LogRefusal; log != nil {
+		log(c, id, reason)
+	}
+	return refuse(r.err, "%s", reason)
+}
