@@ -20,7 +20,7 @@ import (
 
 // errUnknownCheck is the error for a command that is not a known health check.
 var errUnknownCheck = errors.New("this image has no shell and none of Kafka's tools, and imitates them only for common health checks; " +
-	`as a health check, use ["CMD", "millrace", "ready"]; for anything else, use the millrace commands or Kafka's image`)
+	`as a health check, use ["CMD", "millrace", "ready"]`)
 
 // healthCheck is one test of a health check.
 type healthCheck struct {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -19,9 +20,10 @@ func imitate(argv []string) int {
 	if w, ok := parseScriptWait(argv); ok {
 		return serveForTestcontainers(w)
 	}
+	hint := cmp.Or(cli.CommandHint(argv), "see `millrace --help`")
 	checks, err := parseHealthChecks(argv, os.ExpandEnv)
 	if err != nil {
-		cli.PrintError(os.Stderr, err)
+		cli.PrintError(os.Stderr, fmt.Errorf("%w; for anything else, %s", err, hint))
 		return commandNotFound
 	}
 	for _, c := range checks {
@@ -30,7 +32,7 @@ func imitate(argv []string) int {
 			return 1
 		}
 	}
-	fmt.Fprintln(os.Stderr, "ok; Millrace has only checked that the node is up, and has not run the command; see `millrace --help`")
+	fmt.Fprintln(os.Stderr, "ok; Millrace has only checked that the node is up, and has not run the command;", hint)
 	return 0
 }
 

@@ -92,38 +92,32 @@ func ExplainMistakes(cmd *cobra.Command) {
 		if len(args) == 0 {
 			return nil
 		}
+		if hint := CommandHint(append(pathOf(cmd), args...)); hint != "" {
+			return fmt.Errorf("unknown command %q; %s", args[0], hint)
+		}
 		names := convert(cmd.Commands(), (*cobra.Command).Name)
 		return unknown("command", args[0], names, "use one of "+strings.Join(names, ", "))
 	}
 }
 
-// foreignFlags translates the flags of Kafka's tools and of rpk.
-var foreignFlags = map[string]string{
-	"--bootstrap-server":   "--brokers",
-	"--command-config":     "--profile FILE",
-	"--consumer.config":    "--profile FILE",
-	"--producer.config":    "--profile FILE",
-	"--password":           "--password-file FILE, as other users can see arguments",
-	"--config":             "--set",
-	"--from-beginning":     "--from start",
-	"--isolation-level":    "--uncommitted",
-	"--max-messages":       "--count",
-	"--offset":             "--from",
-	"--replication-factor": "--replicas",
-	"--topic-config":       "--set",
-}
-
 func explainFlagError(cmd *cobra.Command, err error) error {
 	help := "see `" + cmd.CommandPath() + " --help`"
-	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: "); ok {
-		var names []string
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-		if own := foreignFlags[name]; own != "" && slices.Contains(names, strings.Fields(own)[0]) {
-			return fmt.Errorf("unknown flag %q; use %s", name, own)
-		}
-		return unknown("flag", name, names, help)
+	name, isUnknown := strings.CutPrefix(err.Error(), "unknown flag: ")
+	if letter, ok := strings.CutPrefix(err.Error(), "unknown shorthand flag: '"); ok {
+		name, isUnknown = "-"+letter[:1], true
 	}
-	return fmt.Errorf("%w; %s", err, help)
+	if !isUnknown {
+		return fmt.Errorf("%w; %s", err, help)
+	}
+	if hint := flagHint(cmd, name); hint != "" {
+		return fmt.Errorf("unknown flag %q; %s", name, hint)
+	}
+	if cmd.HasSubCommands() {
+		help = "give a command before the flags: " + strings.Join(convert(cmd.Commands(), (*cobra.Command).Name), ", ")
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+	return unknown("flag", name, names, help)
 }
 
 // refuseEmptyFlags keeps an unset shell variable from widening a change to all topics, or sending it to another cluster.

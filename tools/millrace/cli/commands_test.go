@@ -16,6 +16,7 @@ func TestMistakes(t *testing.T) {
 	tr.run("topics list")
 	tr.run("topic craete orders --partitions 3")
 	tr.run("group reset billing")
+	tr.run("group restart billing")
 	tr.run("topic create")
 	tr.run("topic create orders 3")
 	tr.run("topic alter '' --set min.insync.replicas=1")
