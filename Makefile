@@ -43,7 +43,7 @@ suite = $(if $(SUITE),$(or $($@.$(SUITE)),$(error make $@ has no suite $(SUITE);
 
 # need puts the programs $1 in the PATH of the commands that follow it on the line.
 need = PATH=$$(tools/test/programs.sh $1)
-need-external = $(call need,kerberos systemd-analyze curl jq)
+need-external = $(call need,kerberos systemd-analyze curl jq npm)
 need-clients  = $(call need,kerberos kcat java) && tools/test/clients/install.sh
 file-system   = $(filter ext4 xfs,$(subst =, ,$(ARGS)))
 need-mkfs     = $(if $(file-system),$(call need,$(file-system)) &&)
@@ -135,7 +135,7 @@ $(WITH_LONG) $(test-all) -count=1 $(ARGS)
 cd bench/mqload && $(GO_TEST) ./...
 $(NO_URING) go test -count=1 -tags=long ./segment/uring ./segment/vfs
 endef
-##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl or jq
+##   external: the Go tests that need a Kerberos KDC, systemd-analyze, curl, jq, Python or Node
 test.external = $(need-external) && tests=$$(tools/test/external.sh) && $(GO_TEST) $(ALL_TAGS) $$tests $(ARGS)
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records (with power losses, as root: ARGS="--fs xfs", or ext4)
 test.crash = $(need-mkfs) $(RUN_SUITE) crash $(ARGS)

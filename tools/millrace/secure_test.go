@@ -43,7 +43,7 @@ func (c *secureCluster) steps(path, heading string) (blocks []string) {
 }
 
 // startNode runs a command in a copy of the node's directory, which proves that the node needs no other file.
-func (c *secureCluster) startNode(id int, command string) {
+func (c *secureCluster) startNode(id int, command string) *os.Process {
 	machine := c.t.TempDir()
 	if err := os.CopyFS(machine, os.DirFS(filepath.Join(c.dir, "secure", fmt.Sprint("node", id)))); err != nil {
 		c.t.Fatal(err)
@@ -62,6 +62,7 @@ func (c *secureCluster) startNode(id int, command string) {
 			c.t.Errorf("the log of node %d:\n%s", id, &log)
 		}
 	})
+	return node.Process
 }
 
 func (c *secureCluster) awaitReady() {
