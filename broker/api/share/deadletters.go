@@ -52,7 +52,7 @@ func (p *partition) queueDeadLetters(ranges []window.Stored) {
 }
 
 func (p *partition) writeDeadLetters(ranges []window.Stored) {
-	if p.s.opts.DeadLetters.Write(p.life, p.user, p.key.Group, p.replica, ranges, p.lettersAttempted) != nil {
+	if p.s.opts.DeadLetters.Write(p.life, p.user, p.key.Group, p.replica, ranges, p.reasonFor, p.lettersAttempted) != nil {
 		return // the partition is closed
 	}
 	p.update(func(*window.Set) {
@@ -73,6 +73,7 @@ func (p *partition) lettersAttempted(finished []outcome.Range, obstacle error) (
 				p.note(DeadLettered, r.Len())
 			}
 		}
+		p.dropReasons()
 		l, now := &p.letters, time.Now()
 		further, l.queued, l.obstacle = l.queued, nil, obstacle
 		if obstacle == nil {

@@ -37,6 +37,9 @@
 // new leader writes the dead letters of the archiving records again (deadletters.go). Every record that is finished without
 // being accepted gets an outcome, which is stored with the finish. Outcomes that lose a record are logged (outcomes.go).
 //
+// A worker's reason for giving a record up is not stored. It stays in memory until the dead letter is written (reasons.go), so a
+// dead letter that a new leader writes has none.
+//
 // # Sessions
 //
 // A share session holds the partitions that a member fetches from this broker. It ends with a request in the final

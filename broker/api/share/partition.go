@@ -60,6 +60,7 @@ type partition struct {
 	store    storeState
 	logged   orderLog
 	letters  letterState
+	reasons  map[int64]reason // by the offsets of archiving records
 	outcomes outcomeState
 	// verdictWait is nil unless a read has ended at a record whose verdict is awaited.
 	verdictWait *verdictWait
@@ -288,6 +289,7 @@ func (p *partition) closeLocked(cause error) {
 		p.lingering.Stop()
 	}
 	p.markWatches()
+	p.dropReasons()
 }
 
 // skipPurged finishes the records that have been purged, even those that a member holds, and reports whether there were any.

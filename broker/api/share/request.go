@@ -136,6 +136,7 @@ func (s *Service) acknowledge(c server.Client, x *session, id election.Partition
 			err = p.err()
 		}
 		if err == nil {
+			p.keepReason(x.user, x.reason, acks)
 			// Even if nothing has changed: the start offset that made the window ignore an offset may not be durable.
 			result.partition, result.stored = p, p.stored()
 		}

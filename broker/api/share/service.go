@@ -57,7 +57,8 @@ type Service struct {
 	activities activities
 	stopping   chan struct{} // closed by Close
 
-	bytes fair.Ledger // see Options.MaxBytes
+	bytes       fair.Ledger // see Options.MaxBytes
+	reasonBytes fair.Ledger // see maxReasonMemory; it logs nothing, because it refuses no request
 	// slots counts the sessions. Its size is set under mu, from group.share.max.share.sessions.
 	slots fair.Ledger
 	scans *fair.Semaphore
@@ -85,10 +86,11 @@ func New(o Options) *Service {
 	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	return &Service{
 		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, waiting: map[*server.Conn]bool{}, scans: newScanSlots(),
-		activities: activities{all: map[activityKey]*activity{}},
-		searches:   fair.NewSemaphore(maxSearches, maxSearchesPerUser),
-		bytes:      fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
-		slots:      fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
+		activities:  activities{all: map[activityKey]*activity{}},
+		searches:    fair.NewSemaphore(maxSearches, maxSearchesPerUser),
+		bytes:       fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
+		reasonBytes: fair.Ledger{Size: maxReasonMemory, Logger: slog.New(slog.DiscardHandler)},
+		slots:       fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
 	}
 }
 

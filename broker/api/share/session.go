@@ -50,6 +50,7 @@ type session struct {
 	sessionless  bool
 	waits        bool          // that request is a fetch in Service.waiting
 	lockDuration time.Duration // of that request's renewals, or 0 for the group's
+	reason       string        // for that request's releases and rejections
 
 	partitions atomic.Pointer[[]election.PartitionID] // sorted and immutable
 	fetches    atomic.Int32                           // that have or await their turn

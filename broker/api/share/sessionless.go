@@ -244,7 +244,7 @@ func (s *Service) beginAcknowledgeWithoutSession(c server.Client, req *kmsg.Shar
 		return nil, newFailure(kerr.InvalidRequest, fmt.Sprintf("a lock can be extended by %v to %v at a time; the broker config "+
 			"group.share.max.record.lock.duration.ms sets the latter", sessionless.MinLock, longest))
 	}
-	x.lockDuration = time.Duration(ms) * time.Millisecond
+	x.lockDuration, x.reason = time.Duration(ms)*time.Millisecond, sessionless.Reason(req)
 	return x, failure{}
 }
 

@@ -31,14 +31,21 @@ func Accept(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
 	return ack{kind: int8(kgo.AckAccept)}.send(ctx, queue, receipts)
 }
 
+// Reason says why an attempt has failed, and may be empty. If the attempt is a job's last, its dead letter gets the first
+// MaxReasonBytes of the text.
+type Reason string
+
+// MaxReasonBytes is the size beyond which a Reason is truncated.
+const MaxReasonBytes = sessionless.MaxReasonBytes
+
 // Release ends attempts that have failed. Each job comes again after its back-off, or is given up after its last attempt.
-func Release(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return ack{kind: int8(kgo.AckRelease)}.send(ctx, queue, receipts)
+func Release(ctx context.Context, queue *Leaders, reason Reason, receipts ...string) []Outcome {
+	return ack{kind: int8(kgo.AckRelease), reason: reason}.send(ctx, queue, receipts)
 }
 
 // Reject gives jobs up, which makes them dead letters.
-func Reject(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
-	return ack{kind: int8(kgo.AckReject)}.send(ctx, queue, receipts)
+func Reject(ctx context.Context, queue *Leaders, reason Reason, receipts ...string) []Outcome {
+	return ack{kind: int8(kgo.AckReject), reason: reason}.send(ctx, queue, receipts)
 }
 
 // Extend makes the locks of jobs end after d from now, or after the queue's lock duration if d is 0.
@@ -51,10 +58,11 @@ func Undo(ctx context.Context, queue *Leaders, receipts ...string) []Outcome {
 	return ack{kind: sessionless.Undo}.send(ctx, queue, receipts)
 }
 
-// ack is a type of acknowledgement, with the lock duration of a renewal.
+// ack is a type of acknowledgement, with the lock duration of a renewal or the reason for a failure.
 type ack struct {
-	kind int8
-	lock time.Duration
+	kind   int8
+	lock   time.Duration
+	reason Reason
 }
 
 // gap acknowledges an offset that has no record.
@@ -149,6 +157,9 @@ func (v ack) request(topic *records.Topic, receipts []receipt) *kmsg.ShareAcknow
 	}
 	if v.lock != 0 {
 		sessionless.SetLock(req, v.lock)
+	}
+	if v.reason != "" {
+		sessionless.SetReason(req, string(v.reason))
 	}
 	t, kinds := kmsg.ShareAcknowledgeRequestTopic{TopicID: topic.ID}, []int8{v.kind}
 	for i, r := range receipts {

@@ -19,8 +19,9 @@ const errorPrefix = "__dlq.errors."
 
 // The headers that say why and after how many deliveries a record was given up.
 const (
-	reasonHeader   = errorPrefix + "message"
-	attemptsHeader = errorPrefix + "delivery.count"
+	reasonHeader       = errorPrefix + "message"
+	workerReasonHeader = errorPrefix + "worker.reason"
+	attemptsHeader     = errorPrefix + "delivery.count"
 )
 
 // copyOfHeader is on the dead letters that have the key, the value and the headers of their record. Together with the Origin, its

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/base/extension/sessionless"
 	"millrace/tools/client/content"
 	"millrace/tools/client/records"
 )
@@ -51,6 +52,8 @@ type DeadLetter struct {
 	From     *Origin // nil if the record has no valid __dlq.errors headers
 	Reason   string  // "rejected", "delivery_limit", "expired" or "unknown"; "unreadable" if the record is only a placeholder
 	Attempts int
+	// WorkerReason is the Reason of the last attempt, if it had one. Anyone who may write to the topic can choose this text.
+	WorkerReason string
 }
 
 // reasons maps the values of reasonHeader.
@@ -59,6 +62,17 @@ var reasons = map[string]string{
 	"Offset rejected by client.":                    "rejected",
 	"Record expired.":                               "expired",
 	"Record did not match the filter.":              "filtered",
+}
+
+// ShortWorkerReason returns the WorkerReason as one line for a table. A long one loses its middle, because the end of a command's
+// error output usually names the error.
+func (d DeadLetter) ShortWorkerReason() string {
+	const first, last = 30, 70
+	line := []rune(strings.Join(strings.Fields(d.WorkerReason), " "))
+	if len(line) <= first+last {
+		return string(line)
+	}
+	return string(line[:first]) + "..." + string(line[len(line)-last:])
 }
 
 func describeLetter(r *kgo.Record) DeadLetter {
@@ -74,6 +88,8 @@ func describeLetter(r *kgo.Record) DeadLetter {
 		switch {
 		case h.Key == reasonHeader:
 			d.Reason = reasons[string(h.Value)]
+		case h.Key == workerReasonHeader:
+			d.WorkerReason = sessionless.ShortenReason(string(h.Value))
 		case h.Key == attemptsHeader:
 			n, _ := strconv.ParseUint(string(h.Value), 10, 15)
 			d.Attempts = int(n)
@@ -179,7 +195,7 @@ func DeadLetters(ctx context.Context, client *kgo.Client, q DeadLetterQuery) (pa
 					return false
 				}
 				d := describeLetter(letter)
-				page.Letters, size = append(page.Letters, d), size+records.SizeOf(d.Record)
+				page.Letters, size = append(page.Letters, d), size+records.SizeOf(d.Record)+len(d.WorkerReason)
 				return true
 			})
 		}
@@ -242,6 +258,10 @@ func (p DeadLetterPage) JSON(l *content.Listing) json.RawMessage {
 		}
 		b = fmt.Appendf(b, `{"partition":%d,"offset":%d,"timestamp":%d,"reason":%q,"attempts":%d`,
 			d.Partition, d.Offset, d.Timestamp.UnixMilli(), d.Reason, d.Attempts)
+		if d.WorkerReason != "" {
+			text, _ := json.Marshal(d.WorkerReason) // cannot fail for a string
+			b = append(append(b, `,"worker_reason":`...), text...)
+		}
 		if d.From != nil {
 			source, _ := json.Marshal(d.From) // cannot fail for strings and numbers
 			b = append(append(b, `,"source":`...), source...)

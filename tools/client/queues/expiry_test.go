@@ -58,7 +58,7 @@ func TestABackoffEndsWhenItsJobExpires(t *testing.T) {
 				jobs, err := Receive(n.Context(), queue, ReceiveOptions{Wait: time.Duration(ttlMs) * time.Millisecond})
 				n.must(err)
 				if released = len(jobs) > 0; released {
-					n.must(Release(n.Context(), queue, jobs[0].Receipt)[0].Err)
+					n.must(Release(n.Context(), queue, "", jobs[0].Receipt)[0].Err)
 				}
 			}
 			n.sendWithTTL("jobs", "live", 3_600_000)
@@ -107,7 +107,7 @@ func TestARedriveIntoAFullQueueSaysSo(t *testing.T) {
 	n.create("jobs", settingsWith(func(s *Settings) { s.MaxBytes = 1 }), Created)
 	n.send("jobs", "failed")
 	queue, job := n.receiveOne("jobs")
-	n.must(Reject(n.Context(), queue, job.Receipt)[0].Err)
+	n.must(Reject(n.Context(), queue, "", job.Receipt)[0].Err)
 	n.awaitFigures("jobs", 0, 0, 1)
 	n.send("jobs", "fills the queue")
 	newClient := func(opts ...kgo.Opt) (*kgo.Client, error) {

@@ -286,7 +286,7 @@ func (d *delivery) add(ctx context.Context, p *kmsg.ShareFetchResponseTopicParti
 		case len(found) > 0 || d.err == nil:
 			v = gap
 		case unreadable: // the attempt counts, so that the record ends as a dead letter and does not stop the queue
-			v, unreadable = ack{kind: int8(kgo.AckRelease)}, false
+			v, unreadable = ack{kind: int8(kgo.AckRelease), reason: Reason(d.err.Error())}, false
 		}
 		d.unused[v] = append(d.unused[v], r)
 	}

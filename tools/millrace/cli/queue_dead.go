@@ -22,7 +22,8 @@ func queueDeadCommand() *cobra.Command {
 		Use:   "dead QUEUE",
 		Short: "List dead letters",
 		Long: "List the dead letters of a queue, or those in a dead-letter topic, that have been neither sent back nor discarded. LETTER\n" +
-			"is the partition and the offset in the dead-letter topic, as `millrace queue redrive` and `millrace queue discard` take it.",
+			"is the partition and the offset in the dead-letter topic, as `millrace queue redrive` and `millrace queue discard` take it.\n" +
+			"WORKER'S REASON is what the worker has said about the last attempt. The table shortens it, and --json has all of it.",
 		Example: "  millrace queue dead jobs\n  millrace queue dead dlq.all --group mailers --json",
 	}
 	addSourceFlags(cmd, &v.selection)
@@ -77,13 +78,13 @@ func (v *queueDead) run(s *session, args []string) error {
 		return err
 	}
 	return s.show(all.JSON(p.listing), func() {
-		for table, d := range tableOf(s, all.Letters, "LETTER", "TIME", "REASON", "ATTEMPTS", "SOURCE", "GROUP", "KEY", "VALUE") {
+		for table, d := range tableOf(s, all.Letters, "LETTER", "TIME", "REASON", "ATTEMPTS", "SOURCE", "GROUP", "KEY", "VALUE", "WORKER'S REASON") {
 			source, group := "", ""
 			if o := d.From; o != nil {
 				source, group = fmt.Sprint(o.Topic, " ", queues.Place{Partition: o.Partition, Offset: o.Offset}), excerpt([]byte(o.Group))
 			}
 			table.row(placeOf(d.Record), localTime(d.Timestamp), strings.ReplaceAll(d.Reason, "_", " "), d.Attempts, source, group,
-				p.excerpt(d.Preview(), content.Key), p.excerpt(d.Preview(), content.Value))
+				p.excerpt(d.Preview(), content.Key), p.excerpt(d.Preview(), content.Value), d.ShortWorkerReason())
 		}
 		if all.Next != "" {
 			s.notef("These are the first %d. --count shows more.", len(all.Letters))

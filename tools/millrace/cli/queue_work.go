@@ -58,6 +58,8 @@ func queueWorkCommand() *cobra.Command {
 		Short: "Run a command for each job of a queue",
 		Long: "Run a command for each job of a queue. The job is accepted if the command exits with status 0, and is otherwise released\n" +
 			"for another attempt. Its lock is extended while the command runs. If the lock is lost, the command is stopped.\n\n" +
+			"A job that fails its last attempt becomes a dead letter with the exit status and the last 1 KiB of the command's standard\n" +
+			"error. If that output has secrets, let the command redirect it, as in sh -c './resize.sh 2>&1'.\n\n" +
 			"The command gets the job's value on standard input. Its environment has MILLRACE_JOB_KEY, MILLRACE_JOB_ATTEMPT,\n" +
 			"MILLRACE_JOB_QUEUE, MILLRACE_JOB_PARTITION, MILLRACE_JOB_OFFSET, MILLRACE_JOB_TIMESTAMP and MILLRACE_JOB_HEADER_NAME.\n\n" +
 			"The first SIGINT or SIGTERM lets the running commands finish. The second kills them and releases their jobs.",

@@ -60,5 +60,5 @@ func (w *queueWorker) returnUndecoded(ctx context.Context, job queues.Job, name 
 		queues.Undo(ctx, w.queue, job.Receipt) // after a failure the lock expires
 		return
 	}
-	w.release(ctx, job, fmt.Sprintf("%s cannot be decoded (%v)", name, reason))
+	w.release(ctx, job, queues.Reason("cannot be decoded: "+reason.Error()), fmt.Sprintf("%s cannot be decoded (%v)", name, reason))
 }

@@ -47,7 +47,8 @@ func (w *queueWorker) work(job queues.Job) {
 		w.returnUndecoded(ctx, job, name, err)
 		return
 	}
-	state, err := w.execute(locked, job, input)
+	stderr := &errorOutput{to: w.s.errOut}
+	state, err := w.execute(locked, job, input, stderr)
 	lost := context.Cause(locked)
 	endLock(nil)
 	switch {
@@ -72,13 +73,13 @@ func (w *queueWorker) work(job queues.Job) {
 		}
 		w.notef("%s failed with %v. The attempt does not count, because the worker's output is closed.", name, state)
 	default:
-		w.release(ctx, job, fmt.Sprintf("%s failed with %v", name, state))
+		w.release(ctx, job, stderr.reason(state), fmt.Sprintf("%s failed with %v", name, state))
 	}
 }
 
 // release ends a failed attempt, and writes a note that begins with failure.
-func (w *queueWorker) release(ctx context.Context, job queues.Job, failure string) {
-	if err := queues.Release(ctx, w.queue, job.Receipt)[0].Err; err != nil {
+func (w *queueWorker) release(ctx context.Context, job queues.Job, reason queues.Reason, failure string) {
+	if err := queues.Release(ctx, w.queue, reason, job.Receipt)[0].Err; err != nil {
 		w.lost.Add(1)
 		w.notef("%s, and its release is not confirmed: %v.", failure, admin.Concise(err))
 		return
@@ -129,11 +130,16 @@ func (w *queueWorker) keepLock(ctx context.Context, lose context.CancelCauseFunc
 }
 
 // execute runs the command until it exits or is stopped. It returns an error only if the command has not started.
-func (w *queueWorker) execute(locked context.Context, job queues.Job, input []byte) (*os.ProcessState, error) {
+func (w *queueWorker) execute(locked context.Context, job queues.Job, input []byte, stderr *errorOutput) (*os.ProcessState, error) {
+	pipe, err := stderr.open()
+	if err != nil {
+		return nil, err
+	}
 	cmd := exec.Command(w.command[0], w.command[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(input), w.s.out, w.s.errOut, jobEnvironment(os.Environ(), job)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(input), w.s.out, pipe, jobEnvironment(os.Environ(), job)
 	cmd.WaitDelay = time.Second // a process that the command has left behind may hold its pipes
 	group, err := platform.StartGroup(cmd)
+	pipe.Close() // the command has its own copy
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +157,7 @@ func (w *queueWorker) execute(locked context.Context, job queues.Job, input []by
 	if cmd.ProcessState == nil {
 		return nil, err
 	}
+	_ = w.awaitOutput(stderr.awaitEnd) // it has no errors
 	return cmd.ProcessState, nil
 }
 

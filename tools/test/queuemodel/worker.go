@@ -196,9 +196,9 @@ func (r *runner) acknowledge(all []delivery, v verdict) {
 		case v == accept:
 			err = queues.Accept(r.ctx, r.leaders, d.receipt)[0].Err
 		case v == release:
-			err = queues.Release(r.ctx, r.leaders, d.receipt)[0].Err
+			err = queues.Release(r.ctx, r.leaders, "", d.receipt)[0].Err
 		case v == reject:
-			err = queues.Reject(r.ctx, r.leaders, d.receipt)[0].Err
+			err = queues.Reject(r.ctx, r.leaders, "", d.receipt)[0].Err
 		default:
 			err = queues.Extend(r.ctx, r.leaders, 0, d.receipt)[0].Err
 		}

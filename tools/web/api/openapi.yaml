@@ -499,6 +499,7 @@ paths:
       description: Each job comes again after its back-off, or becomes a dead letter after its last attempt.
       parameters:
         - $ref: "#/components/parameters/receipt"
+        - $ref: "#/components/parameters/reason"
       requestBody: {$ref: "#/components/requestBodies/Receipts"}
       responses:
         "200": {$ref: "#/components/responses/Acknowledged"}
@@ -514,6 +515,7 @@ paths:
       description: Each job becomes a dead letter without further attempts.
       parameters:
         - $ref: "#/components/parameters/receipt"
+        - $ref: "#/components/parameters/reason"
       requestBody: {$ref: "#/components/requestBodies/Receipts"}
       responses:
         "200": {$ref: "#/components/responses/Acknowledged"}
@@ -1049,6 +1051,8 @@ components:
     maxJobs: {name: max, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 1}, description: The most jobs to return.}
     receipt: {name: receipt, in: query, schema: {$ref: "#/components/schemas/Receipts"},
       description: Receipts from receive. The query and the body together must have 1 to 100.}
+    reason: {name: reason, in: query, schema: {type: string},
+      description: "Why the attempt has failed. If it is a job's last, the dead letter gets the first 1,024 bytes of the text."}
     lockDuration: {name: duration, in: query, schema: {type: string, examples: [45s]},
       description: "From now, and between 1s and group.share.max.record.lock.duration.ms. The default is the queue's lock duration."}
     searchNames: {name: search, in: query, schema: {type: string}, description: Only names with this text.}
@@ -1437,6 +1441,7 @@ components:
               offset: {$ref: "#/components/schemas/Offset"}
               timestamp: {type: integer, format: int64, description: "When the job was given up, in Unix milliseconds."}
               reason: {type: string, enum: [rejected, delivery_limit, expired, unknown, unreadable], description: An unreadable dead letter is corrupt or too large to be shown or sent back.}
+              worker_reason: {type: string, description: "The reason that the worker has given for the failure of the last attempt, if any."}
               attempts: {type: integer}
               source:
                 type: object

@@ -92,8 +92,16 @@ func (r *request) undo(name string, jobs []queues.Job) {
 }
 
 func (a *api) acceptJobs(r *request) (any, error)  { return a.acknowledge(r, queues.Accept) }
-func (a *api) releaseJobs(r *request) (any, error) { return a.acknowledge(r, queues.Release) }
-func (a *api) rejectJobs(r *request) (any, error)  { return a.acknowledge(r, queues.Reject) }
+func (a *api) releaseJobs(r *request) (any, error) { return a.failJobs(r, queues.Release) }
+func (a *api) rejectJobs(r *request) (any, error)  { return a.failJobs(r, queues.Reject) }
+
+// failJobs takes a reason of any length and encoding, because a refusal would leave the jobs locked.
+func (a *api) failJobs(r *request, send func(context.Context, *queues.Leaders, queues.Reason, ...string) []queues.Outcome) (any, error) {
+	reason := queues.Reason(r.single("reason"))
+	return a.acknowledge(r, func(ctx context.Context, queue *queues.Leaders, receipts ...string) []queues.Outcome {
+		return send(ctx, queue, reason, receipts...)
+	})
+}
 
 func (a *api) extendLocks(r *request) (any, error) {
 	d, err := time.ParseDuration(r.text("duration"))

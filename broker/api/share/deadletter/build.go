@@ -41,6 +41,9 @@ var messages = [...]string{
 // tell apart the records that have had the same offset, in a topic that was created again or a log that was truncated.
 const copyOfHeader = errorPrefix + "copy.of"
 
+// workerReasonHeader has the text that a worker has given with the release or rejection of the last delivery.
+const workerReasonHeader = errorPrefix + "worker.reason"
+
 // extraHeaders has the values of the __dlq.errors headers that Kafka does not write. An empty one is left out.
 type extraHeaders struct{ path, copyOf string }
 
@@ -215,7 +218,8 @@ func (b *builder) add(content *batch.Record, o outcome.Outcome, extra extraHeade
 		b.appendOwnHeaders(content)
 	}
 	b.appendErrorHeaders(extra)
-	size := max(b.Size(), batch.HeaderSize) + recordOverhead + len(r.Key) + len(r.Value) + len(r.RawHeaders)
+	b.appendReason()
+	size := max(b.Size(), batch.HeaderSize) + b.recordBytes()
 	if size > targetBatchBytes {
 		b.slot.Keep() // the copy is in memory until the batch has been built
 	}
@@ -228,6 +232,28 @@ func (b *builder) add(content *batch.Record, o outcome.Outcome, extra extraHeade
 	}
 	b.AddRecord(b.nowMs, r)
 	b.step(o, true)
+}
+
+// recordBytes returns an upper bound for the encoded size of the next dead letter.
+func (b *builder) recordBytes() int {
+	return recordOverhead + len(b.record.Key) + len(b.record.Value) + len(b.record.RawHeaders)
+}
+
+// appendReason adds the worker's reason, if there is one. A reason may quote any part of the record, so it is only for a dead
+// letter that may have all of them. It is left out if the topic might refuse the dead letter because of it.
+func (b *builder) appendReason() {
+	if !b.copyRecord || !b.copyHeaders {
+		return
+	}
+	reason := b.job.reasons(b.next)
+	if reason == "" {
+		return
+	}
+	header := batch.AppendHeader(nil, workerReasonHeader, []byte(reason))
+	if batch.HeaderSize+b.recordBytes()+len(header) <= b.maxBytes {
+		b.record.RawHeaders = append(b.record.RawHeaders, header...)
+		b.record.HeaderCount++
+	}
 }
 
 // appendOwnHeaders copies the headers of a record.

@@ -2,7 +2,8 @@
 //
 // A dead letter has Kafka's six __dlq.errors headers, which replace any that the record had. Group configs add the key and
 // value of the record, and its own headers. A dead letter with all three gets the header __dlq.errors.copy.of, on which a
-// redrive relies. A dead letter goes to the partition with the number of the source partition, modulo the partition count, by a
+// redrive relies, and __dlq.errors.worker.reason if a worker has given a reason and there is room for it.
+// A dead letter goes to the partition with the number of the source partition, modulo the partition count, by a
 // Produce request between brokers. A request whose outcome is unknown is repeated, so a dead letter is written at least once.
 //
 // Every failure is retried without a limit, and the record stays unfinished meanwhile (job.go). A dead letter that the

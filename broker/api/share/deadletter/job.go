@@ -25,10 +25,15 @@ const refusedRetryInterval = 5 * time.Minute
 // nil; its message names no topic. Report returns further records that need dead letters, and must not retain finished.
 type Report = func(finished []outcome.Range, obstacle error) (further []window.Stored)
 
+// Reasons returns a worker's reason for the failure of the record at offset, or "".
+type Reasons = func(offset int64) string
+
 // Write returns nil when it has reported each record in ranges, and each that report has added, as finished. It fails only
 // if ctx ends first. It uses user's share of the memory.
-func (w *Writer) Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored, report Report) error {
-	j := &job{Writer: w, user: user, group: group, source: source}
+func (w *Writer) Write(ctx context.Context, user fair.User, group string, source *replication.Partition, ranges []window.Stored,
+	reasons Reasons, report Report,
+) error {
+	j := &job{Writer: w, user: user, group: group, source: source, reasons: reasons}
 	j.add(ranges)
 	for failures := 0; len(j.ranges) > 0 || len(j.refused.ranges) > 0; {
 		j.retryRefused()
@@ -61,9 +66,10 @@ func (w *Writer) Write(ctx context.Context, user fair.User, group string, source
 // job is one call of Write.
 type job struct {
 	*Writer
-	user   fair.User
-	group  string
-	source *replication.Partition
+	user    fair.User
+	group   string
+	source  *replication.Partition
+	reasons Reasons
 
 	ranges   []window.Stored // the records that have no dead letter yet, sorted
 	refused  refused

@@ -116,7 +116,7 @@ func (u *unavailableTopic) write(user, group string) {
 	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
 	defer cancel()
 	err := u.Write(ctx, fair.User{Name: user}, group, &replication.Partition{}, []window.Stored{{Last: recordsPerJob - 1}},
-		func([]outcome.Range, error) []window.Stored { return nil })
+		func(int64) string { return "" }, func([]outcome.Range, error) []window.Stored { return nil })
 	if err != nil {
 		u.t.Errorf("group %s: %v", group, err)
 	}

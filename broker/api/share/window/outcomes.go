@@ -28,6 +28,16 @@ func (w *Window) Note(r outcome.Range) {
 // Note is Window.Note.
 func (s *Set) Note(r outcome.Range) { s.windows[0].Note(r) }
 
+// IsArchiving reports whether the record at offset waits for its dead letter.
+func (s *Set) IsArchiving(offset int64) bool {
+	for _, w := range s.windows {
+		if w.statusAt(offset).state == Archiving {
+			return true
+		}
+	}
+	return false
+}
+
 // ArchiveAs calls Archive on each window, and notes the outcome of the records that were still archiving.
 func (s *Set) ArchiveAs(r outcome.Range) {
 	for _, w := range s.windows {

@@ -18,6 +18,7 @@
 //
 // Each batch of a ShareAcknowledge has one offset. The broker applies those whose lock the token holds, and lists the
 // others in the response ([NotHeld]). That includes offsets below the start offset, which Kafka would confirm.
+// The request can give one reason for its releases and rejections ([SetReason]).
 //
 // The package has no state, so any goroutine may call it.
 package sessionless

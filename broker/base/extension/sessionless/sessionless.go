@@ -2,6 +2,7 @@ package sessionless
 
 import (
 	"encoding/binary"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,8 @@ const (
 	MaxWait = 30 * time.Second
 	// MinLock is the shortest time to which a lock can be extended.
 	MinLock = time.Second
+	// MaxReasonBytes bounds the reason for a release or a rejection.
+	MaxReasonBytes = 1024
 )
 
 // Undo is the type of acknowledgement for a record that no worker has seen. The record becomes available at once, and
@@ -31,6 +34,7 @@ const Undo int8 = 5
 // The tagged fields, far above those that Kafka assigns.
 const (
 	lockTag    = 10_000 // of the request: milliseconds as an int64
+	reasonTag  = 10_001 // of the request: UTF-8
 	notHeldTag = 10_000 // of a partition of the response: offsets, each an int64
 )
 
@@ -46,6 +50,22 @@ func LockMs(req *kmsg.ShareAcknowledgeRequest) (ms int64, set bool) {
 		return 0, field != nil
 	}
 	return int64(binary.BigEndian.Uint64(field)), true
+}
+
+// SetReason gives the reason for the releases and rejections of req. A broker that does not know the field ignores it.
+func SetReason(req *kmsg.ShareAcknowledgeRequest, reason string) {
+	req.UnknownTags.Set(reasonTag, []byte(ShortenReason(reason)))
+}
+
+// Reason returns the text that SetReason has set, or "".
+func Reason(req *kmsg.ShareAcknowledgeRequest) string {
+	return ShortenReason(string(wire.TaggedField(&req.UnknownTags, reasonTag)))
+}
+
+// ShortenReason returns a copy of the beginning of text, as valid UTF-8 of at most MaxReasonBytes.
+func ShortenReason(text string) string {
+	text = strings.ToValidUTF8(text, "?")
+	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), MaxReasonBytes)], "")) // the cut may divide a character
 }
 
 // SetNotHeld lists the offsets that were not acknowledged, because the token does not hold their locks.

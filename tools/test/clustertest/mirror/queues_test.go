@@ -44,7 +44,7 @@ func TestAQueueKeepsItsPositionThroughAFailoverAndAFailback(t *testing.T) {
 	jobs := ct.SendValues(t, a.Client(), "t", 0, "job", 8)
 	b.CopyFrom(a)
 	queue := a.WorkQueue(a.Client())
-	a.WantOutcome(queues.Reject(t.Context(), queue, a.ReceiveJob(queue, "job0#1").Receipt), nil)
+	a.WantOutcome(queues.Reject(t.Context(), queue, "", a.ReceiveJob(queue, "job0#1").Receipt), nil)
 	a.FinishJobs(jobs[1:3]...)
 	a.AwaitStart(3)
 	awaitShareStart(b, "t", 3)
@@ -63,7 +63,7 @@ func TestAQueueKeepsItsPositionThroughAFailoverAndAFailback(t *testing.T) {
 		t.Fatalf("after the failover the queue is %+v, %v", q, err)
 	}
 	queue = b.WorkQueue(b.Client())
-	b.WantOutcome(queues.Reject(t.Context(), queue, b.ReceiveJob(queue, "job3#1").Receipt), nil)
+	b.WantOutcome(queues.Reject(t.Context(), queue, "", b.ReceiveJob(queue, "job3#1").Receipt), nil)
 	b.FinishJobs(jobs[4:6]...)
 	b.AwaitStart(6)
 	ct.WantValues(t, "the dead letters", b.CommittedValues("dlq.t", 0), jobs[:1], jobs[3:4])
@@ -108,7 +108,7 @@ func TestADeadLetterWaitsUntilItsTopicIsWritable(t *testing.T) {
 	reject := func(want string) {
 		t.Helper()
 		retries, queue := b.Node(1).Metric("share_dead_letter_retries_total"), b.WorkQueue(b.Client())
-		b.WantOutcome(queues.Reject(t.Context(), queue, b.ReceiveJob(queue, want).Receipt), nil)
+		b.WantOutcome(queues.Reject(t.Context(), queue, "", b.ReceiveJob(queue, want).Receipt), nil)
 		b.Await("the dead letter is refused", func() bool { return b.Node(1).Metric("share_dead_letter_retries_total") > retries })
 		b.Node(1).AwaitMetric("share_archiving_records", 1)
 	}

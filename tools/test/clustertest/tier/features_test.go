@@ -44,7 +44,7 @@ func TestAQueueDeliversTieredJobsAndDeletesTheirObjects(t *testing.T) {
 	jobs := ct.SendValues(t, c.Client(), "t", 0, "job", 4)
 	c.awaitOnlyRemote("t")
 	queue := c.WorkQueue(c.Client())
-	c.WantOutcome(queues.Reject(t.Context(), queue, c.ReceiveJob(queue, "job0#1").Receipt), nil)
+	c.WantOutcome(queues.Reject(t.Context(), queue, "", c.ReceiveJob(queue, "job0#1").Receipt), nil)
 	c.FinishJobs(jobs[1:]...)
 	c.AwaitStart(4)
 	ct.WantValues(t, "the dead letters", c.readFrom(t, "dlq.t", 0, 1), jobs[:1])

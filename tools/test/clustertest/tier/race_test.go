@@ -110,7 +110,7 @@ func TestABackupHasAJobThatMovesToItsDeadLetterTopicMeanwhile(t *testing.T) {
 	queue := old.WorkQueue(old.Client())
 	first := old.ReceiveJob(queue, "job0#1")
 	old.duringUpload(meta.ConsumerOffsets, func() { // before the queue
-		old.WantOutcome(queues.Reject(t.Context(), queue, first.Receipt), nil)
+		old.WantOutcome(queues.Reject(t.Context(), queue, "", first.Receipt), nil)
 		ct.WantValues(t, "the dead letters", old.readFrom(t, "dlq.t", 0, 1), jobs[:1])
 		if wait.ForTrue(1500*time.Millisecond, 50*time.Millisecond, func() bool { return old.Node(1).EarliestOffset("t", 0) > 0 }) {
 			t.Error("the queue has deleted a job that the backup's positions show as unfinished")

@@ -92,10 +92,13 @@ func (q *queue) handle(ctx context.Context, rng *rand.Rand, l *queues.Leaders, j
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, o := range append(queues.Extend(ctx, l, 0, extended...), queues.Release(ctx, l, receipts[release]...)...) {
+	for _, o := range append(queues.Extend(ctx, l, 0, extended...), queues.Release(ctx, l, "", receipts[release]...)...) {
 		q.checkError(ctx, "extend or release", o.Err)
 	}
-	for a, call := range map[action]func(context.Context, *queues.Leaders, ...string) []queues.Outcome{accept: queues.Accept, reject: queues.Reject} {
+	sendReject := func(ctx context.Context, l *queues.Leaders, receipts ...string) []queues.Outcome {
+		return queues.Reject(ctx, l, "rejected by the workload", receipts...)
+	}
+	for a, call := range map[action]func(context.Context, *queues.Leaders, ...string) []queues.Outcome{accept: queues.Accept, reject: sendReject} {
 		if ctx.Err() != nil {
 			return // an accept that is recorded but not sent would excuse the loss of its job
 		}
