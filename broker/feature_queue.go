@@ -11,8 +11,10 @@ import (
 	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/extension/workers"
 	"millrace/broker/base/metrics"
 	"millrace/broker/base/metrics/condition"
+	"millrace/broker/base/metrics/status"
 	"millrace/broker/feature/queue"
 	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/backlog/report"
@@ -107,13 +109,15 @@ func (f *queueFeature) connect(o Options) {
 
 func (*queueFeature) calls() []extension.Kind {
 	return []extension.Kind{
-		trace.FindCall.Kind(), trace.RecordCall.Kind(), counts.Call.Kind(),
+		trace.FindCall.Kind(), trace.RecordCall.Kind(), counts.Call.Kind(), workers.Call.Kind(), status.QueueCall.Kind(),
 		waiting.ListCall.Kind(), waiting.CancelCall.Kind(), waiting.PurgeCall.Kind(),
 	}
 }
 
 func (f *queueFeature) handlers() []extension.Handler {
-	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(extension.CodeOr(kerr.InvalidRequest), f.counts.Answer))
+	explain := extension.CodeOr(kerr.InvalidRequest)
+	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(explain, f.counts.Answer),
+		workers.Call.Serve(explain, f.counts.AnswerWorkers), status.QueueCall.Serve(explain, f.counts.AnswerHistory))
 	return append(all, f.lookups.Handlers()...)
 }
 
@@ -121,6 +125,7 @@ func (f *queueFeature) start() {
 	f.indexes.Start()
 	f.consumed.Start()
 	f.delay.Start()
+	f.b.watchers.Go(func() { f.counts.RecordHistory(f.b.running) })
 }
 
 func (f *queueFeature) metrics() []metrics.Metric {

@@ -56,6 +56,11 @@
 // The requests of package extension/sessionless have no session (sessionless.go). Their locks belong to a hash of the
 // principal and a token, and they keep a share partition loaded for a minute.
 //
+// # Workers
+//
+// A client that asks for the jobs of a queue is listed as its worker, with or without a session (workers.go). Each lock has the key of
+// its worker. A worker leaves the list when its session ends, or when it holds no job and has not asked for workers.Timeout.
+//
 // # Goroutines and locks
 //
 // A request updates its session and applies its acknowledgements on the connection's goroutine, in order of arrival.
@@ -63,5 +68,5 @@
 // a share partition, because others would find the same records.
 //
 // Event loops and log writers call partition.Advanced, so partition.mu is never held across I/O. The lock order is
-// Service.scans, a decompression slot, partition.mu, and then Service.mu or watchSet.mu.
+// Service.scans, a decompression slot, partition.mu, and then Service.mu or watchSet.mu. workerLists.mu comes last.
 package share

@@ -118,14 +118,14 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 	}
 	var refusal failure
 	if req.ShareSessionEpoch == initialEpoch {
-		f.session, refusal = f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
+		f.session, refusal = f.s.openSession(*req.GroupID, identityOf(f.client, *req.MemberID), f.r.Conn)
 	} else {
 		f.session, refusal = f.s.continueSession(f.client, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
 	}
 	if refusal.code != 0 {
 		return refusal
 	}
-	f.want.Owner = f.session.owner
+	f.want.Owner, f.want.Worker = f.session.owner, f.s.noteWorker(f.session, f.r.Arrived)
 	if req.ShareSessionEpoch == finalEpoch {
 		f.acknowledge(req)
 		f.s.endSession(f.session)

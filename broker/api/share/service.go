@@ -55,6 +55,7 @@ type Service struct {
 	opts       Options
 	counters   counters
 	activities activities
+	workers    workerLists
 	stopping   chan struct{} // closed by Close
 
 	bytes       fair.Ledger // see Options.MaxBytes
@@ -86,7 +87,10 @@ func New(o Options) *Service {
 	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	return &Service{
 		opts: o, stopping: make(chan struct{}), groups: map[string]*group{}, waiting: map[*server.Conn]bool{}, scans: newScanSlots(),
-		activities:  activities{all: map[activityKey]*activity{}},
+		activities: activities{all: map[activityKey]*activity{}},
+		workers: workerLists{
+			bytes: fair.Ledger{Size: maxWorkerMemory, Logger: slog.New(slog.DiscardHandler)}, byQueue: map[string]map[window.Worker]*listedWorker{},
+		},
 		searches:    fair.NewSemaphore(maxSearches, maxSearchesPerUser),
 		bytes:       fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
 		reasonBytes: fair.Ledger{Size: maxReasonMemory, Logger: slog.New(slog.DiscardHandler)},

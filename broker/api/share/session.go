@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/api/share/window"
+	"millrace/broker/base/extension/workers"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wait"
@@ -40,9 +41,10 @@ type sessionKey struct{ principal, member string }
 
 // session is the share session of one member.
 type session struct {
-	group string
-	key   sessionKey
-	user  fair.User
+	group  string
+	key    sessionKey
+	user   fair.User
+	worker workers.Identity
 	// owner holds the member's locks. A session that replaces another inherits it.
 	owner window.Owner
 	done  chan struct{} // closed when the session has ended or was replaced
@@ -79,10 +81,10 @@ func (x *session) inTurn(f func()) {
 }
 
 // openSession starts a session that ends with conn. It replaces an earlier session of the member.
-func (s *Service) openSession(groupID, member string, conn *server.Conn) (*session, failure) {
+func (s *Service) openSession(groupID string, worker workers.Identity, conn *server.Conn) (*session, failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := &session{group: groupID, key: sessionKey{conn.Principal().Name, member}, user: conn.User(), done: make(chan struct{}), epoch: 1}
+	x := &session{group: groupID, key: sessionKey{worker.User, worker.ID}, user: conn.User(), worker: worker, done: make(chan struct{}), epoch: 1}
 	x.partitions.Store(new([]election.PartitionID))
 	if old := s.session(groupID, x.key); old != nil {
 		x.owner, x.user = old.owner, old.user
@@ -176,6 +178,7 @@ func (s *Service) detach(x *session) {
 	s.slots.Release(&x.slot)
 	s.bytes.Release(&x.bytes)
 	s.sessions--
+	s.forgetWorker(x)
 	x.cancelClose()
 	close(x.done)
 	x.inTurn(x.watches.release) // a later fetch sees that the session has ended, and enlists nothing

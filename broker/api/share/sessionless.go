@@ -34,7 +34,7 @@ func withoutSession(c server.Client, group, token string) *session {
 	const aboveSessions = 1 << 63 // the owners of sessions count up from 1
 	key := sessionKey{c.Principal.Name, token}
 	owner := window.Owner(maphash.Comparable(ownerSeed, key) | aboveSessions)
-	return &session{group: group, key: key, user: c.User(), owner: owner, sessionless: true}
+	return &session{group: group, key: key, user: c.User(), worker: identityOf(c, ""), owner: owner, sessionless: true}
 }
 
 // beginWithoutSession is begin for a request that names all its partitions.
@@ -102,6 +102,9 @@ func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 	}
 	f.session, f.ids = x, &ids
 	f.want = window.Request{Owner: x.owner, MaxRecords: min(f.want.MaxRecords, sessionless.MaxRecords), Exact: true}
+	if !f.want.Done() { // a fetch that only waits may do so for other workers than the one that has opened the connection
+		f.want.Worker = f.s.noteWorker(x, f.r.Arrived)
+	}
 	f.waiter.selective = false
 	if latest := f.r.Arrived.Add(sessionless.MaxWait); f.deadline.After(latest) {
 		f.deadline = latest

@@ -9,6 +9,7 @@ import (
 	"millrace/broker/base/extension/extensiontest"
 	"millrace/broker/base/extension/hardware"
 	"millrace/broker/base/extension/lagtime"
+	"millrace/broker/base/extension/workers"
 	"millrace/broker/base/metrics/status"
 	"millrace/net/wire/wiretest"
 )
@@ -18,6 +19,8 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	extensiontest.Check(g, "count", counts.Call)
 	extensiontest.Check(g, "lag time", lagtime.Call)
 	extensiontest.Check(g, "topic traffic", status.TopicCall)
+	extensiontest.Check(g, "queue history", status.QueueCall)
+	extensiontest.Check(g, "list workers", workers.Call)
 	extensiontest.Check(g, "list connections", connections.ListCall)
 	extensiontest.Check(g, "close connection", connections.CloseCall)
 	extensiontest.Check(g, "self-test", hardware.RunCall)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/extension/workers"
 	"millrace/broker/feature/queue/queueconfig"
 	"millrace/broker/feature/schema/schemaconfig"
 	"millrace/tools/client/admin"
@@ -23,10 +24,11 @@ type Queue struct {
 	DeadLetterTopic string   `json:"dead_letter_topic"` // empty if the group has none
 	// Validation has the topic's configs schema.validation.key and schema.validation.value, unless they are none.
 	Validation map[string]string `json:"validation,omitempty"`
-	// Workers are the members of the share group. Workers that use receipts are not members.
-	Workers  []admin.GroupMember `json:"workers"`
-	Warnings []Warning           `json:"warnings"`
-	Cautions []string            `json:"cautions"` // see Settings.Cautions
+	// Workers has at most workers.MaxListed entries, those with most jobs first.
+	Workers          []Worker  `json:"workers"`
+	WorkersTruncated bool      `json:"workers_truncated,omitzero"`
+	Warnings         []Warning `json:"warnings"`
+	Cautions         []string  `json:"cautions"` // see Settings.Cautions
 }
 
 // Warning is something that is broken or incomplete.
@@ -47,7 +49,7 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	}
 	q := Queue{
 		Summary: Summary{Name: name}, Settings: p.settings(), DeadLetterTopic: p.group.text(letterTopicConfig),
-		Workers: []admin.GroupMember{}, Warnings: []Warning{}, Cautions: append([]string{}, p.settings().Cautions()...),
+		Workers: []Worker{}, Warnings: []Warning{}, Cautions: append([]string{}, p.settings().Cautions()...),
 	}
 	q.Validation = map[string]string{schemaconfig.KeyValidation: p.topic.text(schemaconfig.KeyValidation),
 		schemaconfig.ValueValidation: p.topic.text(schemaconfig.ValueValidation)}
@@ -60,13 +62,20 @@ func Describe(ctx context.Context, client *kgo.Client, name string) (Queue, erro
 	var jobs Jobs
 	counting.Go(func() { jobs, err = Counts(ctx, client, name, name) })
 	counting.Go(func() { q.Dead = countLetters(ctx, client, q.DeadLetterTopic) })
-	q.checkGroups(ctx, client, p)
+	var known workers.List
+	var workersErr error
+	counting.Go(func() { known, workersErr = askForWorkers(ctx, client, name) })
+	members, described := q.checkGroups(ctx, client, p)
 	q.checkOtherGroups(ctx, client, p)
 	if warning := FilterWarning(ctx, client, name, q.Settings.Filter); warning != "" {
 		q.warn("queue dead "+name, "%s", warning)
 	}
 	counting.Wait()
 	q.Figures = jobs.figures()
+	q.setWorkers(known, members)
+	if workersErr != nil && described {
+		q.warn("cluster status", "Some workers may not be listed: %v.", admin.Concise(workersErr))
+	}
 	q.checkKeys(jobs)
 	if jobs.DelayedLackSpace {
 		q.warn("cluster status", "A disk is too full to release or copy delayed jobs, so the finished jobs behind them are not deleted. "+
@@ -138,8 +147,9 @@ func (q *Queue) checkLetters(p *parts) {
 	q.checkLossyConfigs(p, p.letterTopic, p.letters)
 }
 
-// checkGroups sets the workers, and warns of the groups that keep finished jobs from being deleted.
-func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
+// checkGroups returns the members of the queue's group, or false after a warning that it could not be described. It also warns of the
+// groups that keep finished jobs from being deleted.
+func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) (members []admin.GroupMember, described bool) {
 	listed := p.topic.list(consumedConfig)
 	groups, err := admin.DescribeGroups(ctx, client, listed...)
 	own := groups[p.name]
@@ -149,13 +159,13 @@ func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
 	switch {
 	case err != nil:
 		q.warn("group describe "+p.name, "The workers could not be listed: %v.", admin.Concise(err))
-		return
+		return nil, false
 	case own == nil:
 		q.warn(p.repairCommand(), "The share group %s does not exist.", p.name)
 	case own.Type != admin.ShareGroup:
 		q.warn("group delete "+p.name, "Group %s is a %s group, so workers cannot join it, and what it commits is deleted.", p.name, own.Type)
 	default:
-		q.Workers = own.Members
+		members = own.Members
 		n, err := partitionsWithState(ctx, client, p.name, p.name)
 		if err == nil && int64(n) < p.partitions {
 			q.warn(p.repairCommand(), "The share group is not prepared for %s.", display.Plural(p.partitions-int64(n), "partition"))
@@ -166,6 +176,7 @@ func (q *Queue) checkGroups(ctx context.Context, client *kgo.Client, p *parts) {
 			q.warn("topic alter "+p.name+" --set "+consumedConfig+"="+p.name, "No job is deleted, because %s lists group %s, which has not read the topic.", consumedConfig, name)
 		}
 	}
+	return members, true
 }
 
 // AttemptLimit returns the number of attempts that a job of a queue has, and the topic that then takes it, if there is one.

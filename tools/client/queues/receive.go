@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/base/extension/sessionless"
+	"millrace/broker/base/extension/workers"
 	"millrace/net/fair"
 	"millrace/net/wait"
 	"millrace/tools/client/admin"
@@ -31,6 +32,8 @@ const (
 	failoverWait = 5 * time.Second
 	// minWatchInterval bounds the rate of requests if a Watcher keeps reporting jobs that other workers then take.
 	minWatchInterval = 5 * time.Millisecond
+	// maxWatch is how long Receive waits before it asks for jobs again, which keeps it in the list of workers.
+	maxWatch = workers.Timeout / 3
 )
 
 // pollBackoff is the pause between the attempts of a Receive that has an error or no Watcher.
@@ -83,7 +86,7 @@ func Receive(ctx context.Context, queue *Leaders, o ReceiveOptions) ([]Job, erro
 		case left <= 0 && hadFailed:
 			return nil, err
 		case left <= 0: // the first error of a long wait, which new metadata or a reloaded share partition may end
-		case err != nil || !r.watch(ctx, left):
+		case err != nil || !r.watch(ctx, min(left, maxWatch)):
 			wait.Sleep(ctx.Done(), min(pollBackoff.Delay(pauses), left))
 			pauses++
 		}

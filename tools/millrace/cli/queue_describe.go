@@ -13,8 +13,9 @@ func queueDescribeCommand() *cobra.Command {
 	return onlineFor(oneQueue, &cobra.Command{
 		Use:   "describe QUEUE",
 		Short: "Show a queue's jobs, workers and settings",
-		Long: "Show how many jobs a queue has, its workers and its settings, and warn of anything that is broken.\n\n" + figuresHelp + "\n" +
-			"Only the members of the share group are listed as workers, not those that use the HTTP API or `millrace queue work`.",
+		Long: "Show how many jobs a queue has, its workers and its settings, and warn of anything that is broken.\n\n" + figuresHelp + "\n\n" +
+			"A worker is listed while it holds jobs (HELD), and for 70 seconds after it has asked for some (LAST ASKED). Those that use\n" +
+			"the HTTP API or `millrace queue work` have no MEMBER, and share a row if they have the same user, host and client ID.",
 		Example: "  millrace queue describe jobs\n  millrace queue describe jobs --json | jq .ready",
 	}, describeQueue)
 }
@@ -50,8 +51,11 @@ func describeQueue(s *session, args []string) error {
 			t.row(name, q.Validation[name])
 		}
 		t.flush()
-		for t, w := range sectionOf(s, q.Workers, "WORKER", "CLIENT", "HOST") {
-			t.row(w.ID, w.Client, w.Host)
+		for t, w := range sectionOf(s, q.Workers, "USER", "HOST", "CLIENT", "HELD", "LAST ASKED", "MEMBER") {
+			t.row(w.User, w.Host, w.Client, w.Held, inSeconds(w.LastSeenMs), w.ID)
+		}
+		if q.WorkersTruncated {
+			s.notef("These are the %d workers that hold most jobs.", len(q.Workers))
 		}
 		for _, w := range q.Warnings {
 			s.printf("\nWarning: %s\n  %s", w.Problem, w.Command)

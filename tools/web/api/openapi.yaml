@@ -1597,13 +1597,20 @@ components:
         validation: {type: object, additionalProperties: {type: string}, description: The schema.validation configs that are on.}
         workers:
           type: array
-          description: The members of the share group. Workers that use this API are not members.
+          maxItems: 1000
+          description: |
+            The clients that hold jobs or have asked for some in the last 70 seconds, those with most jobs first, and the other members of
+            the share group. Workers without an id share an entry if they have the same user, host and client_id.
           items:
             type: object
             properties:
-              id: {type: string}
-              client_id: {type: string}
+              id: {type: string, description: The member ID of a share consumer. It is empty for other workers.}
+              user: {type: string, description: It is empty for a member that has not asked for jobs lately.}
+              client_id: {type: string, description: It is millrace-http for the workers that use this API.}
               host: {type: string}
+              held: {type: [integer, "null"], description: The jobs that the worker has locked.}
+              last_seen_ms: {type: [integer, "null"], description: The time since the worker has asked for jobs.}
+        workers_truncated: {type: boolean, description: The queue has more workers than are listed.}
         warnings:
           type: array
           items:

@@ -12,6 +12,7 @@ const maxExcess = 10_000
 // Request is the progress of one fetch, which may acquire records from several windows.
 type Request struct {
 	Owner      Owner
+	Worker     Worker
 	MaxRecords int64
 	// Exact makes MaxRecords and Limits.MaxUnfinished hard limits. Otherwise a batch that is begun is acquired to its
 	// end, so that no batch is sent to two consumers, but only within maxExcess.
@@ -111,7 +112,7 @@ func (w *Window) Acquire(dst []Delivery, req *Request, first, last int64, now ti
 		if req.Exact {
 			n = min(n, req.MaxRecords-req.Records)
 		}
-		locked := status{state: Acquired, deliveries: r.deliveries + 1, owner: req.Owner, until: now.Add(w.Limits.LockDuration)}
+		locked := status{state: Acquired, deliveries: r.deliveries + 1, owner: req.Owner, worker: req.Worker, until: now.Add(w.Limits.LockDuration)}
 		w.transition(span{r.first, r.first + n - 1}, func(status) status { return locked })
 		req.Records, first = req.Records+n, r.first+n
 		dst = req.appendDelivery(dst, Delivery{r.first, r.first + n - 1, locked.deliveries})

@@ -10,6 +10,17 @@ func (s *Set) Holds(owner Owner, offset int64) bool {
 	return slices.ContainsFunc(s.windows, func(w *Window) bool { return w.held(owner, span{offset, offset}) > 0 })
 }
 
+// CountLocks adds the number of records that each worker holds to held.
+func (s *Set) CountLocks(held map[Worker]int64) {
+	for _, w := range s.windows {
+		for i := range w.runs {
+			if r := &w.runs[i]; r.state == Acquired {
+				held[r.worker] += r.len()
+			}
+		}
+	}
+}
+
 // SetLockEnd makes the lock on the record at offset end at the given time, if owner holds it.
 func (s *Set) SetLockEnd(owner Owner, offset int64, until time.Time) {
 	for _, w := range s.windows {

@@ -98,7 +98,7 @@ func (s *Set) Full() bool { return slices.ContainsFunc(s.windows, (*Window).Full
 
 // Bytes returns the memory of the set.
 func (s *Set) Bytes() int64 {
-	const windowBytes, runBytes, spanBytes = 240, 64, 16
+	const windowBytes, runBytes, spanBytes = 240, 72, 16
 	n := cap(s.summary.entries) * spanBytes
 	for _, w := range s.windows {
 		n += windowBytes + cap(w.runs)*runBytes + cap(w.changed)*spanBytes

@@ -38,6 +38,9 @@ const (
 // Owner identifies the holder of a lock. It is never zero.
 type Owner uint64
 
+// Worker says to whom a lock is attributed in the list of a queue's workers, and gives no right. It may have many owners.
+type Worker uint64
+
 // Limits are the group's configs that a window obeys. They may change at any time.
 type Limits struct {
 	MaxUnfinished     int64 // not counting the records that are BackingOff or Blocked
@@ -63,6 +66,7 @@ type status struct {
 	outcome    outcome.Outcome // of Archived
 	deliveries int16
 	owner      Owner
+	worker     Worker
 	until      time.Time // when the lock or the back-off ends
 	expiresMs  int64     // of Acquired: when the TTL has passed, in Unix time, or 0; see SetTTLEnd
 }

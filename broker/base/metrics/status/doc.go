@@ -6,6 +6,7 @@
 // A [Recorder] has one goroutine, which reads the node's counters every [Interval]. Event loops only add to the atomic counters
 // of [Traffic]. The history takes less than 3 MB: an hour of samples, and the lag of the 200 groups that have most.
 // The totals and the hour of the 1,000 busiest topics take up to 16 MB more, if all of them have traffic all the time.
+// So does [QueueHistories] for 1,000 queues. The feature that counts their jobs owns it.
 //
 // [RecentLog] and [Identity] are what a node adds to the archive of `millrace profile`.
 //

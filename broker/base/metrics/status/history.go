@@ -81,20 +81,23 @@ func (h *history) recordLag(at time.Time, groups []Group) {
 }
 
 // timed is an element of a history.
-type timed interface{ unix() int64 }
+type timed interface{ Unix() int64 }
 
-func (s Sample) unix() int64   { return s.Time }
-func (p LagPoint) unix() int64 { return p.Time }
+// Unix returns the time of the sample.
+func (s Sample) Unix() int64 { return s.Time }
+
+// Unix returns the time of the point.
+func (p LagPoint) Unix() int64 { return p.Time }
 
 // appendRecent appends x, and removes the elements that are older than Retention or, after the clock was set back, not older than x.
 func appendRecent[T timed](all []T, x T) []T {
-	all = all[:len(all)-len(after(all, x.unix()-1))]
-	return append(after(all, x.unix()-int64(Retention.Seconds())), x)
+	all = all[:len(all)-len(after(all, x.Unix()-1))]
+	return append(after(all, x.Unix()-int64(Retention.Seconds())), x)
 }
 
 // after returns the elements that are later than a Unix time.
 func after[T timed](all []T, unix int64) []T {
-	i, _ := slices.BinarySearchFunc(all, unix+1, func(x T, t int64) int { return int(x.unix() - t) })
+	i, _ := slices.BinarySearchFunc(all, unix+1, func(x T, t int64) int { return int(x.Unix() - t) })
 	return all[i:]
 }
 

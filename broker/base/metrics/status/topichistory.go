@@ -92,12 +92,17 @@ func (h *topicHistories) replace(seconds float64) {
 	}
 }
 
+// span returns History.From and History.To for a history whose first and last points have the given times.
+func (q TopicQuery) span(first, last time.Time) (from, to int64) {
+	last = last.Truncate(TopicInterval)
+	return max(first.Unix(), last.Add(-min(max(q.History, 0), Retention).Truncate(TopicInterval)).Unix()), last.Unix()
+}
+
 func (h *topicHistories) report(topic string, q TopicQuery) (out TopicHistory) {
 	if h.first.IsZero() {
 		return out
 	}
-	last := h.last.Truncate(TopicInterval)
-	out.From, out.To = max(h.first.Unix(), last.Add(-min(max(q.History, 0), Retention).Truncate(TopicInterval)).Unix()), last.Unix()
+	out.From, out.To = q.span(h.first, h.last)
 	if t := h.followed[topic]; t != nil {
 		out.Points = slices.Clone(after(t.points, out.From-1))
 	} else {

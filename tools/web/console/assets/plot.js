@@ -105,7 +105,7 @@
     try {
       if (document.hidden) await new Promise((shown) => document.addEventListener("visibilitychange", shown, { once: true }));
       const response = await fetch(source, { signal: AbortSignal.timeout(15000) });
-      if (response.status === 403) return report(figures, "Plots need the right to describe the cluster");
+      if (response.status === 403) return report(figures, `Plots need the right to describe ${source.includes("/queue-plots") ? "the queue's group" : "the cluster"}`);
       const plots = await response.json();
       for (const figure of figures) draw(figure, plots[figure.dataset.plot]);
     } catch (error) {

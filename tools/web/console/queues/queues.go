@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 	"millrace/tools/web/console/ui"
@@ -151,16 +150,20 @@ type delayedJob struct {
 }
 
 type overview struct {
-	Workers ui.Sorted[admin.GroupMember]
+	Period  ui.Period
+	Workers ui.Sorted[queues.Worker]
 	Delayed ui.Sorted[delayedJob]
 }
 
-var workerTable = ui.Table[admin.GroupMember]{
+var workerTable = ui.Table[queues.Worker]{
 	Name: "workers",
-	Columns: ui.Columns[admin.GroupMember]{
-		"client": func(m admin.GroupMember) any { return m.Client },
-		"host":   func(m admin.GroupMember) any { return m.Host },
-		"member": func(m admin.GroupMember) any { return m.ID },
+	Columns: ui.Columns[queues.Worker]{
+		"user":   func(w queues.Worker) any { return w.User },
+		"host":   func(w queues.Worker) any { return w.Host },
+		"client": func(w queues.Worker) any { return w.Client },
+		"held":   func(w queues.Worker) any { return w.Held },
+		"seen":   func(w queues.Worker) any { return w.LastSeenMs },
+		"member": func(w queues.Worker) any { return w.ID },
 	},
 }
 
@@ -184,9 +187,9 @@ func showOverview(r *ui.Request, q queue) (ui.Response, error) {
 			next = append(next, delayedJob{m.Partition, m.Offset, time.Until(m.Timestamp), string(m.Key), string(m.Value)})
 		}
 	}
-	o := overview{Delayed: delayedTable.Sort(r, next)}
+	o := overview{Period: r.Period(), Delayed: delayedTable.Sort(r, next)}
 	o.Workers.Rows, o.Workers.List = workerTable.Page(r, q.Workers)
 	p := q.page("Overview", "overview.html", 0, o)
-	p.Live = []string{"overview"}
+	p.Live = []string{"overview", "lists"}
 	return p, nil
 }

@@ -52,6 +52,7 @@ func Routes() []ui.Route {
 		{Pattern: "POST /topics/{topic}/redrive", Handle: ofTopic(redrive), Needs: needs("write")},
 		{Pattern: "GET /topics/{topic}/traffic", Handle: ofTopic(showTraffic)},
 		{Pattern: "GET /topics/{topic}/plots", Handle: ofTopic(trafficPlots)},
+		{Pattern: "GET /topics/{topic}/queue-plots", Handle: ofTopic(queuePlots)},
 		{Pattern: "GET /topics/{topic}/partitions", Handle: ofTopic(showPartitions)},
 		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(withAbsentGroups(showGroups)), OwnClient: true},
 		{Pattern: "GET /topics/{topic}/configs", Handle: ofTopic(withAbsentGroups(editConfigs)), Needs: needs("describe-configs")},

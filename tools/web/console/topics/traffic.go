@@ -2,10 +2,13 @@ package topics
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
+	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
 	"millrace/tools/client/admin"
 	clusterhealth "millrace/tools/client/health"
@@ -18,13 +21,14 @@ type trafficPage struct {
 	Missing string
 }
 
-// readTraffic asks every broker, because one that no longer has a replica of the topic still has its history.
-func readTraffic(r *ui.Request, t topic, q status.TopicQuery) (points []status.TopicPoint, missing string, err error) {
+// readHistory asks every broker, because one that no longer has a replica of the topic still has its history.
+func readHistory[P status.Point[P]](r *ui.Request, t topic, call extension.Call[status.TopicQuery, status.History[P]], length time.Duration,
+) (points []P, missing string, err error) {
 	brokers, err := admin.BrokerIDs(r.Context(), admin.RetryingSeed(r.Client()))
 	if err != nil {
 		return nil, "", err
 	}
-	traffic, err := clusterhealth.FetchTopicTraffic(r.Context(), r.Client(), brokers, t.Name, q)
+	traffic, err := clusterhealth.FetchHistory(r.Context(), r.Client(), brokers, call, t.Name, status.TopicQuery{History: length})
 	for _, p := range t.Partitions {
 		for _, id := range p.Replicas {
 			if !slices.Contains(brokers, id) { // it is down
@@ -54,7 +58,7 @@ func readBusiest(r *ui.Request) map[string]status.Topic {
 }
 
 func showTraffic(r *ui.Request, t topic) (ui.Response, error) {
-	points, missing, err := readTraffic(r, t, status.TopicQuery{History: status.TopicInterval})
+	points, missing, err := readHistory(r, t, status.TopicCall, status.TopicInterval)
 	if err != nil {
 		return nil, err
 	}
@@ -68,24 +72,52 @@ func showTraffic(r *ui.Request, t topic) (ui.Response, error) {
 }
 
 func trafficPlots(r *ui.Request, t topic) (ui.Response, error) {
-	points, missing, err := readTraffic(r, t, status.TopicQuery{History: r.Period().Length})
+	points, missing, err := readHistory(r, t, status.TopicCall, r.Period().Length)
 	if err != nil {
 		return nil, err
 	}
-	plot := func(unit ui.Unit, values func(status.TopicPoint) (in, out float32)) ui.Plot {
-		p := ui.Plot{Unit: unit, Series: []ui.Series{{Name: "In"}, {Name: "Out"}}}
-		for _, point := range points {
-			in, out := values(point)
-			p.Times = append(p.Times, point.Time)
-			p.Series[0].Values, p.Series[1].Values = append(p.Series[0].Values, float64(in)), append(p.Series[1].Values, float64(out))
+	return ui.JSON{Value: ui.Plots{
+		"bytes": plot(points, missing, ui.BytesPerSecond, []string{"In", "Out"},
+			func(p status.TopicPoint) []float32 { return []float32{p.BytesIn, p.BytesOut} }),
+		"records": plot(points, missing, ui.PerSecond, []string{"In", "Out"},
+			func(p status.TopicPoint) []float32 { return []float32{p.RecordsIn, p.RecordsOut} }),
+	}}, nil
+}
+
+// queuePlots is the source of the plots on a queue's page.
+func queuePlots(r *ui.Request, t topic) (ui.Response, error) {
+	points, missing, err := readHistory(r, t, status.QueueCall, r.Period().Length)
+	if err != nil {
+		return nil, err
+	}
+	gap := float32(math.NaN())
+	for i, p := range points {
+		if p.Unknown {
+			points[i] = status.QueuePoint{Time: p.Time, Ready: gap, Locked: gap, Retrying: gap, Delayed: gap, Delivered: gap, Accepted: gap, Failed: gap}
 		}
-		if missing != "" {
-			p.Note = "Without " + missing
-		}
-		return p
 	}
 	return ui.JSON{Value: ui.Plots{
-		"bytes":   plot(ui.BytesPerSecond, func(p status.TopicPoint) (float32, float32) { return p.BytesIn, p.BytesOut }),
-		"records": plot(ui.PerSecond, func(p status.TopicPoint) (float32, float32) { return p.RecordsIn, p.RecordsOut }),
+		"depth": plot(points, missing, ui.Count, []string{"Ready", "Locked", "Retrying", "Delayed"},
+			func(p status.QueuePoint) []float32 { return []float32{p.Ready, p.Locked, p.Retrying, p.Delayed} }),
+		"rates": plot(points, missing, ui.PerSecond, []string{"Delivered", "Accepted", "Failed"},
+			func(p status.QueuePoint) []float32 { return []float32{p.Delivered, p.Accepted, p.Failed} }),
 	}}, nil
+}
+
+// plot returns a line for each name. The function values returns those of a point in the same order.
+func plot[P status.Point[P]](points []P, missing string, unit ui.Unit, names []string, values func(P) []float32) ui.Plot {
+	p := ui.Plot{Unit: unit}
+	for _, name := range names {
+		p.Series = append(p.Series, ui.Series{Name: name})
+	}
+	for _, point := range points {
+		p.Times = append(p.Times, point.Unix())
+		for i, v := range values(point) {
+			p.Series[i].Values = append(p.Series[i].Values, float64(v))
+		}
+	}
+	if missing != "" {
+		p.Note = "Without " + missing
+	}
+	return p
 }

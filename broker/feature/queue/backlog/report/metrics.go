@@ -36,7 +36,7 @@ type measured struct {
 	omitted int64
 }
 
-// queueMeasurement lets scrapes share the one measurement that may be in progress.
+// queueMeasurement lets scrapes and the history share the one measurement that may be in progress.
 type queueMeasurement struct {
 	followed *replica.TopicSet // owned by the goroutine that measures
 
@@ -44,17 +44,20 @@ type queueMeasurement struct {
 	latest  atomic.Pointer[measured] // nil until the first one has ended
 }
 
-func (s *Service) scrape() measured {
-	m := &s.queues
-	done := m.running.DoChan("", func() (any, error) {
-		m.latest.Store(new(s.measureQueues()))
+// measure starts a measurement unless one is in progress. The channel receives a value when s.queues.latest has its result.
+func (s *Service) measure() <-chan singleflight.Result {
+	return s.queues.running.DoChan("", func() (any, error) {
+		s.queues.latest.Store(new(s.measureQueues()))
 		return nil, nil
 	})
+}
+
+func (s *Service) scrape() measured {
 	select {
-	case <-done:
+	case <-s.measure():
 	case <-time.After(scrapeWait):
 	}
-	return *cmp.Or(m.latest.Load(), &measured{})
+	return *cmp.Or(s.queues.latest.Load(), &measured{})
 }
 
 func (s *Service) measureQueues() measured {

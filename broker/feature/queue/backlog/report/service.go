@@ -14,6 +14,7 @@ import (
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/extension/counts"
+	"millrace/broker/base/metrics/status"
 	"millrace/broker/feature/queue/backlog"
 	"millrace/broker/feature/queue/delay"
 	"millrace/broker/feature/queue/queueconfig"
@@ -58,6 +59,7 @@ type Service struct {
 	opts    Options
 	queries *fair.Semaphore
 	queues  queueMeasurement
+	history status.QueueHistories
 }
 
 // The bounds of Service.queries.
@@ -76,16 +78,31 @@ func (s *Service) Answer(r *extension.Request, q counts.Query) ([]counts.Count, 
 	if len(q.Questions) > counts.MaxQuestions {
 		return nil, extension.Refusal{Code: kerr.InvalidRequest.Code, Message: "the query has too many questions"}
 	}
-	turn, cancel := context.WithTimeout(r.Context(), 5*waitTime)
-	defer cancel()
-	if r.AwaitTurn(turn, s.queries) != nil {
-		return nil, extension.ErrBusy
+	if err := s.awaitTurn(r); err != nil {
+		return nil, err
 	}
 	counted, scannedBytes := s.count(r.Client, q)
 	if r.User() != fair.Node {
 		r.Throttle = min(s.opts.Quotas.ChargeSearch(r.Client, scannedBytes), maxThrottle)
 	}
 	return counted, nil
+}
+
+func (s *Service) awaitTurn(r *extension.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), 5*waitTime)
+	defer cancel()
+	if r.AwaitTurn(ctx, s.queries) != nil {
+		return extension.ErrBusy
+	}
+	return nil
+}
+
+// admit checks that the client may describe the group of the queue that r names, and then waits for its turn.
+func (s *Service) admit(r *extension.Request) error {
+	if !s.opts.Authorizer.Permits(r.Client, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, r.Name) {
+		return kerr.GroupAuthorizationFailed
+	}
+	return s.awaitTurn(r)
 }
 
 // subject holds the state of one question while it is counted.
