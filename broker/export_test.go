@@ -2,8 +2,10 @@ package broker
 
 import (
 	"slices"
+	"time"
 
 	"millrace/broker/api/share"
+	"millrace/broker/base/extension/workers"
 	"millrace/broker/base/metrics"
 	"millrace/broker/node/replica"
 	"millrace/net/server"
@@ -33,3 +35,8 @@ func (b *Broker) ShareStats() share.Stats { return b.shares.Stats() }
 
 // ParkedFetches returns the number of fetches that are waiting for data.
 func (b *Broker) ParkedFetches() int64 { return b.DataMetric("parked_fetches") }
+
+// QueueWorkers returns the workers of a queue that the broker would list at the given time.
+func (b *Broker) QueueWorkers(queue string, at time.Time) workers.List {
+	return b.shares.Workers(queue, at)
+}

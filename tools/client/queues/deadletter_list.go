@@ -72,7 +72,7 @@ func (d DeadLetter) ShortWorkerReason() string {
 	if len(line) <= first+last {
 		return string(line)
 	}
-	return string(line[:first]) + "..." + string(line[len(line)-last:])
+	return string(line[:first]) + " ... " + string(line[len(line)-last:])
 }
 
 func describeLetter(r *kgo.Record) DeadLetter {

@@ -136,3 +136,26 @@ func TestAnIdleWorkerStaysWhileAPartitionOfItsQueueIsOffline(t *testing.T) {
 		t.Error("the worker has ended without the job")
 	}
 }
+
+func TestADeadLetterHasTheExitStatusAndTheEndOfTheErrorOutput(t *testing.T) {
+	t.Parallel()
+	tr := withWorkQueue(t)
+	tr.must("", "queue create mail --attempts 2")
+	tr.must("a\n", "produce mail")
+	tr.must("", `queue work mail --count 2 -- sh -c 'seq 20000 >&2; echo no such user >&2; exit 3'`)
+	client, err := kgo.NewClient(kgo.SeedBrokers(tr.brokers), kgo.ConsumeTopics("dlq.mail"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	headers := client.PollFetches(t.Context()).Records()[0].Headers
+	reason := string(headers[len(headers)-1].Value)
+	if len(reason) != queues.MaxReasonBytes || !strings.HasPrefix(reason, "exit status 3: ") || !strings.HasSuffix(reason, "\n20000\nno such user") {
+		t.Errorf("the reason is %q", reason)
+	}
+	tr.mask(`\d{4}-\d\d-\d\dT\S+`, "TIME")
+	tr.run("queue dead mail")
+	tr.mask(`\b\d+(\.\d+)?s\b`, "Ns")
+	tr.mask(`(?s)QUEUE .*\nUSER`, "USER")
+	tr.run("queue describe mail")
+}

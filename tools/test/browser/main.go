@@ -31,13 +31,14 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "binary", "bin/millrace", "the program under test")
 	flags.StringVar(&o.chromium, "chromium", "chromium", "the browser")
 	flags.StringVar(&o.only, "only", "", "run only the steps with this `text` in their names, such as million; most need earlier ones")
-	flags.StringVar(&o.screenshots, "screenshots", "", "save pictures of the record browser in both themes in this `directory`")
+	flags.StringVar(&o.screenshots, "screenshots", "", "save pictures of the record browser and of a queue in both themes in this `directory`")
 	err = flags.Parse(args)
 	return o, err
 }
 
 // test is the state that the steps share. Each step builds on the previous ones.
 type test struct {
+	binary      string
 	dir         string
 	screenshots string // a directory, or empty
 	registry    string // the address of the last node's schema registry
@@ -57,6 +58,7 @@ var steps = []struct {
 	{"reset the offsets of a group", (*test).resetOffsets},
 	{"delay, cancel, trace and redrive messages", (*test).useQueue},
 	{"create, change and purge a queue", (*test).manageQueue},
+	{"see the workers, plots and reasons of a queue", (*test).watchWorkers},
 	{"find a connection and close it", (*test).closeConnection},
 	{"find one of a million Avro records, and edit it", (*test).findAndEditOrder},
 	{"open every kind of page", (*test).openEveryPage},
@@ -69,7 +71,7 @@ var steps = []struct {
 }
 
 func run(ctx context.Context, o options) (err error) {
-	t := &test{screenshots: o.screenshots}
+	t := &test{binary: o.binary, screenshots: o.screenshots}
 	if t.dir, err = os.MkdirTemp("", "millrace-browser"); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/base/extension/counts"
 	"millrace/broker/base/extension/lagtime"
+	"millrace/broker/base/extension/workers"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/feature/queue/waiting"
 )
@@ -54,6 +55,10 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 	add("ask for the longest traffic history", inTurn, func() kmsg.Request {
 		return status.TopicCall.Request(jobsTopic, status.TopicQuery{History: math.MaxInt64})
 	})
+	add("ask for the longest history of a queue", inTurn, func() kmsg.Request {
+		return status.QueueCall.Request(jobsTopic, status.TopicQuery{History: math.MaxInt64})
+	})
+	add("list the workers of a queue", inTurn, func() kmsg.Request { return workers.Call.Request(jobsTopic, struct{}{}) })
 	add("purge a topic again and again", inTurn, func() kmsg.Request {
 		id := d.ids[purgedTopic]
 		return waiting.PurgeCall.Request(purgedTopic, waiting.PurgeQuery{TopicID: id[:]})

@@ -6,6 +6,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
+
+	"millrace/broker/base/extension/workers"
 )
 
 func TestAnUnknownOperationOnAQueueNamesTheRouteForJobs(t *testing.T) {
@@ -33,5 +36,11 @@ func TestAValueOfTheWrongTypeIsExplainedInTermsOfJSON(t *testing.T) {
 		if !strings.HasSuffix(got, "invalid body: "+want) {
 			t.Errorf("%s: %v", text, err)
 		}
+	}
+}
+
+func TestAWorkerStaysListedDuringItsLongestWait(t *testing.T) {
+	if maxWaitSeconds*time.Second >= workers.Timeout {
+		t.Errorf("a request may wait for %d s, but its worker is listed for only %v", maxWaitSeconds, workers.Timeout)
 	}
 }
