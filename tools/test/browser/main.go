@@ -137,7 +137,7 @@ func (t *test) photograph(b *tab, name string) {
 		return
 	}
 	for _, theme := range []string{"dark", "light"} {
-		evaluate[string](b, fmt.Sprintf("document.documentElement.dataset.theme = %q", theme))
+		evaluate[bool](b, fmt.Sprintf(`document.documentElement.dataset.theme = %q, document.dispatchEvent(new Event("themechange"))`, theme))
 		if b.err == nil {
 			b.err = errors.Join(os.MkdirAll(t.screenshots, 0o755), screenshot(b.ctx, filepath.Join(t.screenshots, name+"-"+theme+".png")))
 		}
