@@ -21,7 +21,7 @@ type stopVerdict struct {
 }
 
 func clusterCanStopCommand() *cobra.Command {
-	var patience time.Duration
+	var timeout time.Duration
 	var acceptOutage bool
 	cmd := &cobra.Command{
 		Use:   "can-stop NODE",
@@ -35,19 +35,19 @@ func clusterCanStopCommand() *cobra.Command {
 		Example:     "  millrace cluster can-stop 2\n  sudo millrace cluster can-stop 2 --wait 10m && sudo systemctl restart millrace",
 		Args:        arguments(1, 1),
 	}
-	cmd.Flags().DurationVar(&patience, "wait", 0, "wait this long for other nodes to return and catch up")
+	cmd.Flags().DurationVar(&timeout, "wait", 0, "wait this long for other nodes to return and catch up")
 	cmd.Flags().BoolVar(&acceptOutage, "accept-outage", false, "ignore the partitions and the quorum if they have no replica to spare")
 	return online(cmd, func(s *session, args []string) error {
 		node, err := strconv.ParseUint(args[0], 10, 31)
 		if err != nil {
 			return fmt.Errorf("invalid node ID %q; `millrace cluster status` lists the nodes", args[0])
 		}
-		v, deadline := stopVerdict{Node: int32(node)}, time.Now().Add(patience)
+		v, deadline := stopVerdict{Node: int32(node)}, time.Now().Add(timeout)
 		err = s.poll(stopCheckInterval, func() (done bool, err error) {
 			v.StopCheck, err = health.CheckStop(s.ctx, s.client, v.Node)
-			hopeless := len(v.Permanent) > 0 && !acceptOutage
-			v.CanStop = len(v.Temporary) == 0 && !hopeless
-			return v.CanStop || hopeless || !time.Now().Before(deadline), err
+			blockedPermanently := len(v.Permanent) > 0 && !acceptOutage
+			v.CanStop = len(v.Temporary) == 0 && !blockedPermanently
+			return v.CanStop || blockedPermanently || !time.Now().Before(deadline), err
 		})
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ from ansible_collections.millrace.cluster.plugins.module_utils.properties import
 
 LAST_INSTALLATION = "/var/cache/millrace.installed"
 # Automatic updates can hold the lock of dpkg for minutes.
-LOCK_PATIENCE_SECONDS = 300
+LOCK_TIMEOUT_SECONDS = 300
 
 
 def describe_installation(module, path):
@@ -36,7 +36,7 @@ def install(module, path):
     command = ["rpm", "--upgrade", "--oldpackage", "--replacepkgs", "--replacefiles", path]
     if path.endswith(".deb"):
         command = ["dpkg", "--install", "--force-confold", path]
-    deadline = time.monotonic() + LOCK_PATIENCE_SECONDS
+    deadline = time.monotonic() + LOCK_TIMEOUT_SECONDS
     while True:
         status, _, errors = module.run_command(command, environ_update={"LC_ALL": "C"})
         if status == 0:
