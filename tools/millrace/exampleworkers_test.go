@@ -29,7 +29,7 @@ type exampleWorker struct{ program, module, file, source string }
 
 var exampleWorkers = []exampleWorker{
 	{"python3", "worker.py", "app.py", `
-import os, sys, time
+import multiprocessing, os, sys, time
 from worker import Reject, Worker
 
 def handle(job):
@@ -39,6 +39,10 @@ def handle(job):
         raise Reject("no such image")
     if name == "failing":
         raise OSError("disk & \ud800 full")
+    if name == "next":  # a child process must not inherit the worker's handling of SIGTERM
+        child = multiprocessing.get_context("fork").Process(target=lambda: (os.kill(os.getpid(), 15), time.sleep(600)))
+        child.start()
+        child.join()
     time.sleep(int(seconds))
     print("done", name, flush=True)
 
@@ -260,6 +264,7 @@ func (c *workerCluster) reportsFailures() {
 	w.stop("start invalid 1\nstart failing 1\nstart failing 2\nstart failing 3\n")
 	c.awaitEmpty()
 	c.expectOutput("millrace consume dlq.jobs --count 2 --follow", "invalid 0")
+	c.expectOutput("millrace queue dead jobs", "Reject: no such image")
 }
 
 // losesNoJobWhenTheLeaderGets signals the node that leads the partition and serves the worker, while the worker has a job. That

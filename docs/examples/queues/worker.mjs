@@ -22,6 +22,7 @@ import { Worker as Thread, isMainThread, parentPort, workerData } from 'node:wor
 const POLL_SECONDS = 5 // also how long an idle worker takes to stop
 const RECEIVE_TIMEOUT_MS = (POLL_SECONDS + 15) * 1000
 const MAX_EXTEND_INTERVAL_MS = 10_000
+const STOP_MS = 15_000 // how long a stopping worker tries to acknowledge its last job
 const MAX_REASON_LENGTH = 300
 const BAD_REQUEST = 400, JOB_TOO_LARGE = 422, TOO_MANY_REQUESTS = 429
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT']
@@ -66,15 +67,19 @@ export class Worker {
    * A job can come twice, so it must be safe to repeat. Throws Refused if the login is wrong or the queue is missing.
    */
   async run(handler) {
-    const onSignal = () => this.stop()
-    STOP_SIGNALS.forEach((name) => process.once(name, onSignal)) // a second signal ends the process at once
+    const removeListeners = () => STOP_SIGNALS.forEach((name) => process.off(name, onSignal))
+    const onSignal = () => {
+      removeListeners() // a second signal ends the process at once
+      this.stop()
+    }
+    STOP_SIGNALS.forEach((name) => process.on(name, onSignal))
     const extender = new Thread(new URL(import.meta.url), { workerData: { millraceCluster: this.#cluster } })
     try {
       await once(extender, 'message')
       while (!this.#stopping) await this.#workOnce(handler, extender)
     } finally {
       await extender.terminate()
-      STOP_SIGNALS.forEach((name) => process.off(name, onSignal))
+      removeListeners()
     }
   }
 
@@ -98,7 +103,7 @@ export class Worker {
       extender.postMessage(lock)
       const [operation, details] = await attempt(handler, job, name)
       extender.postMessage(null)
-      await acknowledge(this.#cluster, lock, operation, details)
+      await acknowledge(this.#cluster, lock, operation, details, () => this.#stopping)
     }
   }
 }
@@ -115,14 +120,16 @@ async function attempt(handler, job, name) {
   }
 }
 
-/** Sends accept, release or reject, and retries until the lock must have expired. */
-async function acknowledge(cluster, lock, operation, details) {
-  const deadline = performance.now() + lock.durationMs
+/** Sends accept, release or reject, and retries until the lock must have expired, or for STOP_MS if the worker is stopping. */
+async function acknowledge(cluster, lock, operation, details, isStopping) {
+  const began = performance.now()
+  const giveUp = () => performance.now() - began > (isStopping() ? Math.min(lock.durationMs, STOP_MS) : lock.durationMs)
   try {
-    const response = await call(cluster, operation, { receipt: lock.receipt, ...details }, lock.timeoutMs, () => performance.now() > deadline)
+    const response = await call(cluster, operation, { receipt: lock.receipt, ...details }, lock.timeoutMs, giveUp)
     if (!response) console.warn(`${lock.name} may run again: no node has answered ${operation}`)
   } catch (refusal) {
-    if (refusal.status === BAD_REQUEST && details.reason) return acknowledge(cluster, lock, operation, {}) // Millrace 1.1 takes no reason
+    // Millrace 1.1 takes no reason.
+    if (refusal.status === BAD_REQUEST && details.reason) return acknowledge(cluster, lock, operation, {}, isStopping)
     console.warn(`${lock.name} may run again: ${refusal.message}`)
   }
 }

@@ -31,8 +31,10 @@ import urllib.parse
 POLL_SECONDS = 5  # also how long an idle worker takes to stop
 RECEIVE_TIMEOUT_SECONDS = POLL_SECONDS + 15
 MAX_EXTEND_INTERVAL_SECONDS = 10
+STOP_SECONDS = 15  # how long a stopping worker tries to acknowledge its last job
 MAX_REASON_LENGTH = 300
 BAD_REQUEST, JOB_TOO_LARGE, TOO_MANY_REQUESTS = 400, 422, 429
+STOP_SIGNALS = signal.SIGTERM, signal.SIGINT
 
 log = logging.getLogger("millrace.worker")
 
@@ -64,21 +66,23 @@ class Worker:
         """
         previous = {}
         if threading.current_thread() is threading.main_thread():
-            previous = {number: signal.signal(number, self._on_signal) for number in (signal.SIGTERM, signal.SIGINT)}
+            previous = {number: signal.signal(number, self._on_signal) for number in STOP_SIGNALS}
+        if hasattr(os, "register_at_fork"):  # the children of multiprocessing must still end on SIGTERM
+            os.register_at_fork(after_in_child=lambda: _set_signal_handlers(previous))
         try:
             while not self._stopping:
                 self._work_once(handler)
         finally:
             self._client.close()
-            for number, action in previous.items():
-                signal.signal(number, action)
+            _set_signal_handlers(previous)
+            previous.clear()
 
     def stop(self):
         """Makes run() return when the current job is finished and acknowledged."""
         self._stopping = True
 
-    def _on_signal(self, number, _frame):
-        signal.signal(number, signal.SIG_DFL)  # a second signal ends the process at once
+    def _on_signal(self, _number, _frame):
+        _set_signal_handlers(dict.fromkeys(STOP_SIGNALS, signal.SIG_DFL))  # a second signal ends the process at once
         self.stop()
 
     def _work_once(self, handler):
@@ -91,9 +95,18 @@ class Worker:
             log.warning("skipped a job: %s", refusal)
             return
         for job in response.body["jobs"] if response else []:
-            with _Lock(self._client, job, response.date) as lock:
-                operation, details = _attempt(handler, job, lock.name)
-            lock.acknowledge(operation, details)
+            lock = _Lock(self._client, job, response.date)
+            operation, details = "release", {}  # if the handler ends the program, as with sys.exit()
+            try:
+                with lock:
+                    operation, details = _attempt(handler, job, lock.name)
+            finally:
+                lock.acknowledge(operation, details, lambda: self._stopping)
+
+
+def _set_signal_handlers(handlers):
+    for number, handler in handlers.items():
+        signal.signal(number, handler)
 
 
 def _attempt(handler, job, name):
@@ -102,7 +115,7 @@ def _attempt(handler, job, name):
         result = handler(job)
         if inspect.iscoroutine(result):
             asyncio.run(result)
-    except Exception as error:
+    except (Exception, asyncio.CancelledError) as error:
         log.exception("%s failed", name)
         reason = f"{type(error).__name__}: {error}"[:MAX_REASON_LENGTH].encode(errors="replace")
         return "reject" if isinstance(error, Reject) else "release", {"reason": reason}
@@ -142,15 +155,19 @@ class _Lock:
         except Refused as refusal:
             log.warning("%s has lost its lock, and may run again: %s", self.name, refusal)
 
-    def acknowledge(self, operation, details):
-        """Sends accept, release or reject, and retries until the lock must have expired."""
-        deadline = time.monotonic() + self._seconds
+    def acknowledge(self, operation, details, is_stopping):
+        """Sends accept, release or reject, and retries until the lock must have expired, or for STOP_SECONDS if the worker is stopping."""
+        began = time.monotonic()
+
+        def give_up():
+            return time.monotonic() - began > (min(self._seconds, STOP_SECONDS) if is_stopping() else self._seconds)
+
         try:
-            if not self._client.call(operation, {**self._receipt, **details}, self._timeout, lambda: time.monotonic() > deadline):
+            if not self._client.call(operation, {**self._receipt, **details}, self._timeout, give_up):
                 log.warning("%s may run again: no node has answered %s", self.name, operation)
         except Refused as refusal:
             if refusal.status == BAD_REQUEST and details:  # Millrace 1.1 takes no reason
-                self.acknowledge(operation, {})
+                self.acknowledge(operation, {}, is_stopping)
             else:
                 log.warning("%s may run again: %s", self.name, refusal)
 
