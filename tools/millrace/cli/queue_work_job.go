@@ -157,6 +157,7 @@ func (w *queueWorker) execute(locked context.Context, job queues.Job, input []by
 	if cmd.ProcessState == nil {
 		return nil, err
 	}
+	group.Kill()                       // the processes that are left would keep the pipe open
 	_ = w.awaitOutput(stderr.awaitEnd) // it has no errors
 	return cmd.ProcessState, nil
 }

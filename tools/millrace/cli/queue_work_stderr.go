@@ -12,9 +12,13 @@ import (
 	"millrace/tools/client/queues"
 )
 
-// errorOutputGrace is how long a job waits for the end of the error output after its command has exited. A process that the
-// command has left behind may keep the pipe open.
-const errorOutputGrace = 250 * time.Millisecond
+// After a command has exited, a process that it has started in another session may keep the pipe open, and may go on writing to it.
+const (
+	// errorOutputGrace is how long the job then waits for the end of a silent pipe.
+	errorOutputGrace = 250 * time.Millisecond
+	// maxPendingErrorBytes is how much further output the job waits for. It is more than the command can have left in the pipe.
+	maxPendingErrorBytes = 128 << 10
+)
 
 // errorOutput passes on the standard error of one command, and keeps its end. It does not use the pipe of exec.Cmd, whose Wait
 // cannot abandon a write that is blocked, and closes the pipe on the processes that are left behind.
@@ -22,6 +26,7 @@ type errorOutput struct {
 	to      io.Writer
 	ended   chan struct{} // closed when all processes have closed the pipe, and everything is passed on
 	writing atomic.Bool
+	written atomic.Int64 // bytes
 
 	mu   sync.Mutex
 	tail []byte // the last queues.MaxReasonBytes
@@ -51,13 +56,17 @@ func (e *errorOutput) Write(b []byte) (int, error) {
 	e.tail = e.tail[max(len(e.tail)-queues.MaxReasonBytes, 0):]
 	e.mu.Unlock()
 	_, _ = e.to.Write(b)
+	e.written.Add(int64(len(b)))
 	return len(b), nil
 }
 
 // awaitEnd waits for errorOutputGrace, and longer while the reader of the worker's standard error is slow.
 func (e *errorOutput) awaitEnd() error {
-	for waiting := true; waiting; {
-		waiting = wait.Sleep(e.ended, errorOutputGrace) && e.writing.Load()
+	enough := e.written.Load() + maxPendingErrorBytes
+	for wait.Sleep(e.ended, errorOutputGrace) {
+		if !e.writing.Load() || e.written.Load() > enough {
+			break
+		}
 	}
 	return nil
 }
