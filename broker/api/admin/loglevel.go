@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -114,13 +115,13 @@ func (l LogLevel) validate(r alterResource, mentions int) (*kerr.Error, string) 
 	return nil, ""
 }
 
-// set changes the level. It logs the change at the more detailed of the two levels, so that the log explains its own gaps.
+// set changes the level. It logs the change at a level that is written, so that a reader of the log learns why lines begin or end.
 func (l LogLevel) set(c server.Client, name string) {
 	from, to := l.Level.Level(), logLevels[name]
 	if from == to {
 		return
 	}
-	l.Level.Set(min(from, to))
-	l.Logger.Warn("changed the log level", "from", logLevelName(from), "to", name, "user", c.User().String(), "host", c.Host)
+	l.Logger.Log(context.Background(), max(slog.LevelWarn, from), "changed the log level",
+		"from", logLevelName(from), "to", name, "user", c.User().String(), "host", c.Host)
 	l.Level.Set(to)
 }

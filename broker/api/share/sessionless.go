@@ -102,7 +102,8 @@ func (f *fetch) setPartitions(x *session, req *kmsg.ShareFetchRequest) failure {
 	}
 	f.session, f.ids = x, &ids
 	f.want = window.Request{Owner: x.owner, MaxRecords: min(f.want.MaxRecords, sessionless.MaxRecords), Exact: true}
-	if !f.want.Done() { // a fetch that only waits may do so for other workers than the one that has opened the connection
+	// A fetch for no records only waits for jobs. Several HTTP workers share such a fetch, so it does not show that its sender is alive.
+	if !f.want.Done() {
 		f.want.Worker = f.s.noteWorker(x, f.r.Arrived)
 	}
 	f.waiter.selective = false

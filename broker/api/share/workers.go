@@ -20,7 +20,7 @@ const (
 	workerOverheadBytes = 512
 )
 
-// workerLists has the clients that have asked this broker for the jobs of a queue. It knows no protocol.
+// workerLists has the clients that have asked this broker for the jobs of a queue. Clients of all protocols are listed alike.
 type workerLists struct {
 	bytes fair.Ledger // see maxWorkerMemory; it logs nothing, because it refuses no request
 

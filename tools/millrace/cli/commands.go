@@ -104,7 +104,7 @@ func explainFlagError(cmd *cobra.Command, err error) error {
 	help := "see `" + cmd.CommandPath() + " --help`"
 	name, isUnknown := strings.CutPrefix(err.Error(), "unknown flag: ")
 	if letter, ok := strings.CutPrefix(err.Error(), "unknown shorthand flag: '"); ok {
-		name, isUnknown = "-"+letter[:1], true
+		name, isUnknown = "-"+string([]rune(letter)[0]), true
 	}
 	if !isUnknown {
 		return fmt.Errorf("%w; %s", err, help)

@@ -65,6 +65,8 @@ var verbNeeds = map[string]needs{
 	"config set":           {topicResource: "describe,alter-configs", groupResource: "alter-configs", clusterResource: "alter-configs"},
 	"cluster":              {clusterResource: "alter,alter-configs"},
 	"cluster self-test":    {clusterResource: "alter"},
+	"cluster log-level":    {clusterResource: "alter-configs"},
+	"cluster can-stop":     {topicResource: "describe,describe-configs"},
 	"cluster status":       {},
 	"cluster voter list":   {},
 	"mirror":               {clusterResource: "alter"},

@@ -38,7 +38,8 @@ const (
 // Owner identifies the holder of a lock. It is never zero.
 type Owner uint64
 
-// Worker says to whom a lock is attributed in the list of a queue's workers, and gives no right. It may have many owners.
+// Worker says to whom a lock is attributed in the list of a queue's workers, and gives no right. Each request of an HTTP worker has
+// its own Owner, but all have the same Worker.
 type Worker uint64
 
 // Limits are the group's configs that a window obeys. They may change at any time.

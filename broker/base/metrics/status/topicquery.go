@@ -15,7 +15,7 @@ var NodeRequest = extension.Kind{Type: 101, Needs: extension.DescribeCluster}
 // TopicCall names a topic.
 var TopicCall = extension.Call[TopicQuery, TopicHistory]{Type: 109, Needs: extension.DescribeTopic}
 
-// QueueCall names a queue. It needs Describe on the topic and on the group. A feature answers it.
+// QueueCall names a queue. It needs Describe on the topic and on the group. The queue feature answers it.
 var QueueCall = extension.Call[TopicQuery, History[QueuePoint]]{Type: 106, Needs: extension.DescribeTopic}
 
 // TopicQuery asks one broker for its part of the history of a topic or a queue.

@@ -18,7 +18,10 @@ func (s *Service) RecordHistory(ctx context.Context) {
 		}
 		select {
 		case <-s.measure():
-			s.record(next, s.queues.latest.Load().queues)
+			// A slow measurement also stands for the ticks that it has missed, which a plot would otherwise show as an empty queue.
+			for at := next; at.Before(next.Add(status.Retention)) && !at.After(time.Now()); at = at.Add(status.TopicInterval) {
+				s.record(at, *s.queues.latest.Load())
+			}
 		case <-ctx.Done():
 			return
 		}

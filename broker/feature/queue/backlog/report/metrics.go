@@ -41,7 +41,7 @@ type queueMeasurement struct {
 	followed *replica.TopicSet // owned by the goroutine that measures
 
 	running singleflight.Group
-	latest  atomic.Pointer[measured] // nil until the first one has ended
+	latest  atomic.Pointer[[]queue] // nil until the first one has ended
 }
 
 // measure starts a measurement unless one is in progress. The channel receives a value when s.queues.latest has its result.
@@ -57,10 +57,13 @@ func (s *Service) scrape() measured {
 	case <-s.measure():
 	case <-time.After(scrapeWait):
 	}
-	return *cmp.Or(s.queues.latest.Load(), &measured{})
+	queues := *cmp.Or(s.queues.latest.Load(), new([]queue))
+	shown := min(len(queues), maxQueueSeries)
+	return measured{queues[:shown], int64(len(queues) - shown)}
 }
 
-func (s *Service) measureQueues() measured {
+// measureQueues returns the queues that this broker leads a part of, the most important first.
+func (s *Service) measureQueues() []queue {
 	followed := s.queues.followed
 	followed.Update(s.opts.Image())
 	var queues []queue
@@ -95,8 +98,7 @@ func (s *Service) measureQueues() measured {
 		return cmp.Or(cmp.Compare(b.OldestAgeMs/60_000, a.OldestAgeMs/60_000),
 			cmp.Compare(b.totals[share.Delivered], a.totals[share.Delivered]), cmp.Compare(b.Lag(), a.Lag()), cmp.Compare(a.name, b.name))
 	})
-	shown := min(len(queues), maxQueueSeries)
-	return measured{slices.Clone(queues[:shown]), int64(len(queues) - shown)}
+	return queues
 }
 
 // Metrics returns the metrics of each queue, and those of counting.
