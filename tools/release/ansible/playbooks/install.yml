@@ -4,6 +4,7 @@
   hosts: "{{ millrace_group | default('millrace') }}"
   become: true
   gather_facts: false
+  strategy: linear
   any_errors_fatal: true
   tasks:
     - name: Install the nodes that do not run

@@ -4,6 +4,7 @@
   hosts: "{{ millrace_group | default('millrace') }}"
   become: true
   gather_facts: false
+  strategy: linear
   any_errors_fatal: true
   tasks:
     - name: Inspect the hosts
@@ -20,6 +21,7 @@
   hosts: "{{ millrace_group | default('millrace') }}"
   become: true
   gather_facts: false
+  strategy: linear
   any_errors_fatal: true
   serial: 1
   tasks:
@@ -32,6 +34,7 @@
   hosts: "{{ millrace_group | default('millrace') }}"
   become: true
   gather_facts: false
+  strategy: linear
   any_errors_fatal: true
   tasks:
     - name: Finish the upgrade

@@ -160,6 +160,8 @@ def complete_an_interrupted_run(c):
         def second_node_has_new_config():
             assert "=99" in c.nodes[1].path(CONFIG).read_text()
         eventually(second_node_has_new_config)
+        os.killpg(playbook.pid, signal.SIGSTOP)
+        play(c, "upgrade", "Another playbook", fails=True)
         os.killpg(playbook.pid, signal.SIGKILL)
         playbook.communicate()
         interrupted = processes(c)
@@ -187,12 +189,39 @@ def refuse_what_could_lose_data(c):
     a.run("rm -r host_vars")
     play(c, """upgrade -e '{"millrace_log_dirs": ["/etc"]}'""", "is not empty", fails=True)
 
+    set_variables(c, millrace_log_dirs=["/var/lib/millrace/second"])
+    play(c, "upgrade", "still holds partitions", fails=True)
+    set_variables(c, millrace_log_dirs=["/var/lib/millrace/data", "/var/lib/millrace/second"])
+    first.root("mv /var/lib/millrace/second /var/lib/millrace/unmounted")
+    play(c, "install", "is missing. Mount its disk", fails=True)
+    first.root("mv /var/lib/millrace/unmounted /var/lib/millrace/second")
+    set_configs(c, broker_rack="{{ undefined }}")
+    play(c, "upgrade", "uses an undefined variable", fails=True)
+
     a.run("millrace topic create single --partitions 4 --replicas 1")
     set_configs(c, log_retention_hours=100)
     play(c, "upgrade -e millrace_overwrite_edits=true", "need all of their replicas.*single-", fails=True)
     assert processes(c) == before
     play(c, "upgrade --limit 10.0.0.1 -e millrace_accept_outage=true")
     assert restarted_since(c, before) == [True, False, False, False]
+    a.run("millrace topic delete single --yes")
+
+
+def never_found_a_second_cluster(c):
+    """All voters lose their disks. They must wait for the cluster, and the playbook must not wait for them without a limit."""
+    c.spare.root("systemctl stop millrace")
+    for node in c.nodes:
+        node.root(f"systemctl stop millrace; mv {CONFIG} /root; mkdir /root/disk; mv /var/lib/millrace/* /var/lib/millrace-node /root/disk")
+    for _ in "the nodes are empty", "they have started once":
+        play(c, "install --limit 10.0.0.1,10.0.0.2,10.0.0.3 -e millrace_wait_seconds=10", "has not come back", fails=True)
+
+    # Two of the disks return, and the third node copies its replicas.
+    for node in c.nodes[1:]:
+        node.root("systemctl stop millrace; rm -rf /var/lib/millrace/* /var/lib/millrace-node")
+        node.root("mv /root/disk/millrace-node /var/lib; mv /root/disk/* /var/lib/millrace")
+    play(c, "install", "The cluster is healthy")
+    assert play(c, "upgrade") == 0
+    c.admin.run("millrace consume during-playbooks --count 1")
 
 
 def apply_advice_only_if_asked(c):
@@ -208,5 +237,12 @@ def apply_advice_only_if_asked(c):
     node.root("cat /run/huge-pages /etc/tmpfiles.d/millrace-huge-pages.conf", "^madvise\n.*madvise$")
 
 
+def go_back_to_the_previous_release(c):
+    old_deb, = c.cache.glob("1.1.0/*.deb")
+    use_package(c, old_deb)
+    with checked_load(c, "during-downgrade"):
+        play(c, "upgrade", "The cluster is healthy")
+
+
 STEPS = (prepare, create_cluster, grow_upgrade_and_rotate, stop_at_first_failure, complete_an_interrupted_run, refuse_what_could_lose_data,
-         apply_advice_only_if_asked)
+         never_found_a_second_cluster, apply_advice_only_if_asked, go_back_to_the_previous_release)

@@ -1,8 +1,15 @@
-"""Reads the config file of a node."""
+"""The paths and ports of a node, and the format of its config file."""
 import re
 
 CONFIG = "/etc/millrace/millrace.properties"
 PROGRAM = "/usr/bin/millrace"
+HOME = "/var/lib/millrace"
+# `millrace security` gives every node this port for clients with a password.
+CLIENT_PORT = 9092
+
+
+def join_host_port(address, port):
+    return ("[%s]:%d" if ":" in address else "%s:%d") % (address, port)
 
 
 def read(path):

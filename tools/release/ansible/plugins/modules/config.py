@@ -49,6 +49,9 @@ def replace_config(text):
 
 def check(module):
     """Returns the output of a failed check, or None."""
+    # A node that waits for its cluster holds its HTTP port but no log dir yet, so the check would take it for another program.
+    if module.run_command(["systemctl", "is-active", "millrace"])[1].strip() == "activating":
+        return None
     try:
         status, output, errors = module.run_command([PROGRAM, "serve", "--check"], handle_exceptions=False)
     except OSError as error:

@@ -24,14 +24,15 @@ options:
 RETURN = """
 nodes: {description: The id and the dir of each address that has files., type: dict, returned: always}
 authority: {description: 'The SHA-256 of ca.pem, or an empty string.', type: str, returned: always}
+founded: {description: Whether a node of the cluster has ever been seen running., type: bool, returned: always}
 """
 
 import glob
 import os
 import re
-import shlex
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.millrace.cluster.plugins.module_utils.program import PROGRAM_ARGUMENTS, find_program
 from ansible_collections.millrace.cluster.plugins.module_utils.properties import parse, read
 
 
@@ -45,24 +46,18 @@ def find_nodes(directory):
     return {address: {"id": node_id, "dir": path} for node_id, address, path in sorted(nodes)}
 
 
-def find_program(module):
-    program = module.params["program"] or module.get_bin_path("millrace")
-    if program:
-        return program
-    package = shlex.quote(module.params["package"])
-    archive = "rpm2archive - <%s | gzip -d" if module.params["package"].endswith(".rpm") else "dpkg-deb --fsys-tarfile %s"
-    program = os.path.join(module.tmpdir, "usr/bin/millrace")
-    command = "%s | tar -x ./usr/bin/millrace && %s version" % (archive % package, shlex.quote(program))
-    status, _, errors = module.run_command(command, use_unsafe_shell=True, cwd=module.tmpdir)
-    if status != 0:
-        module.fail_json(msg="This machine needs the program millrace to issue certificates, and cannot run the one in %s: %s "
-                             "Check millrace_package, or put the program in the PATH, or set millrace_program." % (package, errors))
-    return program
+def is_founded(module):
+    return os.path.exists(os.path.join(module.params["dir"], "founded"))
 
 
 def commands_to_create(module, nodes):
     """Returns the arguments of `millrace security` that give every address its files."""
     missing = [address for address in module.params["addresses"] if address not in nodes]
+    unlisted = [address for address in nodes if address not in module.params["addresses"]]
+    if missing and unlisted and not is_founded(module):
+        module.fail_json(msg="The cluster has never run, and was prepared for a node at %s, which the inventory lacks. To start over, remove %s. "
+                             "On each host, stop the service, empty /var/lib/millrace and remove /etc/millrace/millrace.properties."
+                             % (unlisted[0], module.params["dir"]))
     last_id, commands = max([node["id"] for node in nodes.values()], default=0), []
     if not os.path.exists(os.path.join(module.params["dir"], "ca.pem")):
         last_id = module.params["voters"]
@@ -81,8 +76,7 @@ def main():
         "voters": {"type": "int", "default": 3},
         "aliases": {"type": "list", "elements": "str", "default": []},
         "validity": {"type": "str", "default": "730d"},
-        "program": {"type": "path"},
-        "package": {"type": "path"},
+        **PROGRAM_ARGUMENTS,
     }, supports_check_mode=True)
     directory, addresses = module.params["dir"], module.params["addresses"]
     if len(set(addresses)) < len(addresses):
@@ -93,10 +87,11 @@ def main():
     elif module.params["action"] == "renew":
         commands = [["renew"] + [os.path.join(nodes[address]["dir"], "node.pem") for address in addresses]]
     if commands and not module.check_mode:
-        program = find_program(module)
+        program = find_program(module, ["security", "init"])
         for command in commands:
             module.run_command([program, "security"] + command + ["--dir", directory, "--valid", module.params["validity"]], check_rc=True)
-    module.exit_json(changed=bool(commands), nodes=find_nodes(directory), authority=module.sha256(os.path.join(directory, "ca.pem")) or "")
+    authority = module.sha256(os.path.join(directory, "ca.pem")) or ""
+    module.exit_json(changed=bool(commands), nodes=find_nodes(directory), authority=authority, founded=is_founded(module))
 
 
 if __name__ == "__main__":

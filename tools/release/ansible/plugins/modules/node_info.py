@@ -5,14 +5,12 @@ short_description: Describe the Millrace node of a host
 description: Reads the state of the node and its service. It changes nothing, and returns no secret.
 author: The Millrace authors
 options:
+  address: {description: The node's address., type: str, required: true}
   log_dirs:
-    description: The log dirs that the node is to have. The module fails if one of them holds the files of another user.
+    description: The log dirs that the node is to have. The module fails if changing to them could lose data.
     type: list
     elements: str
-    default: []
-  address:
-    description: The node's address, at which to ask for its certificate.
-    type: str
+  ask_certificate: {description: Whether to connect to the node and compare its certificate., type: bool, default: false}
 """
 
 RETURN = """
@@ -20,13 +18,13 @@ active: {description: Whether the service has started and runs., type: bool, ret
 starting: {description: Whether the node's process runs but is not ready yet., type: bool, returned: always}
 in_use: {description: Whether the node runs or has data., type: bool, returned: always}
 id: {description: The node.id in the config file., type: int, returned: always}
+joins_through: {description: 'The controller.quorum.bootstrap.servers in the config file, or an empty string.', type: str, returned: always}
 authority: {description: 'The SHA-256 of ca.pem, or an empty string.', type: str, returned: always}
 outdated: {description: Whether the program or the settings have changed since the last start., type: bool, returned: always}
-can_stop_program: {description: 'A program that has the command cluster can-stop, or an empty string.', type: str, returned: always}
-directories_to_create: {description: The directories that the service's user does not own yet., type: list, returned: always}
-presents_certificate: {description: Whether the node uses the certificate in node.pem., type: bool, returned: with address}
+presents_certificate: {description: Whether the node uses the certificate in node.pem., type: bool, returned: with ask_certificate}
 """
 
+import ipaddress
 import os
 import pwd
 import re
@@ -34,17 +32,14 @@ import socket
 import ssl
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.millrace.cluster.plugins.module_utils.properties import CONFIG, PROGRAM, parse, read
+from ansible_collections.millrace.cluster.plugins.module_utils.properties import CLIENT_PORT, CONFIG, HOME, parse, read
 
-HOME = "/var/lib/millrace"
 # The unit's ExecStartPre writes this file.
 CHECKSUMS_AT_START = "/run/millrace-started.sha256"
-# `millrace security` gives every node this port for clients with a password.
-CLIENT_PORT = 9092
 
 
 def service_properties(module):
-    command = ["systemctl", "show", "millrace", "--property=ActiveState,SubState,MainPID,FragmentPath"]
+    command = ["systemctl", "show", "millrace", "--property=ActiveState,SubState,FragmentPath"]
     return parse(module.run_command(command, check_rc=True)[1])
 
 
@@ -52,9 +47,9 @@ def entries(path):
     return set(os.listdir(path)) - {"lost+found"} if os.path.isdir(path) else set()
 
 
-def has_data(config):
-    log_dirs = config.get("log.dirs", config.get("log.dir", "")).split(",") + ["data"]
-    return any(entries(os.path.join(HOME, path.strip())) for path in log_dirs if path.strip())
+def configured_log_dirs(config):
+    paths = config.get("log.dirs", config.get("log.dir", "data")).split(",")
+    return [os.path.normpath(os.path.join(HOME, path.strip())) for path in paths if path.strip()]
 
 
 def is_owned_by_service(path):
@@ -64,28 +59,37 @@ def is_owned_by_service(path):
         return False
 
 
-def directories_to_create(module, log_dirs):
-    for path in log_dirs:
+def check_log_dirs(module, wanted, current):
+    """Fails unless the node can safely go from the current log dirs to the wanted ones."""
+    for path in wanted:
         if not os.path.isabs(path):
             module.fail_json(msg="millrace_log_dirs has %s, which is not an absolute path." % path)
-        if entries(path) and not is_owned_by_service(path):
+        if is_owned_by_service(path):
+            continue
+        if entries(path):
             module.fail_json(msg="The log dir %s is not empty, and does not belong to the user millrace. Name a new directory in it." % path)
-        # A missing parent usually means that the disk is not mounted, or that the path has a typo.
-        parent = os.path.dirname(os.path.normpath(path))
+        if path in current:
+            module.fail_json(msg="The node's log dir %s is missing. Mount its disk. If the disk was replaced and the data is lost, "
+                                 "create the directory with `sudo install -d -o millrace -g millrace %s`." % (path, path))
+        parent = os.path.dirname(path)
         if parent != HOME and not os.path.isdir(parent):
             module.fail_json(msg="The log dir %s cannot be created, because %s does not exist. Is its disk mounted?" % (path, parent))
-    return [path for path in [HOME] + log_dirs if not is_owned_by_service(path)]
+    for path in current:
+        partitions = sorted(name for name in entries(path) if re.search(r"-\d+$", name) and os.path.isdir(os.path.join(path, name)))
+        if partitions and path not in wanted:
+            module.fail_json(msg="millrace_log_dirs lacks %s, which still holds partitions such as %s. Keep it in the list, "
+                                 "or first move the partitions with `millrace cluster move --all`." % (path, partitions[0]))
 
 
-def can_stop_program(module, pid):
-    """Prefers the installed program. In a downgrade to version 1.1, only the program that still runs has the command."""
-    for program in PROGRAM, "/proc/%s/exe" % pid:
-        try:
-            if "can-stop" in module.run_command([program, "cluster", "--help"], handle_exceptions=False)[1]:
-                return program
-        except OSError:
-            pass  # The program is missing or damaged.
-    return ""
+def check_address(module, address):
+    """Fails for a host name that means loopback on its own host, as is usual in Debian's /etc/hosts."""
+    try:
+        resolved = socket.getaddrinfo(address, None)[0][4][0]
+    except OSError as error:
+        module.fail_json(msg="This host cannot resolve its address %s (%s). Set millrace_address." % (address, error))
+    if ipaddress.ip_address(resolved).is_loopback and address not in (resolved, "localhost"):
+        module.fail_json(msg="On this host, %s resolves to %s, which other machines cannot reach. Correct /etc/hosts, "
+                             "or set millrace_address to an IP address." % (address, resolved))
 
 
 def presents_certificate(address):
@@ -102,23 +106,30 @@ def presents_certificate(address):
 
 
 def main():
-    arguments = {"log_dirs": {"type": "list", "elements": "str", "default": []}, "address": {"type": "str"}}
-    module = AnsibleModule(arguments, supports_check_mode=True)
+    module = AnsibleModule({
+        "address": {"type": "str", "required": True},
+        "log_dirs": {"type": "list", "elements": "str"},
+        "ask_certificate": {"type": "bool", "default": False},
+    }, supports_check_mode=True)
     service, config = service_properties(module), parse(read(CONFIG))
     if service.get("FragmentPath", "").startswith(("/usr/local/", "/etc/")):
         module.fail_json(msg="The unit %s would take precedence over the package's. Remove it, and /usr/local/bin/millrace." % service["FragmentPath"])
+    check_address(module, module.params["address"])
+    if module.params["log_dirs"] is not None:
+        # The package's own config file has no node.id, and its log dir does not exist yet.
+        current = configured_log_dirs(config) if "node.id" in config else []
+        check_log_dirs(module, [os.path.normpath(path) for path in module.params["log_dirs"]], current)
     active = service["ActiveState"] == "active"
     result = {
         "active": active,
         "starting": service["SubState"] == "start",
-        "in_use": active or has_data(config),
+        "in_use": active or any(map(entries, configured_log_dirs(config))),
         "id": int(config["node.id"]) if config.get("node.id", "").isdigit() else None,
+        "joins_through": config.get("controller.quorum.bootstrap.servers", ""),
         "authority": module.sha256(HOME + "/ca.pem") or "",
         "outdated": module.run_command(["sha256sum", "--check", "--status", CHECKSUMS_AT_START])[0] != 0,
-        "can_stop_program": can_stop_program(module, service["MainPID"]),
-        "directories_to_create": directories_to_create(module, module.params["log_dirs"]),
     }
-    if module.params["address"]:
+    if module.params["ask_certificate"]:
         result["presents_certificate"] = presents_certificate(module.params["address"])
     module.exit_json(changed=False, **result)
 

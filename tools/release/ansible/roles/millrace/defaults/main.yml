@@ -8,8 +8,10 @@ millrace_package: ""
 # The directory for the authority, the administrator's profile and the files of each node. Keep it private, and back it up.
 millrace_secure_dir: secure
 
-# The millrace program that issues the certificates, on the machine that runs Ansible. By default it is the one in the PATH, or else
-# the one in millrace_package.
+# The profile of a super user, with which the playbooks ask the cluster for its state.
+millrace_profile: "{{ millrace_secure_dir }}/admin.properties"
+
+# The millrace program on the machine that runs Ansible. By default it is the one in the PATH, or else the one in millrace_package.
 millrace_program: ""
 
 # The address at which clients and the other nodes reach a host is its variable millrace_address, or else its ansible_host, or else
@@ -45,7 +47,7 @@ millrace_overwrite_edits: false
 # Whether install changes the kernel settings that `millrace doctor` advises.
 millrace_apply_doctor_advice: false
 
-# How long to wait for a node to catch up.
+# How long to wait for a node to start, and again for it to catch up.
 millrace_wait_seconds: 600
 
 # Whether upgrade may restart a node that has the only replica of a partition, or that is one of fewer than three voters.

@@ -2,9 +2,9 @@
 - name: Wait until the node is back
   when: not ansible_check_mode
   block:
-    # This joins the start that is in progress, and fails as soon as that does.
-    - name: Wait until the service has started # noqa: command-instead-of-module
-      ansible.builtin.command: systemctl start millrace
+    # This joins the start that is in progress, and fails as soon as that does. A node waits for the other nodes without a limit.
+    - name: Wait until the service has started
+      ansible.builtin.command: timeout {{ millrace_wait_seconds }} systemctl start millrace
       changed_when: false
 
     - name: Wait until the node's replicas are in sync

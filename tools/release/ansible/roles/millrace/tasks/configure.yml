@@ -20,18 +20,12 @@
   register: millrace_package_installation
   when: not (ansible_check_mode and millrace_package_copy.changed)
 
-- name: Create the directories
-  ansible.builtin.file:
-    path: "{{ item }}"
-    state: directory
-    follow: false
-    owner: millrace
-    group: millrace
-    mode: "0700"
-  loop: "{{ millrace_node.directories_to_create }}"
-
-- name: Copy the certificates
-  ansible.builtin.import_tasks: certificates.yml
+# An existing certificate stays, because the secure directory may be an old backup.
+- name: Create the directories and the certificate files
+  millrace.cluster.node_files:
+    log_dirs: "{{ millrace_all_log_dirs }}"
+    key_store: "{{ lookup('ansible.builtin.file', millrace_identity.dir ~ '/node.pem', rstrip=false) }}"
+    authority: "{{ lookup('ansible.builtin.file', millrace_identity.dir ~ '/ca.pem', rstrip=false) }}"
 
 - name: Write the environment of the service
   ansible.builtin.template:
@@ -72,6 +66,7 @@
 
 - name: Inspect the node again
   millrace.cluster.node_info:
+    address: "{{ millrace_own_address }}"
   register: millrace_configured_node
 
 - name: Decide whether the node needs a restart

@@ -42,10 +42,14 @@
     - name: Check the machine
       ansible.builtin.import_tasks: doctor.yml
 
+- name: Check the cluster
+  ansible.builtin.import_tasks: check_cluster.yml
+  when: not ansible_check_mode
+
 - name: Say how to use the cluster
   ansible.builtin.debug:
     msg:
-      - export MILLRACE_PROFILE={{ (millrace_secure_path ~ '/admin.properties') | quote }}
+      - export MILLRACE_PROFILE={{ millrace_profile_path | quote }}
       - millrace cluster status
       - To apply another package or changed configs to nodes that run, use the playbook millrace.cluster.upgrade.
   run_once: true

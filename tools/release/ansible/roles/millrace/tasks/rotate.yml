@@ -11,12 +11,16 @@
   vars:
     ansible_become: false
 
-- name: Copy the certificates
-  ansible.builtin.import_tasks: certificates.yml
+- name: Replace the node's key and certificate
+  millrace.cluster.node_files:
+    key_store: "{{ lookup('ansible.builtin.file', millrace_identity.dir ~ '/node.pem', rstrip=false) }}"
+    authority: "{{ lookup('ansible.builtin.file', millrace_identity.dir ~ '/ca.pem', rstrip=false) }}"
+    replace: true
 
 - name: Wait until the node presents the new certificate
   millrace.cluster.node_info:
     address: "{{ millrace_own_address }}"
+    ask_certificate: true
   register: millrace_rotated_node
   until: millrace_rotated_node.presents_certificate
   retries: 30
