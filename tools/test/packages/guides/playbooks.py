@@ -185,7 +185,10 @@ def refuse_what_could_lose_data(c):
     play(c, "install -e millrace_secure_dir=lost", "is not the one in", fails=True)
     assert not a.path("lost").exists()
     a.run("mkdir host_vars; echo 'millrace_address: 10.0.0.9' >host_vars/10.0.0.1.yml")
+    play(c, "install", "cannot listen at 10.0.0.9", fails=True)
+    first.root("ip address add 10.0.0.9/24 dev eth0")
     play(c, "install", "has no node with that ID", fails=True)
+    first.root("ip address del 10.0.0.9/24 dev eth0")
     a.run("rm -r host_vars")
     play(c, """upgrade -e '{"millrace_log_dirs": ["/etc"]}'""", "is not empty", fails=True)
 
@@ -224,6 +227,27 @@ def never_found_a_second_cluster(c):
     c.admin.run("millrace consume during-playbooks --count 1")
 
 
+def leave_nodes_alone_that_become_ready(c):
+    """After a power cut, the nodes start by themselves while the administrator runs the playbook."""
+    for node in all_nodes(c):
+        node.root("systemctl stop millrace")
+    first, *others = c.nodes
+    first.root("systemctl start --no-block millrace")
+    set_configs(c, log_retention_hours=101)
+    playbook = c.admin.start("ansible-playbook -i hosts.yml millrace.cluster.install")
+    next(line for line in playbook.stdout if "Copy the package" in line)
+    os.killpg(playbook.pid, signal.SIGSTOP)
+    for node in others:
+        node.root("systemctl start --no-block millrace")
+    for node in c.nodes:
+        node.root("systemctl start millrace")
+    before = processes(c)
+    os.killpg(playbook.pid, signal.SIGCONT)
+    output, _ = playbook.communicate()
+    assert playbook.returncode == 0, output
+    assert restarted_since(c, before) == [False, False, False, True]
+
+
 def apply_advice_only_if_asked(c):
     """The sandbox cannot change the kernel's settings, so a file stands in for one."""
     node = c.nodes[0]
@@ -245,4 +269,4 @@ def go_back_to_the_previous_release(c):
 
 
 STEPS = (prepare, create_cluster, grow_upgrade_and_rotate, stop_at_first_failure, complete_an_interrupted_run, refuse_what_could_lose_data,
-         never_found_a_second_cluster, apply_advice_only_if_asked, go_back_to_the_previous_release)
+         never_found_a_second_cluster, leave_nodes_alone_that_become_ready, apply_advice_only_if_asked, go_back_to_the_previous_release)

@@ -8,6 +8,8 @@ PROGRAM_ARGUMENTS = {"program": {"type": "path"}, "package": {"type": "path"}}
 def unpack(module):
     """Returns the program from the package, or None if it does not run on this machine."""
     package = module.params["package"]
+    if not os.path.isfile(package):
+        module.fail_json(msg="millrace_package is %s, which is no file. A relative path begins at the directory of the inventory." % package)
     archive = "rpm2archive - <%s | gzip -d" if package.endswith(".rpm") else "dpkg-deb --fsys-tarfile %s"
     command = archive % shlex.quote(package) + " | tar -x ./usr/bin/millrace && usr/bin/millrace version"
     if module.run_command(command, use_unsafe_shell=True, cwd=module.tmpdir)[0] != 0:

@@ -31,7 +31,7 @@ def main():
     connection = ["--profile", module.params["profile"], "--brokers", brokers]
     status, output, errors = module.run_command([find_program(module, command)] + command + connection)
     if status != 0:
-        module.fail_json(msg=(output + errors).splitlines())
+        module.fail_json(msg=(output + errors).replace("--accept-outage", "-e millrace_accept_outage=true").splitlines())
     module.exit_json(changed=False, stdout=output)
 
 

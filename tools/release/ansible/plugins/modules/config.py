@@ -68,7 +68,8 @@ def main():
     # Dropping a config such as log.retention.hours could delete records.
     if replaced and module.params["keep_edits"] and is_edited(old_text):
         module.fail_json(msg="%s was edited by hand, and the inventory would change or remove these configs: %s. Add them to millrace_config, "
-                             "or set millrace_overwrite_edits=true." % (CONFIG, ", ".join(replaced)))
+                             "but use millrace_log_dirs for log.dirs, and millrace_open_http for http.listen and http.ssl.enable. "
+                             "To drop the edits, set millrace_overwrite_edits=true." % (CONFIG, ", ".join(replaced)))
     changed = new_text != old_text
     if not module.check_mode:
         if changed:

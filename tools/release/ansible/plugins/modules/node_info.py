@@ -10,12 +10,12 @@ options:
     description: The log dirs that the node is to have. The module fails if changing to them could lose data.
     type: list
     elements: str
+  listens_at_address: {description: Whether to fail unless the address is one of this host., type: bool, default: false}
   ask_certificate: {description: Whether to connect to the node and compare its certificate., type: bool, default: false}
 """
 
 RETURN = """
 active: {description: Whether the service has started and runs., type: bool, returned: always}
-starting: {description: Whether the node's process runs but is not ready yet., type: bool, returned: always}
 in_use: {description: Whether the node runs or has data., type: bool, returned: always}
 id: {description: The node.id in the config file., type: int, returned: always}
 joins_through: {description: 'The controller.quorum.bootstrap.servers in the config file, or an empty string.', type: str, returned: always}
@@ -39,7 +39,7 @@ CHECKSUMS_AT_START = "/run/millrace-started.sha256"
 
 
 def service_properties(module):
-    command = ["systemctl", "show", "millrace", "--property=ActiveState,SubState,FragmentPath"]
+    command = ["systemctl", "show", "millrace", "--property=ActiveState,FragmentPath"]
     return parse(module.run_command(command, check_rc=True)[1])
 
 
@@ -82,11 +82,14 @@ def check_log_dirs(module, wanted, current):
 
 
 def check_address(module, address):
-    """Fails for a host name that means loopback on its own host, as is usual in Debian's /etc/hosts."""
+    """Fails for the address of another machine, and for a host name that means loopback here, as is usual in Debian's /etc/hosts."""
     try:
-        resolved = socket.getaddrinfo(address, None)[0][4][0]
+        family, _, _, _, (resolved, *_) = socket.getaddrinfo(address, None)[0]
+        with socket.socket(family) as probe:
+            probe.bind((resolved, 0))
     except OSError as error:
-        module.fail_json(msg="This host cannot resolve its address %s (%s). Set millrace_address." % (address, error))
+        module.fail_json(msg="This host cannot listen at %s (%s). Check that Ansible has reached the right machine, "
+                             "and set millrace_address to one of its addresses." % (address, error))
     if ipaddress.ip_address(resolved).is_loopback and address not in (resolved, "localhost"):
         module.fail_json(msg="On this host, %s resolves to %s, which other machines cannot reach. Correct /etc/hosts, "
                              "or set millrace_address to an IP address." % (address, resolved))
@@ -109,12 +112,14 @@ def main():
     module = AnsibleModule({
         "address": {"type": "str", "required": True},
         "log_dirs": {"type": "list", "elements": "str"},
+        "listens_at_address": {"type": "bool", "default": False},
         "ask_certificate": {"type": "bool", "default": False},
     }, supports_check_mode=True)
     service, config = service_properties(module), parse(read(CONFIG))
     if service.get("FragmentPath", "").startswith(("/usr/local/", "/etc/")):
         module.fail_json(msg="The unit %s would take precedence over the package's. Remove it, and /usr/local/bin/millrace." % service["FragmentPath"])
-    check_address(module, module.params["address"])
+    if module.params["listens_at_address"]:
+        check_address(module, module.params["address"])
     if module.params["log_dirs"] is not None:
         # The package's own config file has no node.id, and its log dir does not exist yet.
         current = configured_log_dirs(config) if "node.id" in config else []
@@ -122,7 +127,6 @@ def main():
     active = service["ActiveState"] == "active"
     result = {
         "active": active,
-        "starting": service["SubState"] == "start",
         "in_use": active or any(map(entries, configured_log_dirs(config))),
         "id": int(config["node.id"]) if config.get("node.id", "").isdigit() else None,
         "joins_through": config.get("controller.quorum.bootstrap.servers", ""),

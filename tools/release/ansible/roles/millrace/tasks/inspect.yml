@@ -38,6 +38,7 @@
 - name: Inspect the node
   millrace.cluster.node_info:
     address: "{{ millrace_own_address }}"
+    listens_at_address: "{{ 'listeners' not in millrace_config_names }}"
     log_dirs: "{{ millrace_all_log_dirs }}"
   register: millrace_node
 

@@ -46,6 +46,13 @@
   ansible.builtin.import_tasks: check_cluster.yml
   when: not ansible_check_mode
 
+- name: Repeat the findings of doctor that need attention now
+  ansible.builtin.debug:
+    msg: "{{ millrace_urgent_findings }}"
+  vars:
+    millrace_urgent_findings: "{{ millrace_doctor.stdout_lines | default([]) | select('search', '^  problem |on the root file system') | list }}"
+  when: millrace_urgent_findings | length > 0
+
 - name: Say how to use the cluster
   ansible.builtin.debug:
     msg:

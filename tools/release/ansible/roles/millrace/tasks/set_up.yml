@@ -11,10 +11,23 @@
 - name: Configure the node
   ansible.builtin.import_tasks: configure.yml
 
-# A node that is still recovering its logs with the right files is left to finish.
+# The node may have become ready since it was inspected, and must then be left alone, so one command checks the state and acts on it.
+# A node that is still starting with the right files is left to finish. systemd refuses to start a unit that has failed too often.
 - name: Start the node
-  ansible.builtin.import_tasks: restart.yml
-  when: millrace_outdated | bool or not millrace_configured_node.starting
+  ansible.builtin.shell:
+    cmd: |
+      state=$(systemctl show millrace --property=SubState --value)
+      if [ "$state" = running ] || { [ "$state" = start ] && [ {{ millrace_outdated | bool | lower }} = false ]; }; then exit 0; fi
+      systemctl reset-failed millrace
+      systemctl restart --no-block millrace && echo started
+  register: millrace_start
+  changed_when: millrace_start.stdout == "started"
+
+- name: Report a node that would be started
+  ansible.builtin.debug:
+    msg: A run without --check would start this node.
+  changed_when: true
+  when: ansible_check_mode
 
 - name: Wait for the node
   ansible.builtin.import_tasks: await.yml

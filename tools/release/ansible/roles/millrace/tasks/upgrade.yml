@@ -20,10 +20,13 @@
       delegate_to: localhost
       vars:
         ansible_become: false
-      when: millrace_configured_node.active
 
+    # systemd carries out the whole restart, even if Ansible is interrupted.
     - name: Restart the service
-      ansible.builtin.import_tasks: restart.yml
+      ansible.builtin.systemd:
+        name: millrace
+        state: restarted
+        no_block: true
 
 # This also waits for a node that an interrupted run has restarted.
 - name: Wait for the node
