@@ -38,7 +38,7 @@ check "it has the records" has_records
 kill -STOP "$(property MainPID)"
 await "the service restarts after it hangs" restarted 2
 check "the watchdog has killed it" logged "Failed with result 'watchdog'"
-check "the journal has the stacks, as errors" logged 'millrace/segment\.\(\*writer\)\.run' -p err
+check "the journal has the stacks, as errors" logged 'millrace/segment/commit\.\(\*Pipeline\)\.run' -p err
 check "it has the records" has_records
 
 pid=$(property MainPID)
