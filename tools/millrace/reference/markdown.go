@@ -12,8 +12,8 @@ const markdownHead = `# Command reference
 
 <!-- Generated from tools/millrace. To update: go test ./tools/millrace -run TestCLIReference -update -->
 
-Each command takes the [common flags](#common-flags), unless it says otherwise. Its help and its man page add examples and aliases.
-For an introduction and shell completion, see [cli.md](cli.md).
+This page lists every command with its flags and examples, as its help and its man page do. The commands that talk to a cluster
+share the [connection flags](#connection-flags). For an introduction, see [The command line](cli.md).
 
 | Command | Description | Subcommands |
 |---|---|---|
@@ -21,8 +21,9 @@ For an introduction and shell completion, see [cli.md](cli.md).
 
 var escapeCell = strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`, "__", `\_\_`).Replace
 
-// Markdown returns the reference of all commands as one document, which describes each flag once.
-func Markdown(root *cobra.Command) string {
+// Markdown returns the reference of all commands as one document. Each command's section explains the command's own flags.
+// The flags that addConnectionFlags gives a command are explained once, because nearly all commands have them.
+func Markdown(root *cobra.Command, addConnectionFlags func(*cobra.Command)) string {
 	var w strings.Builder
 	var all []*cobra.Command
 	for _, noun := range verbs(root) {
@@ -33,51 +34,39 @@ func Markdown(root *cobra.Command) string {
 		}
 		fmt.Fprintf(&w, "| %s | %s | %s |\n", link(noun.Name(), noun), escapeCell(noun.Short), strings.Join(links, ", "))
 	}
-	var common []option // the options that more than half of the commands have
-	users := map[option][]*cobra.Command{}
+	var client cobra.Command
+	addConnectionFlags(&client)
+	// --json is added with the connection flags, but is about a command's output.
+	connection := slices.DeleteFunc(options(&client), func(o option) bool { return o.name == "json" })
+	w.WriteString("\n## Connection flags\n\nThese flags say which cluster a command talks to, and how the command logs in.\n")
+	writeOptionTable(&w, connection)
 	for _, cmd := range all {
-		for _, o := range options(cmd) {
-			if users[o] = append(users[o], cmd); len(users[o]) == len(all)/2+1 {
-				common = append(common, o)
-			}
-		}
-	}
-	w.WriteString("\n## Common flags\n")
-	writeOptionTable(&w, common)
-	for _, cmd := range all {
-		depth := strings.Count(cmd.CommandPath(), " ")
-		fmt.Fprintf(&w, "\n#%s %s\n", strings.Repeat("#", depth), cmd.CommandPath())
-		if !cmd.HasAvailableSubCommands() || len(options(cmd)) > 0 {
-			fmt.Fprintf(&w, "\n```text\n%s\n\n%s\n```\n", strings.TrimSuffix(cmd.UseLine(), " [flags]"), description(cmd))
-			writeOptions(&w, cmd, common, users)
-		}
+		writeCommand(&w, cmd, connection)
 	}
 	return markdownHead + w.String()
 }
 
-// writeOptions describes a shared option under the command that has the most options, such as serve. Its other users link there.
-func writeOptions(w *strings.Builder, cmd *cobra.Command, common []option, users map[option][]*cobra.Command) {
-	listed := slices.DeleteFunc(options(cmd), func(o option) bool { return slices.Contains(common, o) })
-	if len(listed)+len(common) != len(options(cmd)) {
-		w.WriteString("\nThe common flags do not apply.\n")
-		listed = options(cmd)
+func writeCommand(w *strings.Builder, cmd *cobra.Command, connection []option) {
+	depth := strings.Count(cmd.CommandPath(), " ")
+	fmt.Fprintf(w, "\n#%s %s\n", strings.Repeat("#", depth), cmd.CommandPath())
+	all := options(cmd)
+	usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
+	if onlyGroupsVerbs := cmd.HasAvailableSubCommands() && len(all) == 0; onlyGroupsVerbs {
+		usage = cmd.CommandPath() + " COMMAND"
 	}
-	var own []option
-	var links []string
-	for _, o := range listed {
-		if home := slices.MaxFunc(users[o], byOptionCount); home == cmd || slices.Contains(common, o) {
-			own = append(own, o)
-		} else {
-			links = append(links, link("--"+o.name, home))
-		}
+	fmt.Fprintf(w, "\n```text\n%s\n\n%s\n```\n", usage, description(cmd))
+	if cmd.Example != "" {
+		unindented := strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n")
+		fmt.Fprintf(w, "\nExamples:\n\n```sh%s\n```\n", unindented)
+	}
+	own := slices.DeleteFunc(slices.Clone(all), func(o option) bool { return slices.Contains(connection, o) })
+	if hasEveryConnectionFlag := len(own)+len(connection) == len(all); !hasEveryConnectionFlag {
+		writeOptionTable(w, all)
+		return
 	}
 	writeOptionTable(w, own)
-	if len(links) > 0 {
-		fmt.Fprintf(w, "\nAlso takes %s.\n", strings.Join(links, ", "))
-	}
+	w.WriteString("\nThis command takes the [connection flags](#connection-flags).\n")
 }
-
-func byOptionCount(a, b *cobra.Command) int { return len(options(a)) - len(options(b)) }
 
 func link(text string, cmd *cobra.Command) string { return "[`" + text + "`](#" + slug(cmd) + ")" }
 
