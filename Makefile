@@ -82,9 +82,9 @@ build:
 run: build
 	bin/millrace serve --dev --data-dir $(DATA_DIR) --set schema.registry.listener=127.0.0.1:8081 $(ARGS)
 
-## cluster: start three nodes on 127.0.0.1:9092 to 9094, data in ./data-cluster; Ctrl-C stops them
+## cluster: start three nodes on 127.0.0.1:9092 to 9094, data in ./data-cluster, consoles on ports 9644 to 9646, schemas on 8081 to 8083; Ctrl-C stops them
 cluster: build
-	bin/millrace local-cluster $(ARGS)
+	bin/millrace local-cluster --schema-port 8081 $(ARGS)
 
 ## install: install the binary, unit and man pages under PREFIX, the config in /etc/millrace, and the user (honors DESTDIR)
 install:

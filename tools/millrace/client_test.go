@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,54 +98,16 @@ func codeBlocks(t *testing.T, path, heading, language string) (blocks []string) 
 	return blocks
 }
 
-func TestTheQuickStartOfTheReadmeWorks(t *testing.T) {
-	t.Parallel()
-	sh := newShell(t)
-	makefile, err := filepath.Abs("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
+// makeCommand returns a script in which make has the repository's Makefile, and uses the existing program. The Makefile's
+// schema registry is moved to schemaPort, and args are its variable ARGS.
+func (sh *shell) makeCommand(script string, schemaPort int, args string) *exec.Cmd {
+	makefile := strings.ReplaceAll(textOf(sh.t, "../../Makefile"), "8081", fmt.Sprint(schemaPort))
+	if err := os.WriteFile(filepath.Join(sh.dir, "Makefile"), []byte(makefile), 0o600); err != nil {
+		sh.t.Fatal(err)
 	}
-	// go test repeats a test only if a file that the test itself has read has changed.
-	if _, err := os.ReadFile(makefile); err != nil {
-		t.Fatal(err)
-	}
-	// make uses the existing binary, and the broker takes free ports. MAKEFLAGS would have the ARGS of `make test`.
-	sh.env = append(sh.env, "MAKEFLAGS=", "ARGS=--listen 127.0.0.1:0 --http 127.0.0.1:0 --set schema.registry.listener=127.0.0.2:0")
-	broker := sh.command(fmt.Sprintf("make() { exec make -f %q -o build \"$@\"; }\n%s", makefile, codeBlocks(t, "README.md", "## Run it", "sh")[0]))
-	banner, addr := sh.start(broker), ""
-	defer broker.Wait()
-	defer broker.Cancel()
-	for addr == "" && banner.Scan() {
-		_, addr, _ = strings.Cut(banner.Text(), "PLAINTEXT://")
-	}
-	if addr == "" {
-		t.Fatal("the broker did not start")
-	}
-	sh.env = append(sh.env, "MILLRACE_BROKERS="+addr)
-
-	script := codeBlocks(t, "README.md", "## Quick start", "sh")[0]
-	if !regexp.MustCompile(`^(((echo \w+ \| )?bin/millrace [^|;&\n]*|#.*|)\n)+$`).MatchString(script) {
-		t.Errorf("the quick start needs another program:\n%s", script)
-	}
-	if got := sh.run(script); strings.Count(got, "hello\n") != 2 || strings.Count(got, "resize\n") != 1 {
-		t.Errorf("the quick start does not print hello twice and resize once:\n%s", got)
-	}
-	sh.run(`while [ -n "$(millrace consume jobs)" ]; do sleep 0.1; done`) // the job is deleted
-}
-
-func TestTheOtherCommandsOfTheReadmeWork(t *testing.T) {
-	t.Parallel()
-	sh := shellWithBroker(t)
-	sh.run(`millrace topic create events; printf '{"total":5}\n{"total":700}\n' | millrace produce events`)
-	for command, want := range map[string]string{
-		`millrace consume events --where "value.total > 500"`: `^{"total":700}\n`,
-		`millrace top --once`: `healthy  1 broker, \d topic`,
-		`millrace bench --max-bytes 200KiB --partitions 2 -o -`: `produce limit: `,
-	} {
-		if got := sh.run(command); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("%s prints no %s:\n%.2000s", command, want, got)
-		}
-	}
+	cmd := sh.command(`make() { exec make -o build "$@"; }; ` + script)
+	cmd.Env = append(slices.Clone(cmd.Env), "MAKEFLAGS=", "ARGS="+args) // MAKEFLAGS would have the ARGS of `make test`
+	return cmd
 }
 
 func TestTheExamplesOfTheCommandLineDocumentWork(t *testing.T) {

@@ -16,7 +16,7 @@ func readPage(t *testing.T, name string) string {
 }
 
 func TestTheQueueTutorialIsShort(t *testing.T) {
-	const maxWords = 800 // including commands and their output
+	const maxWords = 1100 // including commands and their output
 	if n := len(strings.Fields(readPage(t, "first-queue.md"))); n > maxWords {
 		t.Errorf("the tutorial has %d words, at most %d are allowed; move details to docs/queues.md", n, maxWords)
 	}

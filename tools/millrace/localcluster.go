@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 
+	"millrace/broker/feature/schema/schemaconfig"
+
 	"github.com/spf13/cobra"
 )
 
@@ -23,6 +25,7 @@ const localNodes = 3
 type localCluster struct {
 	dir                            string
 	port, controllerPort, httpPort int
+	schemaPort                     int // 0 for a cluster without a schema registry
 	set                            []string
 }
 
@@ -33,7 +36,7 @@ func localClusterCommand() *cobra.Command {
 		Short: "Run a cluster of three nodes on this machine, for development",
 		Long: "Run three nodes on 127.0.0.1, each a broker and a controller in a process of its own, until Ctrl-C.\n" +
 			"You can kill a node to watch a failover, and start it again with the command that is printed.",
-		Example: "  millrace local-cluster",
+		Example: "  millrace local-cluster\n  millrace local-cluster --schema-port 8081",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
@@ -46,6 +49,7 @@ func localClusterCommand() *cobra.Command {
 	f.IntVar(&c.port, "port", 9092, "first of three `PORT`s for clients")
 	f.IntVar(&c.controllerPort, "controller-port", 9192, "first of three `PORT`s for the metadata quorum")
 	f.IntVar(&c.httpPort, "http-port", 9644, "first of three `PORT`s for the console, the HTTP API and metrics")
+	f.IntVar(&c.schemaPort, "schema-port", 0, "first of three `PORT`s for the schema registry, which is off without this flag")
 	f.StringArrayVar(&c.set, "set", nil, "set a config on all nodes, as `KEY=VALUE`; may be repeated")
 	return cmd
 }
@@ -121,7 +125,7 @@ func (c *localCluster) command(ctx context.Context, i int) (*exec.Cmd, error) {
 	for j := range localNodes {
 		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", j+1, c.controllerPort+j))
 	}
-	lines := append([]string{
+	lines := []string{
 		"# Written by millrace local-cluster at each start.",
 		fmt.Sprintf("node.id=%d", i+1),
 		"process.roles=broker,controller",
@@ -131,7 +135,11 @@ func (c *localCluster) command(ctx context.Context, i int) (*exec.Cmd, error) {
 		fmt.Sprintf("http.listen=127.0.0.1:%d", c.httpPort+i),
 		fmt.Sprintf("log.dirs=%s/node%d", dir, i+1),
 		"group.initial.rebalance.delay.ms=0",
-	}, c.set...)
+	}
+	if c.schemaPort != 0 {
+		lines = append(lines, fmt.Sprintf("%s=127.0.0.1:%d", schemaconfig.RegistryListener, c.schemaPort+i))
+	}
+	lines = append(lines, c.set...)
 	file := fmt.Sprintf("%s/node%d.properties", dir, i+1)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err

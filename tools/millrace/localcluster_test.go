@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -27,11 +28,11 @@ func freePorts(t *testing.T, n int) int {
 	return 0
 }
 
-func TestALocalClusterReplicatesARecordToThreeNodes(t *testing.T) {
+func TestMakeClusterReplicatesARecordToThreeNodesAndServesSchemas(t *testing.T) {
 	t.Parallel()
-	sh, port := newShell(t), freePorts(t, 9)
-	cluster := sh.command(fmt.Sprintf("exec millrace local-cluster --port %d --controller-port %d --http-port %d --set log.slab.bytes=16MiB",
-		port, port+3, port+6))
+	sh, port := newShell(t), freePorts(t, 12)
+	cluster := sh.makeCommand("make cluster", port+9,
+		fmt.Sprintf("--port %d --controller-port %d --http-port %d --set log.slab.bytes=16MiB", port, port+3, port+6))
 	output := sh.start(cluster)
 	defer cluster.Wait()
 	defer cluster.Cancel()
@@ -49,5 +50,16 @@ func TestALocalClusterReplicatesARecordToThreeNodes(t *testing.T) {
 	got := sh.run("millrace topic create events --replicas 3; echo hello | millrace produce events; millrace consume events")
 	if !strings.Contains(got, "hello\n") {
 		t.Errorf("the record was not read:\n%s", got)
+	}
+	sh.run(`echo '"string"' | millrace schema register events-value - --type avro`)
+	for node := range localNodes {
+		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/subjects/events-value/versions/1", port+9+node))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Errorf("the registry of node %d answers %s", node+1, resp.Status)
+		}
 	}
 }
