@@ -15,11 +15,12 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	answer := func(r *refusal) {
 		if r != nil {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = r.err.Code, r.message, nil
+			resp.ErrorCode, resp.ErrorMessage = r.err.Code, r.message
+			resp.Topics = nil
 		}
 		reply(resp)
 	}
-	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 {
+	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 { // from the leader of a queue
 		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}
@@ -29,6 +30,7 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 		s.alterShareGroup(c, req, resp, answer)
 		return
 	}
+	// In a queue, a higher start offset deletes records. The check for that blocks, so it gets its own goroutine.
 	go func() {
 		if r := s.checkNoSkip(im, targets); r != nil {
 			answer(r)
@@ -85,7 +87,8 @@ type alteredSharePartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) (topics []*topicCalls, results map[*alteredSharePartition]*stateCall) {
 	im := g.image()
 	room := g.stored.room(im)
-	results, resp.Topics = map[*alteredSharePartition]*stateCall{}, slices.Grow(resp.Topics, len(req.Topics))
+	results = map[*alteredSharePartition]*stateCall{}
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 	for _, asked := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, Partitions: make([]alteredSharePartition, len(asked.Partitions))}
 		t := &topicCalls{topic: im.Topic(asked.Topic)}

@@ -15,11 +15,11 @@ import (
 // write is encoded and written once.
 type changes struct {
 	records []coordinator.Record
-	// encode returns the records that are marked as changed, which follow those above. It is nil if none is marked.
+	// encode returns the records that are marked as changed. They are written after records. It is nil if none is marked.
 	encode func() []coordinator.Record
-	// waiters holds the callbacks of whenWritten, oldest first. The first covered of them need no further write.
+	// waiters holds the callbacks of whenWritten, oldest first.
 	waiters []func(*kerr.Error)
-	covered int
+	covered int // how many of the oldest waiters need only the write in flight
 	writing bool
 	failed  bool // the last write failed, and records begins with its records
 }
@@ -84,7 +84,8 @@ func (g *group) flush() {
 		c.covered = len(c.waiters)
 	}
 	records := slices.DeleteFunc(c.records, g.isTooLarge)
-	c.records, c.writing = nil, true
+	c.records = nil
+	c.writing = true
 	g.sh.Append(records, func(err *kerr.Error) { g.written(records, err) })
 }
 
@@ -97,16 +98,22 @@ func (g *group) isTooLarge(r coordinator.Record) bool {
 	return size > maxRecordBytes
 }
 
+// written ends the write of records. After a failure it keeps them for the next flush, and fails all waiters.
 func (g *group) written(records []coordinator.Record, err *kerr.Error) {
 	g.resized()
 	c := &g.changes
-	if c.failed = err != nil; c.failed {
+	c.failed = err != nil
+	if c.failed {
 		c.records = append(records, c.records...)
 	}
 	// writing stays set, so that a callback that waits again queues behind the others.
-	for len(c.waiters) > 0 && (c.covered > 0 || c.failed) {
+	for len(c.waiters) > 0 {
+		if c.covered == 0 && !c.failed {
+			break // the remaining waiters need the next write
+		}
 		done := c.waiters[0]
-		c.waiters, c.covered = c.waiters[1:], max(c.covered-1, 0)
+		c.waiters = c.waiters[1:]
+		c.covered = max(c.covered-1, 0)
 		done(err)
 	}
 	c.writing = false

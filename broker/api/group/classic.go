@@ -22,15 +22,15 @@ type classicGroup struct {
 	stateSinceMs int64
 
 	generation   int32
-	protocolType string // "" if the group has never had a member
-	protocol     string // "" while none is chosen
-	leader       string // member id, "" if none
-	sharing      sharing
+	protocolType string  // "" if the group has never had a member
+	protocol     string  // "" while none is chosen
+	leader       string  // member id, "" if none
+	sharing      sharing // whether the generation has standbys, as an exclusive group does
 
 	members map[string]*member
 	static  map[string]string // group.instance.id -> member id
 	pending map[string]*pendingMember
-	nextSeq uint64
+	nextSeq uint64 // member.seq of the next member that joins
 
 	supported    counts // protocol -> number of members that support it
 	awaitingJoin int    // number of members with a waiting JoinGroup

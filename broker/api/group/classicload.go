@@ -10,7 +10,8 @@ import (
 // install sets a new group to the state in a metadata record.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
-	g.generation, g.protocolType, g.protocol = v.Generation, v.ProtocolType, orEmpty(v.Protocol)
+	g.generation = v.Generation
+	g.protocolType, g.protocol = v.ProtocolType, orEmpty(v.Protocol)
 	for _, x := range v.Members {
 		m := &member{
 			id: x.MemberID, instance: x.InstanceID, clientID: x.ClientID, clientHost: x.ClientHost,

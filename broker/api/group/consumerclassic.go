@@ -30,7 +30,8 @@ func decodeClassicSubscription(im *meta.Image, protocols []protocol) (s classicS
 	if len(protocols) == 0 || v.ReadFrom(protocols[0].metadata) != nil || v.Version < 0 {
 		return s, false
 	}
-	s.subscription, s.claimed = subscription{topics: sortedSet(v.Topics), protocols: protocols}, claim{}
+	s.subscription = subscription{topics: sortedSet(v.Topics), protocols: protocols}
+	s.claimed = claim{} // not nil, which would mean that the member has not said what it owns
 	if rack := orEmpty(v.Rack); rack != "" {
 		s.rack = &rack
 	}
@@ -51,7 +52,7 @@ func (c claim) with(im *meta.Image, topic string, partitions []int32) claim {
 func (s classicSubscription) checkSize() *refusal {
 	size := 0
 	for _, p := range s.protocols {
-		size += len(p.name) + len(p.metadata) + 7
+		size += len(p.name) + len(p.metadata) + 7 // two lengths and the tagged fields
 	}
 	return checkSubscription(s.topics, size)
 }
@@ -59,7 +60,8 @@ func (s classicSubscription) checkSize() *refusal {
 // checkClassicJoin makes the checks that come before a member gets its ID, in Kafka's order. They ignore the subscription.
 func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequest) *kerr.Error {
 	_, maxSize := g.limits(im)
-	isNew := g.members[req.MemberID] == nil && (req.InstanceID == nil || g.static[*req.InstanceID] == nil)
+	knownInstance := req.InstanceID != nil && g.static[*req.InstanceID] != nil
+	isNew := g.members[req.MemberID] == nil && !knownInstance
 	shared := func(p kmsg.JoinGroupRequestProtocol) bool { return g.classicProtocols[p.Name] == g.classicMembers }
 	switch {
 	case !im.Config.Groups.MigrationUpgrade && !im.Config.Groups.MigrationDowngrade:
@@ -107,7 +109,8 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 			j.reject(g.sh, "", err)
 			return
 		}
-		j.resp.MemberID, j.resp.Generation, j.resp.ProtocolType, j.resp.Protocol = id, epoch, kmsg.StringPtr(consumerProtocol), &name
+		j.resp.MemberID, j.resp.Generation = id, epoch
+		j.resp.ProtocolType, j.resp.Protocol = kmsg.StringPtr(consumerProtocol), &name
 		j.send(g.sh)
 	})
 }
@@ -117,7 +120,8 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	if r := cmp.Or(h.validate(), s.checkSize()); r != nil {
 		return nil, r.err
 	}
-	if hasID && (h.instance != nil || g.members[h.memberID] != nil) {
+	mustExist := h.instance != nil || g.members[h.memberID] != nil // a dynamic member with an unknown ID joins as a new one
+	if hasID && mustExist {
 		m, err := g.findClassic(h.memberID, h.instance)
 		if err != nil {
 			return nil, err
@@ -176,7 +180,8 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *
 		if err != nil {
 			y.resp.ErrorCode = err.Code
 		} else {
-			y.resp.ProtocolType, y.resp.Protocol, y.resp.MemberAssignment = req.ProtocolType, req.Protocol, assignment
+			y.resp.ProtocolType, y.resp.Protocol = req.ProtocolType, req.Protocol
+			y.resp.MemberAssignment = assignment
 		}
 		y.send(g.sh)
 	})

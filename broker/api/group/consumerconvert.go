@@ -81,7 +81,8 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 		}
 	}
 	m := g.add(old.id)
-	m.rack, m.clientID, m.clientHost = s.rack, old.clientID, old.clientHost
+	m.rack = s.rack
+	m.clientID, m.clientHost = old.clientID, old.clientHost
 	m.rebalanceMs, m.classicSession = old.rebalanceMs, ms(max(old.sessionMs, 1))
 	m.epoch, m.previousEpoch = generation, generation
 	g.setInstance(m, old.instance)
@@ -109,7 +110,9 @@ func (g *consumerGroup) mayDowngrade() bool {
 func (g *consumerGroup) downgrade(rebalance bool) {
 	im := g.image()
 	next := newClassicGroup(g.group)
-	next.state, next.generation, next.protocolType = Stable, g.epoch, consumerProtocol
+	next.state = Stable
+	next.generation = g.epoch
+	next.protocolType = consumerProtocol
 	for _, m := range g.membersInJoinOrder() {
 		next.add(&member{
 			id: m.id, instance: m.instance, clientID: m.clientID, clientHost: m.clientHost, protocols: m.protocols,

@@ -29,7 +29,9 @@ func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroup
 
 func (g *consumerGroup) describe(out *kmsg.ConsumerGroupDescribeResponseGroup) {
 	im := g.image()
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state().String(), g.epoch, g.assignmentEpoch, g.assignorName(im)
+	out.State = g.state().String()
+	out.Epoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch
+	out.AssignorName = g.assignorName(im)
 	for _, m := range g.sortedMembers() {
 		out.Members = append(out.Members, m.describe(im))
 	}
@@ -43,7 +45,9 @@ const (
 
 func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResponseGroupMember {
 	x := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-	x.MemberID, x.InstanceID, x.RackID, x.MemberEpoch = m.id, m.instance, m.rack, m.epoch
+	x.MemberID, x.InstanceID = m.id, m.instance
+	x.RackID = m.rack
+	x.MemberEpoch = m.epoch
 	x.ClientID, x.ClientHost = m.clientID, m.clientHost
 	x.SubscribedTopics, x.SubscribedTopicRegex = m.topics, kmsg.StringPtr(m.regex)
 	owned := slices.Concat(m.assigned, m.revoking).sorted() // the member consumes a partition until it has revoked it

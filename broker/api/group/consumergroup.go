@@ -81,7 +81,7 @@ func (g *consumerGroup) countSubscription(s subscription, n int) {
 }
 
 func (g *consumerGroup) setSubscription(m *consumerMember, s subscription) {
-	g.countSubscription(s, 1) // first, so that what both have is not dropped in between
+	g.countSubscription(s, 1) // add first, so that a topic or regex of both subscriptions keeps a count above 0
 	g.countSubscription(m.subscription, -1)
 	m.subscription = s
 }
@@ -96,8 +96,10 @@ func (g *consumerGroup) subscribe(m *consumerMember, s subscription) (topicsChan
 	assignor := g.assignorName(im)
 	g.setSubscription(m, s)
 	g.markMember(m, memberPart)
-	// The epoch for a new regular expression begins when its topics are known.
-	if namesChanged || regexChanged && (s.regex == "" || g.regexes.byText[s.regex].resolved) || assignor != g.assignorName(im) {
+	// A regular expression that is not resolved yet raises the epoch later, when applyMatches knows its topics.
+	regexResolved := s.regex == "" || g.regexes.byText[s.regex].resolved
+	matchesChanged := regexChanged && regexResolved
+	if namesChanged || matchesChanged || assignor != g.assignorName(im) {
 		g.invalidate()
 	}
 	return namesChanged || regexChanged
@@ -125,7 +127,8 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 	specs := make([]assign.Member, 0, len(g.members))
 	var previous *consumerMember
 	var ids []assign.TopicID
-	racks, isStandby := false, g.chooseActive()
+	anyHasRack := false
+	isStandby := g.chooseActive()
 	for _, m := range g.members {
 		if isStandby(m) {
 			g.setTarget(m, nil)
@@ -134,7 +137,8 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 		if previous == nil || m.regex != previous.regex || !slices.Equal(m.topics, previous.topics) { // usually all are equal
 			ids = appendTopicIDs(nil, im, sortedSet(slices.Concat(m.topics, g.regexes.topics(m.regex))))
 		}
-		previous, racks = m, racks || m.rack != nil
+		previous = m
+		anyHasRack = anyHasRack || m.rack != nil
 		members = append(members, m)
 		specs = append(specs, assign.Member{ID: m.id, InstanceID: orEmpty(m.instance), Rack: orEmpty(m.rack), Topics: ids, Current: m.target})
 	}
@@ -142,7 +146,7 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 	for name := range g.topics {
 		if t := im.Topic(name); t != nil {
 			spec := assign.Topic{ID: t.ID, Partitions: int32(len(im.Source(t).Partitions))}
-			if racks {
+			if anyHasRack {
 				spec.Racks = partitionRacks(im, t)
 			}
 			topics = append(topics, spec)
@@ -185,7 +189,8 @@ func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 		}
 		return m.revoking.since(id)
 	})
-	// A deposed member that has rejoined has a valid epoch, but must not overwrite the offsets of its successor.
+	// In an exclusive group, a former active member that has rejoined as a standby has a valid epoch and no partitions. It
+	// must not overwrite the offsets of its successor.
 	switch m := g.members[c.req.MemberID]; {
 	case err != nil || m == nil || len(m.assigned)+len(m.revoking) > 0 || !g.hasStandbys():
 		return err

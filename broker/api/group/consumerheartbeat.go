@@ -14,8 +14,8 @@ import (
 )
 
 // ConsumerGroupHeartbeat handles the ConsumerGroupHeartbeat request (key 68, versions 0-1; from version 1 the client
-// chooses its member ID and may subscribe with a regular expression). It calls reply once, when all that the response
-// tells is written. It retains the request's strings.
+// chooses its member ID and may subscribe with a regular expression). It calls reply once, when the state that the response
+// reports is written. It retains the request's strings.
 func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
 	h := &heartbeat{client: c, group: req.Group, memberID: req.MemberID, epoch: req.MemberEpoch,
 		instance: req.InstanceID, rack: req.RackID, rebalanceMs: req.RebalanceTimeoutMillis}
@@ -47,11 +47,13 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 	if r := cmp.Or(ConsumerType.checkEnabled(im), h.validate()); r != nil {
 		return r
 	}
-	joins, assignors := h.epoch == joinEpoch, im.Config.Groups.ConsumerAssignors
+	joins := h.epoch == joinEpoch
+	sendsEmptyPartitions := req.Topics != nil && len(req.Topics) == 0
+	assignors := im.Config.Groups.ConsumerAssignors
 	switch {
 	case joins && h.rebalanceMs < 0:
 		return refuse(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
-	case joins && (req.Topics == nil || len(req.Topics) > 0):
+	case joins && !sendsEmptyPartitions:
 		return refuse(kerr.InvalidRequest, "TopicPartitions must be empty when (re-)joining.")
 	case joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
 		return refuse(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
@@ -89,10 +91,12 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	g.refresh()
 	changed := g.reconcile(m, claimed, topicsChanged)
 
-	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.epoch, g.heartbeatIntervalMs()
+	resp.MemberEpoch = m.epoch
+	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
 	// A client sends all fields after an error or a timeout, when it may have missed an assignment.
-	full := h.rebalanceMs >= 0 && claimed != nil && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil)
-	if changed || full {
+	hasSubscription := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
+	hasAllFields := h.rebalanceMs >= 0 && claimed != nil && hasSubscription
+	if changed || hasAllFields {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for _, run := range m.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics,

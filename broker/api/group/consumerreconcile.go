@@ -54,7 +54,8 @@ func (hs holdings) byTopic() (runs []holdings) {
 	start := 0
 	for i := range hs {
 		if i+1 == len(hs) || hs[i+1].Topic != hs[i].Topic {
-			runs, start = append(runs, hs[start:i+1]), i+1
+			runs = append(runs, hs[start:i+1])
+			start = i + 1
 		}
 	}
 	return runs
@@ -76,7 +77,7 @@ func (hs holdings) assignment() assign.Assignment {
 	return a
 }
 
-// claim holds the partitions that a member says it consumes. It is nil if the member has not said.
+// claim holds the partitions that a member says it consumes. It is nil if the request does not list them.
 type claim []kmsg.ConsumerGroupHeartbeatRequestTopic
 
 // mayInclude reports whether the member may be consuming a partition for which match is true.

@@ -28,7 +28,8 @@ func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []b
 func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMember) {
 	switch {
 	case part == groupPart:
-		g.epoch, g.metadataHash = r.Int32(), readTag(r).Int64()
+		g.epoch = r.Int32()
+		g.metadataHash = readTag(r).Int64()
 	case part == memberPart:
 		g.readMetadata(r, m)
 	case part == targetPart && r == nil:
@@ -38,7 +39,8 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 	case r == nil:
 		g.hold(m, nil, nil)
 	default:
-		m.epoch, m.previousEpoch, m.state = r.Int32(), r.Int32(), memberState(r.Int8())
+		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
+		m.state = memberState(r.Int8())
 		g.hold(m, readHoldings(r, m.epoch), readHoldings(r, m.epoch))
 	}
 }
@@ -72,9 +74,13 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	var s subscription
 	g.setInstance(m, r.CompactNullableString())
-	m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
-	s.topics, s.regex = sortedSet(readArray(r, (*kbin.Reader).CompactString)), orEmpty(r.CompactNullableString())
-	m.rebalanceMs, s.assignor, m.classicSession = r.Int32(), r.CompactNullableString(), 0
+	m.rack = r.CompactNullableString()
+	m.clientID, m.clientHost = r.CompactString(), r.CompactString()
+	s.topics = sortedSet(readArray(r, (*kbin.Reader).CompactString))
+	s.regex = orEmpty(r.CompactNullableString())
+	m.rebalanceMs = r.Int32()
+	s.assignor = r.CompactNullableString()
+	m.classicSession = 0
 	tags := kmsg.ReadTags(r)
 	m.rank = tagReader(tags, rankTag).Int64()
 	if classic := tagReader(tags, 0); classic.Int8() > 0 {

@@ -63,7 +63,8 @@ func (rs *regexes) ensure(text string) *regex {
 		rs.byText = map[string]*regex{}
 	}
 	if rs.byText[text] == nil {
-		rs.byText[text], rs.upToDate = &regex{}, false
+		rs.byText[text] = &regex{}
+		rs.upToDate = false
 	}
 	return rs.byText[text]
 }
@@ -72,7 +73,11 @@ func (rs *regexes) ensure(text string) *regex {
 // keeps the topics, because the records of other members may follow.
 func (g *consumerGroup) countRegex(text string, n int) {
 	r := g.regexes.ensure(text)
-	if r.members += n; r.members > 0 || r.resolved && g.sh.State() != coordinator.Active {
+	r.members += n
+	if r.members > 0 {
+		return
+	}
+	if loading := g.sh.State() != coordinator.Active; loading && r.resolved {
 		return
 	}
 	if r.resolved {
@@ -109,10 +114,15 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	changes := s.creations.Load() + s.deletions.Load() // before the image, which then has all those changes
 	im, now := g.image(), s.Timers().Now()
 	age := now - rs.resolvedAt
-	if rs.upToDate && age < im.Config.Groups.RegexRefreshInterval && (changes == rs.topicChanges || age < minResolveInterval) {
+	intervalPassed := age >= im.Config.Groups.RegexRefreshInterval
+	dueForTopics := changes != rs.topicChanges && age >= minResolveInterval
+	if rs.upToDate && !intervalPassed && !dueForTopics {
 		return
 	}
-	rs.resolving, rs.upToDate, rs.resolvedAt, rs.topicChanges = true, true, now, changes
+	rs.resolving = true
+	rs.upToDate = true
+	rs.resolvedAt = now
+	rs.topicChanges = changes
 	matches := make(map[string][]string, len(rs.byText))
 	for text, r := range rs.byText {
 		matches[text] = r.topics
@@ -131,8 +141,9 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	})
 }
 
-// matchAll replaces the topics of each regular expression. One that exceeds a limit keeps its topics, because it may be
-// older than the limit or than most topics. matchAll fails if the client has gone or the service is closed.
+// matchAll replaces the topics of each regular expression in matches. An expression that exceeds a limit of package pattern
+// keeps its previous topics, because it may have been accepted before the limit existed, or when there were fewer topics.
+// matchAll fails if the client has gone or the service is closed.
 func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
@@ -145,7 +156,7 @@ func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][
 		case errors.As(err, new(pattern.LimitError)):
 			pattern.LogRefusal(s.log, c.User(), err)
 			names = slices.Clone(matches[text])
-		case err != nil: // Kafka has accepted it
+		case err != nil: // it comes from a record that Kafka wrote, because checkRegex refuses it
 			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
 		}
 		matches[text] = slices.DeleteFunc(names, func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) })
@@ -173,7 +184,10 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 	}
 	for text, topics := range matches {
 		r := g.regexes.byText[text]
-		if r == nil || r.resolved && slices.Equal(r.topics, topics) {
+		if r == nil {
+			continue // its last member has gone meanwhile
+		}
+		if r.resolved && slices.Equal(r.topics, topics) {
 			continue
 		}
 		if !g.growAsOwner(matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)) {

@@ -8,7 +8,13 @@ import (
 	"millrace/net/wire"
 )
 
-// copyTag is the tagged field that marks the requests of a copier, and the records of what they have stored. Kafka skips it.
+// This file has the request with which a mirror (the "copier") stores the positions of its source cluster's groups, and the
+// rules for replacing a local position.
+//
+// A failback turns a local topic into a mirrored one again, and first removes the records that the source does not have. The
+// offset at which the log is truncated is the "cut".
+
+// copyTag is the tagged field that marks the requests of a mirror, and the positions that they have stored. Kafka skips it.
 const copyTag = 10101
 
 // CopyAction is what a Copy does to each of its partitions.
@@ -24,20 +30,21 @@ const (
 	RewindPosition
 )
 
-// Copy is a copier's change to the positions of one group. A partition fails with
+// Copy is a mirror's change to the positions of one group. A partition fails with
 //
-//	INVALID_TOPIC_EXCEPTION      if the copier no longer copies the topic
+//	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
 //	NON_EMPTY_GROUP              if the group has members
 //	INCONSISTENT_GROUP_PROTOCOL  if only one of the group and the Copy is of the share type
 //	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the position comes from a later read of the source
 //
 // A partition that keeps its position for any other reason succeeds.
 type Copy struct {
-	Copier, Group string
-	Share         bool
-	Action        CopyAction
-	ReadMs        int64 // the cluster's time before the source was asked
-	Positions     []CopiedPosition
+	Copier    string // the name of the mirror
+	Group     string
+	Share     bool // the group is a share group
+	Action    CopyAction
+	ReadMs    int64 // the cluster's time before the source was asked
+	Positions []CopiedPosition
 }
 
 // CopiedPosition is one partition of a Copy.
@@ -48,7 +55,7 @@ type CopiedPosition struct {
 	Metadata  string
 	// Capped means that the source's position is higher than Offset.
 	Capped bool
-	// SinceMs is 0 unless a failback has made the topic a copy. What was stored before that time refers to the old log.
+	// SinceMs is 0 unless a failback has made the topic a mirrored one. A position stored before that time refers to the old log.
 	SinceMs int64
 	// CutEpoch, for RewindPosition, is the first leader epoch of the records after the cut.
 	CutEpoch int32
@@ -77,8 +84,12 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 // decodeCopy returns a Copy without its group and its positions.
 func decodeCopy(field []byte) (c Copy, ok bool) {
 	r := kbin.Reader{Src: field}
-	c.Copier, c.Action, c.Share, c.ReadMs = r.CompactString(), CopyAction(r.Int8()), r.Bool(), r.Int64()
-	known := c.Action == SetPosition || c.Action == RewindPosition || c.Action == DeletePosition && !c.Share
+	c.Copier = r.CompactString()
+	c.Action = CopyAction(r.Int8())
+	c.Share = r.Bool()
+	c.ReadMs = r.Int64()
+	deletesOffset := c.Action == DeletePosition && !c.Share // a share group has no committed offsets
+	known := c.Action == SetPosition || c.Action == RewindPosition || deletesOffset
 	return c, r.Ok() && c.Copier != "" && known
 }
 
@@ -91,14 +102,14 @@ func (c *commit) copiedPosition(o commitOffset) CopiedPosition {
 	}
 }
 
-// StoredPosition is a group's position in one partition, as far as a copier needs it.
+// StoredPosition is a group's position in one partition, with the fields that a mirror needs.
 type StoredPosition struct {
 	Topic        meta.ID
 	Partition    int32
 	Offset       int64
 	LeaderEpoch  int32
 	MetadataHash uint64
-	// Copied is set if a copier has stored the position. StoredMs is then the ReadMs of its Copy.
+	// Copied is set if a mirror has stored the position. StoredMs is then the ReadMs of its Copy.
 	Copied   bool
 	StoredMs int64
 }
@@ -122,18 +133,22 @@ func (p StoredPosition) Equals(c CopiedPosition) bool {
 // YieldsTo reports whether the source's position may replace p.
 func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	switch {
-	case p.StoredMs < c.SinceMs:
+	case p.StoredMs < c.SinceMs: // p refers to the log before a failback
 		return true
-	case !p.Copied:
+	case !p.Copied: // the progress of local consumers is never undone
 		return c.Offset > p.Offset
 	}
-	return c.Offset >= p.Offset || !c.Capped // a cap may be out of date, whereas a reset on the source must be followed
+	// A lower offset is a reset on the source, which must be followed, unless it is lower only because it was capped.
+	return c.Offset >= p.Offset || !c.Capped
 }
 
 // IsBeyond reports whether a committed offset refers to records that a failback has removed. A consumer that was running can
 // commit such an offset after the cut too.
 func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
-	return p.Offset > cut.Offset && (p.StoredMs < cut.SinceMs || p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch)
+	storedBeforeCut := p.StoredMs < cut.SinceMs
+	hasEpochBeforeCut := p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch
+	refersToOldLog := storedBeforeCut || hasEpochBeforeCut
+	return p.Offset > cut.Offset && refersToOldLog
 }
 
 // maxClockLeadMs is how far the cluster's time on another broker may be ahead. A later time means that the clock was set back.

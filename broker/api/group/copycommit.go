@@ -9,7 +9,8 @@ import (
 	"millrace/net/fair"
 )
 
-// serveCopy serves Copy.Request, given its tagged field. A copier counts as a user, so its source cannot take all of the memory.
+// serveCopy serves a mirror's Copy.Request, given its tagged field. Each mirror counts as one user in the coordinator's limits, so
+// the groups of its source cannot take all of the memory.
 func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
 	m, ok := decodeCopy(field)
 	c := &commit{user: fair.User{Name: "mirror " + m.Copier, Authenticated: true}, req: req, reply: reply, copy: &m}
@@ -41,7 +42,8 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 }
 
-// checkCopy removes the topics that the copier no longer copies from c, and returns the error for all others. g may be nil.
+// checkCopy fails and removes the offsets of c whose topics the mirror no longer copies. It returns the error, if any, that rejects
+// the remaining offsets. g may be nil.
 func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	m, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
@@ -57,9 +59,9 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 		return kerr.UnsupportedVersion
 	case m.Share && c.req.Group == "":
 		return kerr.InvalidGroupID
-	case g == nil && m.Action != SetPosition:
+	case g == nil && m.Action != SetPosition: // there is nothing to delete or rewind
 		c.offsets = nil
-	case g == nil:
+	case g == nil: // admitCopied creates the group
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
 	case m.Share != (g.membership.kind() == ShareType):
@@ -88,22 +90,29 @@ func (g *group) selectCopied(c *commit) {
 	m, kept := c.copy, c.offsets[:0]
 	for _, o := range c.offsets {
 		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
-		p, wanted := stored.position(o.partition), c.copiedPosition(o)
+		p := stored.position(o.partition)
+		wanted := c.copiedPosition(o)
 		o.copied, o.commitMs = true, m.ReadMs
 		switch {
 		case g != nil && g.pendingOffsets.has(o.topicPartition):
 			c.setError(o, kerr.UnstableOffsetCommit)
 		case m.Action == RewindPosition:
 			if exists && p.IsBeyond(wanted) {
-				o.copied, o.commitMs, o.metadata = false, stored.commitMs, stored.metadata // it stays as old as it is
+				// A rewound offset counts as a local one, and keeps the time and the metadata of its commit.
+				o.copied = false
+				o.commitMs, o.metadata = stored.commitMs, stored.metadata
 				kept = append(kept, o)
 			}
 		case exists && p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli()):
 			if m.Action == DeletePosition || !p.Equals(wanted) {
 				c.setError(o, kerr.UnstableOffsetCommit)
 			}
-		case m.Action == DeletePosition && p.Copied, m.Action == SetPosition && (!exists || p.YieldsTo(wanted)):
+		case m.Action == DeletePosition && p.Copied:
 			kept = append(kept, o)
+		case m.Action == SetPosition:
+			if !exists || p.YieldsTo(wanted) {
+				kept = append(kept, o)
+			}
 		}
 	}
 	c.offsets = kept

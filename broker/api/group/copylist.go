@@ -11,13 +11,13 @@ import (
 	"millrace/net/wire"
 )
 
-// Listing asks a coordinator for the positions of its groups in a copier's topics. The answer is not
-// confirmed, so it may come from a coordinator that has just been replaced.
+// Listing is a mirror's request for the positions of a coordinator's groups in the mirrored topics. Unlike for an ordinary
+// OffsetFetch, the broker does not confirm that it is still the coordinator, so the answer may be out of date.
 type Listing struct {
-	Copier string
+	Copier string // the name of the mirror
 	// Partitions are those of the offsets topic. The answer covers at least the first.
 	Partitions []int32
-	// Groups, if there are any, restricts the answer to them, and widens it to all topics.
+	// Groups, unless it is empty, asks for only these groups, with their positions in all topics, mirrored or not.
 	Groups []string
 }
 
@@ -25,11 +25,12 @@ type Listing struct {
 type ListedGroup struct {
 	Group             string
 	Share, HasMembers bool
-	// Positions has, for a share group, the start offsets that were last set and not the present ones.
+	// Positions has the committed offsets. For a share group it has the start offsets as they were last set (startMark), which
+	// do not show the progress of consumers since then.
 	Positions []StoredPosition
 }
 
-// maxListingBytes is the size of an answer from which no further partition is added.
+// maxListingBytes bounds an answer: once it has this size, no further partition of the offsets topic is added.
 const maxListingBytes = 1 << 20
 
 // Request returns the request for the leader of the partitions.
@@ -73,7 +74,8 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 	l := Listing{r.CompactString(), readArray(r, (*kbin.Reader).Int32), readArray(r, (*kbin.Reader).CompactString)}
 	var groups []byte
 	var code int16
-	covered, all := 0, s.Machines()
+	all := s.Machines()
+	covered := 0
 	for ; covered < len(l.Partitions) && code == 0 && len(groups) < maxListingBytes; covered++ {
 		err := kerr.NotCoordinator
 		if i := int(l.Partitions[covered]); i >= 0 && i < len(all) {

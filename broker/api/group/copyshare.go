@@ -13,10 +13,10 @@ import (
 	"millrace/broker/meta"
 )
 
-// startMark says who has last set the start offset of a share partition in a copier's topic. A start offset that differs from
-// its mark has been moved by local consumers. The zero value stands for state from before the topic became a copy.
+// startMark records how the start offset of a share partition in a mirrored topic was last set. If the present start offset differs
+// from the mark, local consumers have moved it. The zero value stands for state from before the topic was mirrored.
 type startMark struct {
-	copied   bool
+	copied   bool // set by the mirror, and not by a local member or administrator
 	offset   int64
 	storedMs int64
 }
@@ -54,6 +54,7 @@ func (t *storedTopic) readMarks(r *kbin.Reader) {
 	}
 }
 
+// isCopy reports whether a mirror writes t. t may be nil.
 func isCopy(t *meta.Topic) bool { return t != nil && t.Config != nil && t.Config.CopiedBy != "" }
 
 // markLocal notes that a local member or administrator sets the state of partitions.
@@ -66,7 +67,8 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 	}
 }
 
-// copyStarts serves a Copy that checkCopy has allowed. It first asks the share coordinators for the present start offsets.
+// copyStarts applies a mirror's Copy, which checkCopy has allowed, to a share group. It first asks the share coordinators for the
+// present start offsets.
 func (g *shareGroup) copyStarts(c *commit) {
 	if g.operation != noOperation {
 		g.sh.endCommit(c, kerr.UnstableOffsetCommit)
@@ -92,7 +94,8 @@ func (g *shareGroup) copyStarts(c *commit) {
 			var err *kerr.Error
 			starts := map[sharestate.Key]int64{}
 			for i, p := range found {
-				starts[keys[i]], err = p.StartOffset, cmp.Or(err, p.Err)
+				starts[keys[i]] = p.StartOffset
+				err = cmp.Or(err, p.Err)
 			}
 			switch {
 			case g.dead:
@@ -113,7 +116,8 @@ type startChange struct {
 	call *stateCall // nil if only the mark changes
 }
 
-// applyStarts stores each mark after its state, so that the copier repeats a change that a failover has interrupted.
+// applyStarts sets the start offsets at the share coordinators, and only then stores the marks. If a failover comes in between, the
+// mirror finds the old mark and repeats the change.
 func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
 	topics, changes := g.planStarts(c, starts)
 	finish := func(err *kerr.Error) {
@@ -182,7 +186,7 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 // judgeStart returns the next mark of a share partition, or the zero value if it keeps its mark. resets means that its state is
 // replaced by one that begins at the mark.
 func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
-	next = startMark{true, wanted.Offset, m.ReadMs}
+	next = startMark{copied: true, offset: wanted.Offset, storedMs: m.ReadMs}
 	if !hasState && m.Action == SetPosition {
 		return next, true, nil
 	}
@@ -190,15 +194,20 @@ func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, has
 	if t := g.stored[wanted.Topic]; t != nil {
 		p = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
 	}
-	old, newer := p.StoredMs < wanted.SinceMs, p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
+	beforeFailback := p.StoredMs < wanted.SinceMs
+	fromLaterRead := p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
 	switch {
-	case m.Action == RewindPosition && hasState && old: // records beyond the cut may be finished even if the start offset is below it
-		return startMark{true, min(start, wanted.Offset), wanted.SinceMs}, true, nil
-	case m.Action == RewindPosition, newer && p.Equals(wanted), p.Copied && !p.YieldsTo(wanted):
+	case m.Action == RewindPosition && hasState && beforeFailback:
+		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
+		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
+	case m.Action == RewindPosition, fromLaterRead && p.Equals(wanted), p.Copied && !p.YieldsTo(wanted):
 		return startMark{}, false, nil
-	case newer:
+	case fromLaterRead:
 		return startMark{}, false, kerr.UnstableOffsetCommit
 	}
-	p.Copied, p.Offset = p.Copied && p.Offset == start, start
-	return next, old || start != wanted.Offset && p.YieldsTo(wanted), nil
+	// Compare with the present start offset, which counts as a local position if consumers have moved it away from the mark.
+	p.Copied = p.Copied && p.Offset == start
+	p.Offset = start
+	followsSource := start != wanted.Offset && p.YieldsTo(wanted)
+	return next, beforeFailback || followsSource, nil
 }

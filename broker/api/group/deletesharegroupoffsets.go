@@ -19,14 +19,16 @@ func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShare
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {
 		if r != nil {
-			resp.ErrorCode, resp.ErrorMessage, resp.Topics = r.err.Code, r.message, nil
+			resp.ErrorCode, resp.ErrorMessage = r.err.Code, r.message
+			resp.Topics = nil
 		}
 		reply(resp)
 	})
 }
 
 func (g *shareGroup) deleteShareOffsets(names []string, resp *kmsg.DeleteShareGroupOffsetsResponse, end func(*kerr.Error)) {
-	im, noState := g.image(), "There is no offset information to delete."
+	im := g.image()
+	noState := "There is no offset information to delete."
 	var topics []*meta.Topic
 	for _, name := range names {
 		if t := im.Topic(name); t != nil && g.stored[t.ID] != nil {

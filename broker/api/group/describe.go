@@ -15,7 +15,8 @@ const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 // describeEach describes groups until the response is too large. As in Kafka, a group that is named twice is described twice.
 func describeEach[G any](c server.Client, names []string, describe func(name string) G) (groups []G) {
-	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
+	mayDescribe := wire.LimitRepeats[string]()
+	ticket := cost.TicketOf(c.Context())
 	for _, name := range names {
 		if !mayDescribe(name) {
 			continue

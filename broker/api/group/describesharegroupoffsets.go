@@ -26,14 +26,17 @@ type (
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	var keys []sharestate.Key
-	indexes := map[sharestate.Key]int32{} // in keys; a look-up takes much more memory than the ticket counts for its answer
+	// indexes has the index of each key in keys. A partition that is named twice is looked up once, because a look-up takes much
+	// more memory than the ticket counts for its answer.
+	indexes := map[sharestate.Key]int32{}
 	type slot struct {
 		out           *describedSharePartition
 		index         int32
-		onlyConfirmed bool
+		onlyConfirmed bool // a mirror has called AskForConfirmedOffsets
 	}
 	var slots []slot
-	mayDescribe, ticket := wire.LimitRepeats[string](), cost.TicketOf(c.Context())
+	mayDescribe := wire.LimitRepeats[string]()
+	ticket := cost.TicketOf(c.Context())
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
 			continue
@@ -56,7 +59,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
 				if _, repeated := indexes[key]; !repeated {
-					indexes[key], keys = int32(len(keys)), append(keys, key)
+					indexes[key] = int32(len(keys))
+					keys = append(keys, key)
 				}
 				slots = append(slots, slot{&t.Partitions[i], indexes[key], onlyConfirmed})
 			}
@@ -69,7 +73,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 			if x.onlyConfirmed && awaitsMoveBack(s.opts.Image(), keys[x.index], p) {
 				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
 			}
-			out.StartOffset, out.LeaderEpoch, out.Lag = p.StartOffset, p.LeaderEpoch, p.Lag
+			out.StartOffset, out.LeaderEpoch = p.StartOffset, p.LeaderEpoch
+			out.Lag = p.Lag
 			if p.Err != nil {
 				out.ErrorCode, out.ErrorMessage = p.Err.Code, &p.Err.Description
 			}
@@ -78,7 +83,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	})
 }
 
-// awaitsMoveBack reports whether p would delete records, and dates from before an unclean election.
+// awaitsMoveBack reports whether p is a position in a queue that dates from before an unclean election. The partition's leader has
+// yet to move the group back, so a mirror that copied p could make its own queue delete unread records.
 func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
 	t := im.TopicByID(k.TopicID)
 	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch

@@ -22,10 +22,12 @@
 //
 // # The heartbeat protocols
 //
-// The last three embed heartbeatGroup, which has the members and their timers, the group epoch, the timing of target
-// assignments, and the records. A heartbeat admits the member, applies its subscription, refreshes the group epoch and
-// the target assignment, and moves the member one step towards its target. It changes memory first and marks the
-// records that are out of date. Its response waits until they are written (changes.go).
+// consumerGroup, shareGroup and streamsGroup embed heartbeatGroup, which has the members and their timers, the group
+// epoch, the timing of target assignments, and the records.
+//
+// A heartbeat admits the member, applies its subscription, refreshes the group epoch and the target assignment, and
+// moves the member one step towards its target. It changes memory first and marks the records that are out of date.
+// Its response waits until they are written (changes.go).
 //
 // # The classic protocol
 //
@@ -58,16 +60,23 @@
 //
 // # Queues
 //
-// The leader of a topic that names groups in retention.consumed.groups asks which of them have moved (moves.go), and moves
-// them past records that nobody can receive (queueleader.go). These are Kafka's requests with a tagged field, which counts
-// only if a node has sent it. Clients cannot move such a group past records by accident (queueguard.go, logend.go).
+// A queue, like any topic that names groups in retention.consumed.groups, deletes the records that those groups have
+// consumed. The comments call such a group a named group. The leader of each partition asks the coordinators which named
+// groups have changed their position (moves.go), and moves a group past records that nobody can receive (queueleader.go).
+// It sends Kafka's requests with an extra tagged field, which is ignored unless the sender is a node.
 //
-// # Copied positions
+// A position that is too high would delete unread records, so the coordinator checks the commits of named groups
+// (queueguard.go, logend.go, truncation.go).
 //
-// A copier, such as a mirror, is the writer that config.Topic.CopiedBy names.
-// It lists the positions in its topics (copylist.go), and changes them with a [Copy], in the same way. The coordinator
-// decides whether the source's position replaces the stored one. For that, a copied offset has a tagged field, and the list of a
-// share group's partitions has the start offsets that were copied (copyshare.go).
+// # Mirrors
+//
+// A mirror copies topics, and the positions of their groups, from a source cluster. In identifiers the mirror is the
+// "copier", and a mirrored topic is a "copy". config.Topic.CopiedBy has the mirror's name.
+//
+// The mirror lists the local positions in its topics with a [Listing], and changes them with a [Copy]. Both are Kafka's
+// requests with an extra tagged field. The coordinator decides whether the source's position replaces the stored one, and
+// therefore remembers which positions came from the mirror: a committed offset has a tagged field, and a share group stores
+// the start offsets that were copied (copyshare.go).
 //
 // # Exclusive groups
 //
@@ -107,7 +116,7 @@
 //
 // # Goroutines
 //
-// Any goroutine may call the request handlers. Those that wait for a write take a reply function. A client's request
+// Any goroutine may call the request handlers. Handlers that wait for a write take a reply function. A client's request
 // about a queue can block, without a lock, while the partition's leader is asked.
 // One goroutine expires offsets, and the coordinator.Runtime has its own. A consumer group starts one to match its
 // regular expressions. Close stops them all.

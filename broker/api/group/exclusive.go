@@ -1,6 +1,7 @@
 package group
 
-// This file makes a consumer group or a share group exclusive, and holds what exclusiveclassic.go shares with that.
+// In an exclusive group, the oldest member gets every partition and the others are standbys. This file implements that for
+// consumer and share groups, and has the helpers that classic groups use too (exclusiveclassic.go).
 
 import (
 	"cmp"
@@ -13,7 +14,7 @@ import (
 // isExclusive reports whether the group has the config exclusive.
 func (g *group) isExclusive() bool { return g.image().GroupConfig(g.id).Exclusive }
 
-// standbyPromoted reports that a standby has become the active member.
+// standbyPromoted counts and logs that a standby has become the active member.
 func (g *group) standbyPromoted(member string) {
 	g.sh.svc.promotions.Add(1)
 	g.sh.svc.log.Info("standby became the exclusive consumer", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(member))
@@ -35,7 +36,7 @@ type seniority struct {
 // compare orders the older member first.
 func (s seniority) compare(t seniority) int {
 	if (s.rank == 0) != (t.rank == 0) {
-		return cmp.Compare(t.rank, s.rank)
+		return cmp.Compare(t.rank, s.rank) // a member with a rank is older than one without
 	}
 	return cmp.Or(cmp.Compare(s.rank, t.rank), cmp.Compare(s.seq, t.seq))
 }

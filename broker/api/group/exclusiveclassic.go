@@ -85,7 +85,9 @@ func (g *classicGroup) withhold(assignments map[string][]byte) {
 // restoreStandby recognizes a standby among the members of a loaded record.
 func (g *classicGroup) restoreStandby(m *member) {
 	if bytes.Equal(m.assignment, storedStandby) {
-		m.standby, m.assignment, g.sharing = true, emptyAssignment, heldByOldest
+		m.standby = true
+		m.assignment = emptyAssignment
+		g.sharing = heldByOldest
 	}
 }
 

@@ -56,12 +56,13 @@ func (g *group) expire() {
 // the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
 // retention counts from each commit. An offset committed with its own retention time expires at that time.
 //
-// The offsets in a topic that names the group in retention.consumed.groups never expire. Depending on
-// auto.offset.reset, the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
-// Neither does the progress of a redrive, because the next run would send all dead letters again.
+// Three kinds of offsets never expire:
 //
-// Nor does a copied offset while its topic is a copy. The copier deletes it when the source does. If the source is unreachable, a
-// failover needs the offset.
+//   - Offsets in a queue, or another topic that names the group in retention.consumed.groups. Depending on auto.offset.reset,
+//     the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
+//   - The progress of a queue's redrive, because the next run would send all dead letters again.
+//   - An offset that a mirror has copied, while its topic is mirrored. The mirror deletes the offset when the source does. If
+//     the source is unreachable, a failover needs the offset.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
@@ -81,7 +82,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 			if o.expireMs >= 0 {
 				old = nowMs >= o.expireMs
 			}
-			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !(o.copied && g.sh.isCopied(topic)) {
+			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !g.sh.isKeptForMirror(topic, o) {
 				gone = append(gone, topicPartition{topic, p})
 			} else {
 				all = false
@@ -91,7 +92,11 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	return gone, all
 }
 
-func (sh *shard) isCopied(topic string) bool {
+// isKeptForMirror reports whether a mirror has copied o and still copies its topic.
+func (sh *shard) isKeptForMirror(topic string, o *offset) bool {
+	if !o.copied {
+		return false
+	}
 	im := sh.svc.opts.Image()
 	return isCopy(im.Source(im.Topic(topic)))
 }

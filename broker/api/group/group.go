@@ -21,7 +21,8 @@ type group struct {
 	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
 	idleWaiters  []func() // run when writing becomes empty
-	// writingMarked counts the offsets in writing that have NoLogEpoch. It is usually nil.
+	// writingMarked counts the offsets in writing that have NoLogEpoch, because they were beyond the end of a queue's log
+	// (truncation.go). It is usually nil.
 	writingMarked map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
@@ -60,7 +61,8 @@ func (g *group) convert(next membership) {
 		g.write(g.membership.tombstones()...)
 	}
 	g.membership.stop(kerr.RebalanceInProgress)
-	g.membership, g.changes.encode = next, nil
+	g.membership = next
+	g.changes.encode = nil // it would encode the records of the old membership
 	g.resized()
 }
 

@@ -26,7 +26,7 @@ type heartbeatGroup[M protocolMember] struct {
 	members    map[string]M
 	static     map[string]M // by instance ID; nil until there is one
 	lastSeq    int64        // seniority.seq of the newest member
-	activeRank int64        // rank of the member that has the target of an exclusive group, or else 0
+	activeRank int64        // seniority.rank of the active member of an exclusive group, or else 0
 
 	// Invariant: member epoch <= assignmentEpoch <= epoch.
 	epoch           int32
@@ -160,7 +160,8 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 }
 
 func (g *heartbeatGroup[M]) setAssignmentEpoch(atMs int64) {
-	g.assignmentEpoch, g.assignedAtMs = g.epoch, atMs
+	g.assignmentEpoch = g.epoch
+	g.assignedAtMs = atMs
 	g.mark(assignmentPart)
 }
 
@@ -215,14 +216,17 @@ func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Erro
 // the member got a partition that it still holds.
 func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commitOffset) (int32, bool)) *kerr.Error {
 	req, transactional := c.req, c.producer != nil
-	if req.Generation < 0 && len(g.members) == 0 || transactional && c.isAnonymous() {
+	nonMemberOfEmptyGroup := req.Generation < 0 && len(g.members) == 0
+	anonymousTransaction := transactional && c.isAnonymous() // TxnOffsetCommit names no member before version 3
+	if nonMemberOfEmptyGroup || anonymousTransaction {
 		return nil
 	}
 	m, ok := g.members[req.MemberID]
 	if !ok {
 		return kerr.UnknownMemberID
 	}
-	b, stale := m.base(), kerr.StaleMemberEpoch
+	b := m.base()
+	stale := kerr.StaleMemberEpoch
 	switch {
 	case b.classicSession > 0, transactional && req.Version < 9:
 		stale = kerr.IllegalGeneration
@@ -245,8 +249,11 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 
 // resume gives each member a full session timeout, because it could not send heartbeats during the load.
 func (g *heartbeatGroup[M]) resume() {
-	if len(g.members) == 0 { // without a stored time, the last member may have left just now
-		g.emptySinceMs, g.assignedAtMs = cmp.Or(g.assignedAtMs, g.sh.svc.opts.ClusterTime().UnixMilli()), 0
+	if len(g.members) == 0 {
+		// An empty group stores the time at which it became empty as the time of its assignment (see encodeMarked). Without a
+		// stored time, the last member may have left just now.
+		g.emptySinceMs = cmp.Or(g.assignedAtMs, g.sh.svc.opts.ClusterTime().UnixMilli())
+		g.assignedAtMs = 0
 	}
 	if len(g.members) > 0 && g.hasStandbys() {
 		g.activeRank = g.membersInJoinOrder()[0].base().rank

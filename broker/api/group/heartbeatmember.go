@@ -101,7 +101,12 @@ func (g *heartbeatGroup[M]) find(id string, instance *string) (M, *refusal) {
 
 func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) bool) *refusal {
 	b := m.base()
-	if epoch == b.epoch || epoch < b.epoch && epoch == b.previousEpoch && (ownsOnlyAssigned == nil || ownsOnlyAssigned(m)) {
+	if epoch == b.epoch {
+		return nil
+	}
+	missedResponse := epoch < b.epoch && epoch == b.previousEpoch
+	claimsNothingElse := func() bool { return ownsOnlyAssigned == nil || ownsOnlyAssigned(m) }
+	if missedResponse && claimsNothingElse() {
 		return nil
 	}
 	return refuse(kerr.FencedMemberEpoch, "The member has epoch %d, and the coordinator expects %d. The member must give up its assignment and rejoin.", epoch, b.epoch)
@@ -132,7 +137,9 @@ func (g *heartbeatGroup[M]) refuseFull(maxSize int32) *refusal {
 func (g *heartbeatGroup[M]) add(id string) M {
 	m := g.rules.newMember()
 	b := m.base()
-	b.id, b.rebalanceMs, b.previousEpoch = id, -1, -1
+	b.id = id
+	b.rebalanceMs = -1
+	b.previousEpoch = -1
 	g.lastSeq++
 	b.seq = g.lastSeq
 	g.members[id] = m
@@ -145,7 +152,9 @@ func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 	if b.id != h.memberID {
 		_, taken := g.members[h.memberID]
 		// The classic protocol has no leave that keeps the assignment, so there the newer process always wins.
-		if released := b.epoch == staticLeaveEpoch || b.classicSession > 0 || h.classicSession > 0; taken || !released {
+		eitherIsClassic := b.classicSession > 0 || h.classicSession > 0
+		released := b.epoch == staticLeaveEpoch || eitherIsClassic
+		if taken || !released {
 			return refuse(kerr.UnreleasedInstanceID, "Instance id %s is still used by member %s.", *h.instance, b.id)
 		}
 		g.logInfo("replaced static group member", "instance", coordinator.TruncateForLog(*h.instance),
@@ -169,20 +178,30 @@ func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
 		changed = true
 	}
 	if differs(h.rack, b.rack) {
-		b.rack, changed = h.rack, true
+		b.rack = h.rack
+		changed = true
 		g.stale = g.stale || hasRacks(g.image())
 	}
 	if h.rebalanceMs >= 0 && h.rebalanceMs != b.rebalanceMs {
-		b.rebalanceMs, changed = h.rebalanceMs, true
+		b.rebalanceMs = h.rebalanceMs
+		changed = true
 	}
-	if b.clientID != h.client.ID || b.clientHost == "" || b.clientHost[1:] != h.client.Host || b.classicSession != h.classicSession {
-		b.clientID, b.clientHost, b.classicSession, changed = h.client.ID, "/"+h.client.Host, h.classicSession, true
+	sameHost := b.clientHost != "" && b.clientHost[1:] == h.client.Host // without the leading slash
+	if b.clientID != h.client.ID || !sameHost || b.classicSession != h.classicSession {
+		b.clientID, b.clientHost = h.client.ID, "/"+h.client.Host
+		b.classicSession = h.classicSession
+		changed = true
 	}
 	return changed
 }
 
 // differs reports whether a nullable field of a heartbeat changes the stored value.
-func differs(sent, stored *string) bool { return sent != nil && (stored == nil || *sent != *stored) }
+func differs(sent, stored *string) bool {
+	if sent == nil {
+		return false
+	}
+	return stored == nil || *sent != *stored
+}
 
 func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	b := m.base()
@@ -203,7 +222,8 @@ func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 // has to revoke partitions gets one rebalance timeout for that.
 func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	b := m.base()
-	b.previousEpoch, b.epoch, b.state = b.reportedEpoch, epoch, state
+	b.previousEpoch, b.epoch = b.reportedEpoch, epoch
+	b.state = state
 	g.markMember(m, currentPart)
 	g.sh.Disarm(b.rebalance)
 	if state == memberUnrevoked {

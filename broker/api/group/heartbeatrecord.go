@@ -90,8 +90,8 @@ func (g *heartbeatGroup[M]) markMember(m M, parts recordPart) {
 	g.mark(0)
 }
 
-// encodeMarked returns the marked records. Each follows those that it is derived from, in case a large write is cut
-// short.
+// encodeMarked returns the marked records. A large write may be cut short, so each record follows the records that it is
+// derived from. For example, a member's target follows its subscription.
 func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 	members := func(part recordPart) {
 		for _, m := range g.markedMembers {
@@ -146,7 +146,8 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 			var none M
 			g.rules.decode(r, k.part, none)
 		case assignmentPart:
-			g.assignmentEpoch, g.assignedAtMs = r.Int32(), readTag(r).Int64()
+			g.assignmentEpoch = r.Int32()
+			g.assignedAtMs = readTag(r).Int64()
 		case memberPart, targetPart, currentPart:
 			if !known {
 				m = g.add(k.name)

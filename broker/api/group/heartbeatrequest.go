@@ -98,9 +98,10 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 // prepareJoin converts a classic group to the type t, if that is allowed. As in Kafka, a share group never takes over
 // the ID of a group that exists.
 func (g *group) prepareJoin(t Type, h *heartbeat) *refusal {
+	mayTakeID := t != ShareType || !g.persisted
 	switch {
 	case g.deleting, g.membership.kind() != ClassicType:
-	case g.isEmpty() && (t != ShareType || !g.persisted):
+	case g.isEmpty() && mayTakeID:
 		g.convert(newMembership(g, t))
 	case t == ConsumerType:
 		return g.membership.(*classicGroup).upgrade(h)

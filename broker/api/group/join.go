@@ -54,8 +54,10 @@ func (j *joinOp) route(g *group) {
 		j.reject(g.sh, j.req.MemberID, kerr.CoordinatorNotAvailable)
 		return
 	}
-	switch m, ok := g.membership.(classicServer); {
-	case ok && (g.membership.kind() == ClassicType || !g.isEmpty()):
+	m, servesClassic := g.membership.(classicServer)
+	keepsMembership := g.membership.kind() == ClassicType || !g.isEmpty() // an empty consumer group is converted below
+	switch {
+	case servesClassic && keepsMembership:
 		m.joinClassic(j)
 	case !g.isEmpty() || g.membership.kind() == ShareType:
 		j.reject(g.sh, "", kerr.InconsistentGroupProtocol)
@@ -86,8 +88,10 @@ func fitsGroupRecord(req *kmsg.JoinGroupRequest) bool {
 	if metadata > maxMemberDataBytes || len(req.Protocols) > maxProtocols {
 		return false
 	}
-	return len(req.ProtocolType) <= maxString && (req.InstanceID == nil || len(*req.InstanceID) <= maxString) &&
-		!slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return len(p.Name) > maxString })
+	if len(req.ProtocolType) > maxString || len(orEmpty(req.InstanceID)) > maxString {
+		return false
+	}
+	return !slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return len(p.Name) > maxString })
 }
 
 // joinOp is a JoinGroup request in progress.
@@ -133,7 +137,8 @@ func (g *classicGroup) hasRoomFor(memberID string) bool {
 	m := g.members[memberID]
 	switch g.state {
 	case PreparingRebalance:
-		return m != nil && m.join != nil || g.awaitingJoin < limit
+		hasRejoined := m != nil && m.join != nil
+		return hasRejoined || g.awaitingJoin < limit
 	case CompletingRebalance, Stable:
 		return m != nil || len(g.members) < limit
 	}

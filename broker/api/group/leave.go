@@ -57,7 +57,7 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 		ids := [2]string{m.MemberID, orEmpty(m.InstanceID)}
 		if err == nil {
 			removed[ids] = true
-		} else if classic || !removed[ids] { // as in Kafka, a consumer group confirms each repetition
+		} else if classic || !removed[ids] { // as in Kafka, a consumer group reports success twice for a member named twice
 			r.ErrorCode = err.Code
 		}
 		results = append(results, r)

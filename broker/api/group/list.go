@@ -25,7 +25,10 @@ func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg
 				groupType, sum := g.membership.kind().String(), g.membership.summary()
 				if matchesFilter(req.TypesFilter, groupType) && matchesFilter(req.StatesFilter, sum.state.String()) {
 					x := kmsg.NewListGroupsResponseGroup()
-					x.Group, x.ProtocolType, x.GroupState, x.GroupType = g.id, sum.protocolType, sum.state.String(), groupType
+					x.Group = g.id
+					x.ProtocolType = sum.protocolType
+					x.GroupState = sum.state.String()
+					x.GroupType = groupType
 					resp.Groups = append(resp.Groups, x)
 				}
 			}

@@ -1,9 +1,11 @@
 package group
 
-// An offset beyond the log end looks plausible once the log has grown past it, so the leader's next check may come too late. A commit
-// for a topic that keeps its records for the group is therefore compared with the log before it is stored.
+// This file protects queues, and other topics with retention.consumed.groups, from a commit beyond the log end. If a group commits
+// offset 500 in a log that ends at 100, the records 100 to 499 count as consumed as soon as they arrive, and are deleted unread.
+// The partition's leader looks for such offsets too, but by its next check the log may have grown past 500. The coordinator therefore
+// compares each commit of a named group with the log before it stores the commit.
 //
-// The end is the high watermark. No consumer has read further, and a failover can replace the records above it.
+// The log end here is the high watermark. No consumer has read further, and a failover can replace the records above it.
 
 import (
 	"context"
@@ -13,7 +15,7 @@ import (
 	"millrace/broker/meta"
 )
 
-// logEndWait is short, because the heartbeats of a connection wait behind its commits.
+// logEndWait bounds the wait for a partition's leader. It is short, because the heartbeats of a connection wait behind its commits.
 const logEndWait = time.Second
 
 // placement is the result of comparing an offset with the end of its log.
@@ -28,11 +30,12 @@ const (
 // compareWithLogEnds sets the placements of c. If a local replica does not have an offset, it blocks until the leader has answered.
 // Waiting on the caller's goroutine keeps the requests of a connection in order.
 func (s *Service) compareWithLogEnds(c *commit) {
-	if c.raises || c.copy != nil { // leaders and copiers choose offsets in the log
+	if c.raises || c.copy != nil { // a queue's leader and a mirror send only offsets within the log
 		return
 	}
 	im := s.opts.Image()
-	requests, asked := coordinator.OffsetQueries{}, map[topicPartition]bool{}
+	requests := coordinator.OffsetQueries{}
+	asked := map[topicPartition]bool{}
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		t := im.TopicByID(o.topicID)

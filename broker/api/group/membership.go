@@ -100,7 +100,8 @@ func (offsetsOnly) checkCommit(c *commit) *kerr.Error {
 	return nil
 }
 
-// tombstones deletes a record that was never written, because replaying the commits creates the group.
+// tombstones returns the tombstone of a classic group, although the group has no metadata record. A load creates the group when it
+// replays the commits, and only this tombstone removes it again.
 func (o offsetsOnly) tombstones() []coordinator.Record {
 	return []coordinator.Record{groupTombstone(o.g.id)}
 }

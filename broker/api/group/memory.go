@@ -41,7 +41,8 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	if g := sh.groups[id]; g != nil {
 		return g, nil
 	}
-	s, held := sh.svc, usage{}
+	s := sh.svc
+	var held usage
 	err := s.groups.Grow(&held.count, u, 1, 0)
 	if err == nil {
 		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), s.bytes.Held(u)/8)
@@ -96,7 +97,7 @@ func (sh *shard) measureResized() {
 	sh.resized = map[*group]struct{}{}
 }
 
-// release gives back all that the group holds.
+// release removes the group and its memory from its owner's share of the limits.
 func (g *group) release() {
 	g.sh.svc.groups.Release(&g.usage.count)
 	g.sh.svc.bytes.Release(&g.usage.bytes)
@@ -157,15 +158,18 @@ func (g *group) releaseCommit(c *commit) {
 func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
-		topic, pending := g.offsets[o.topicPartition.topic], g.pendingOffsets[o.topicPartition]
+		topic := g.offsets[o.topicPartition.topic]
+		pending := g.pendingOffsets[o.topicPartition]
+		replacesCommitted := c.producer == nil || len(pending) == 0
+		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic
 		switch old := topic[o.partition]; {
 		case c.producer != nil && len(pending) >= maxPendingCommits:
 			return 0, false
-		case old != nil && (c.producer == nil || len(pending) == 0):
+		case old != nil && replacesCommitted:
 			n += max(int64(len(o.metadata)-len(old.metadata)), 0) // a later entry for the partition may undo a saving
 		case c.producer != nil:
 			n += g.offsetBytes(&o.offset) + pendingOffsetBytes
-		case topic == nil && (i == 0 || c.offsets[i-1].topic != o.topic):
+		case topic == nil && firstOfTopic:
 			n += g.offsetBytes(&o.offset) + offsetTopicBytes + int64(len(o.topicPartition.topic))
 		default:
 			n += g.offsetBytes(&o.offset)
@@ -186,7 +190,8 @@ func (g *heartbeatGroup[M]) reserve(h *heartbeat, topics []string, growth func(M
 		if h.epoch != joinEpoch {
 			return nil // admit refuses it
 		}
-		m, n = g.rules.newMember(), g.emptyMemberBytes()
+		m = g.rules.newMember()
+		n = g.emptyMemberBytes()
 	}
 	b := m.base()
 	n += growth(m) + stringGrowth(h.instance, b.instance) + stringGrowth(h.rack, b.rack)

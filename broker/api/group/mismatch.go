@@ -9,6 +9,7 @@ import (
 	"millrace/net/server"
 )
 
+// queueNeedsWorkers returns the message for an ordinary consumer that tries to join the share group of a queue.
 func queueNeedsWorkers(id string) string {
 	return id + " is a queue, on which an ordinary consumer cannot work. " +
 		"Use a share consumer, the HTTP API or `millrace queue work`; see docs/queues.md#workers."

@@ -10,6 +10,9 @@ import (
 	"millrace/net/wire"
 )
 
+// The leader of a queue's partition deletes the records that the named groups have consumed, so it needs their positions. Instead of
+// fetching every position again and again, it asks each coordinator which groups have moved. This file has both sides of that request.
+
 // maxMoves bounds a moveLog, and with it a response to 512 KiB.
 const maxMoves = 1 << 16
 
@@ -21,7 +24,10 @@ func MoveKeyOf(group, topic string) MoveKey { return MoveKey(hash64([]byte(topic
 
 // MoveCursor marks how far a caller has read the moves of one coordinator. A move is a change of a group's position in a
 // topic. The zero value has read none.
-type MoveCursor struct{ history, sequence uint64 }
+type MoveCursor struct {
+	history  uint64 // a random ID of the moveLog, which changes whenever the log forgets its moves
+	sequence uint64 // the number of the latest move that was read
+}
 
 const moveCursorBytes = 16
 
@@ -47,7 +53,8 @@ func (c MoveCursor) Request() kmsg.Request {
 // Advance applies the response to Request, and returns the moves in it. all means that any group may have moved: the
 // broker has restarted, has forgotten moves, or is too old to know the request.
 func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
-	field, before := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag), *c
+	field := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag)
+	before := *c
 	*c = decodeMoveCursor(field)
 	if c.history == 0 || c.history != before.history {
 		return nil, true
@@ -61,12 +68,14 @@ func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 // moveLog remembers when each group has last moved in a topic that names it. The zero value is empty.
 type moveLog struct {
 	mu     sync.Mutex
-	now    MoveCursor // history is random, and changes whenever moves are forgotten
-	latest map[MoveKey]uint64
+	now    MoveCursor         // the cursor of a caller that has read all moves
+	latest map[MoveKey]uint64 // the sequence number of each key's latest move
 }
 
+// restart forgets all moves. Callers see a new history, and then fetch every position.
 func (l *moveLog) restart() {
-	l.now.history, l.latest = rand.Uint64()|1, map[MoveKey]uint64{}
+	l.now.history = rand.Uint64() | 1 // never 0, which is the history of the zero cursor
+	l.latest = map[MoveKey]uint64{}
 }
 
 func (l *moveLog) add(k MoveKey) {
@@ -86,7 +95,8 @@ func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.Offs
 	if l.latest == nil {
 		l.restart()
 	}
-	since, field := decodeMoveCursor(cursor), l.now.encode()
+	since := decodeMoveCursor(cursor)
+	field := l.now.encode()
 	if since.history == l.now.history && since.sequence < l.now.sequence {
 		for k, sequence := range l.latest {
 			if sequence > since.sequence {

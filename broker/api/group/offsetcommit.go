@@ -17,7 +17,7 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	if field := nodeField(client, &req.UnknownTags, copyTag); field != nil {
+	if field := nodeField(client, &req.UnknownTags, copyTag); field != nil { // from a mirror
 		s.serveCopy(req, field, reply)
 		return
 	}
@@ -85,8 +85,8 @@ type commit struct {
 	resp       *kmsg.OffsetCommitResponse
 	reply      func(*kmsg.OffsetCommitResponse)
 	producer   *coordinator.Producer // nil outside a transaction
-	raises     bool                  // see NewRaiseRequest
-	copy       *Copy                 // nil unless it comes from a copier
+	raises     bool                  // from the leader of a queue; see NewRaiseRequest and NewRewindRequest
+	copy       *Copy                 // nil unless it comes from a mirror
 	offsets    []commitOffset
 	deadline   time.Duration
 	answered   bool
@@ -103,8 +103,8 @@ type commit struct {
 type commitOffset struct {
 	topicPartition
 	offset
-	topic, part int // indexes of the partition in the response
-	placement   placement
+	topic, part int       // indexes of the partition in the response
+	placement   placement // set only for queues; see compareWithLogEnds
 }
 
 // resolve builds the response and collects the partitions that exist.
@@ -203,7 +203,7 @@ func (c *commit) prepare(s *Service) {
 			c.setError(o, kerr.OffsetMetadataTooLarge)
 			continue
 		}
-		if c.copy == nil {
+		if c.copy == nil { // selectCopied has set the time of a mirror's offset
 			o.commitMs = now
 		}
 		if c.req.Version <= 4 && c.req.RetentionTimeMillis >= 0 {

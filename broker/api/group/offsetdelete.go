@@ -155,7 +155,10 @@ func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced 
 			continue
 		}
 		_, wasDeleted := deleted[tp.topic]
-		current := func(o offset) bool { return o.topicID == id || o.topicID == [16]byte{} && !wasDeleted }
+		current := func(o offset) bool {
+			assumedCurrent := o.topicID == [16]byte{} && !wasDeleted
+			return o.topicID == id || assumedCurrent
+		}
 		if o, ok := g.offsets[tp.topic][tp.partition]; ok && current(*o) {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1, but see addLogStarts. With RequireStable,
-// a partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
+// version 10). An unknown group or partition is not an error and has offset -1, except in a queue (see addLogStarts).
+// With RequireStable, a partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
 //
 // It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
 // offsets without waiting for the response. Given the old offset, it would consume records twice.
@@ -24,11 +24,11 @@ import (
 //
 // For a client with a cost.Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
 func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil {
+	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil { // from the leader of a queue
 		reply(s.moves.answer(req, since))
 		return
 	}
-	if field := nodeField(c, &req.UnknownTags, copyTag); field != nil {
+	if field := nodeField(c, &req.UnknownTags, copyTag); field != nil { // from a mirror
 		reply(s.serveListing(req, field))
 		return
 	}
@@ -80,7 +80,8 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		return resp
 	}
 	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
-		if ticket != nil { // a node must see that an offset is missing, and its request must not block
+		// A node's request has no ticket. The leader of a queue must see that an offset is missing, and its request must not block.
+		if ticket != nil {
 			s.addLogStarts(out)
 		}
 		return ticket.Add(out)
@@ -167,7 +168,8 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
 	}
-	left, withLogEpochs := g.offsetCount()+wire.MaxRepeats, wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
+	left := g.offsetCount() + wire.MaxRepeats                               // how many more committed offsets the response may have
+	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil // see AskForLogEpochs
 	for _, t := range req.Topics {
 		name, id, missing := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
 		if byID && missing != nil { // an unknown name is not an error
@@ -195,7 +197,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		}
 		out.Topics = append(out.Topics, x)
 	}
-	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
+	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil { // from a mirror; see AskForConfirmedOffsets
 		g.hideUnconfirmed(s.opts.Image(), &out)
 	}
 	return out
@@ -208,7 +210,11 @@ func (g *group) committed(topic string, id [16]byte, partition int32) (offset, b
 		return offset{}, false
 	}
 	o, ok := g.offsets[topic][partition]
-	if none := ([16]byte{}); !ok || id != none && o.topicID != none && o.topicID != id {
+	if !ok {
+		return offset{}, false
+	}
+	bothIDsKnown := id != [16]byte{} && o.topicID != [16]byte{}
+	if bothIDsKnown && o.topicID != id {
 		return offset{}, false
 	}
 	return *o, true

@@ -4,12 +4,12 @@ package group
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
-	lineage
-	copied   bool // a copier has stored it, and commitMs is when that asked its source
-	metadata string
-	commitMs int64    // wall-clock time of the commit
-	expireMs int64    // expiry time requested by an old client, or -1
-	topicID  [16]byte // ID of the topic at the time of the commit; zero if unknown
+	lineage           // protects queues after an unclean election; see truncation.go
+	copied      bool  // a mirror has stored the offset, and commitMs is when the mirror asked its source
+	metadata    string
+	commitMs    int64    // wall-clock time of the commit
+	expireMs    int64    // expiry time requested by an old client, or -1
+	topicID     [16]byte // ID of the topic at the time of the commit; zero if unknown
 }
 
 // offsetTable holds the committed offsets of a group, by topic and partition. The values are pointers because even

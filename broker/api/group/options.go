@@ -30,7 +30,8 @@ type Options struct {
 	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
 	MayMatch   func(c server.Client, topic string) bool
 	ShareState ShareState
-	// HighWatermark returns that of this broker's replica, or 0 unless it is in sync in the leader epoch that t has.
+	// HighWatermark returns the high watermark of this broker's replica of a queue's partition. It returns 0 unless the replica is
+	// in sync in the partition's leader epoch according to t.
 	HighWatermark func(t *meta.Topic, partition int32) int64
 	// Call sends a request to a broker. It must not block, and calls done once.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))

@@ -25,8 +25,9 @@ func decodeOwnerKey(b []byte) (recordKey, error) {
 	return k, r.Complete()
 }
 
-// storeOwner writes the group's owner if the log has another. An address is stored only once it holds a noticeable
-// part of a limit, so that an ordinary cluster without authentication writes exactly Kafka's records.
+// storeOwner writes the group's owner if the log names a different one. A client without authentication is known only by its
+// address. It is stored only once it holds more than 1/64 of a limit, so that an ordinary cluster without authentication writes
+// exactly Kafka's records.
 func (g *group) storeOwner() {
 	s, owner := g.sh.svc, g.usage.bytes.User
 	if owner == g.usage.storedOwner {
@@ -39,7 +40,8 @@ func (g *group) storeOwner() {
 
 // writeOwner appends the owner's record, which is a tombstone for fair.Node.
 func (g *group) writeOwner(owner fair.User) {
-	record, previous := coordinator.Record{Key: ownerKey(g.id)}, g.usage.storedOwner
+	record := coordinator.Record{Key: ownerKey(g.id)}
+	previous := g.usage.storedOwner
 	if owner != fair.Node {
 		record.Value = coordinator.EncodeUser(owner)
 	}

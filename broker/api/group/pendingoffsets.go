@@ -38,7 +38,8 @@ func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (
 	if i < 0 {
 		return offset{}, false // deleted by a tombstone
 	}
-	o, takesEffect = entries[i].offset, commit && !entries[i].superseded
+	o = entries[i].offset
+	takesEffect = commit && !entries[i].superseded
 	if takesEffect {
 		markSuperseded(entries[:i])
 	}

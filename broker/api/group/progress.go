@@ -7,7 +7,7 @@ import (
 	"millrace/broker/base/naming"
 )
 
-// Progress is a copy of what a coordinator knows about how far a group has consumed.
+// Progress is a snapshot of a group's subscriptions and positions, from which its lag is computed.
 type Progress struct {
 	ID   string
 	Type Type
@@ -22,7 +22,7 @@ type Progress struct {
 type PartitionOffset struct {
 	Partition int32
 	Offset    int64
-	CommitMs  int64 // 0 in a share group, and for an offset that a copier has copied
+	CommitMs  int64 // 0 in a share group, and for an offset that a mirror has copied
 }
 
 // Progress returns the progress of every group that this broker coordinates. It visits every offset, so it is meant for
@@ -31,7 +31,7 @@ func (s *Service) Progress() (all []Progress) {
 	for sh := range s.EachLocked {
 		if len(sh.groups) > 0 && sh.Ready() == nil {
 			for _, g := range sh.groups {
-				if !naming.IsRedriveGroup(g.id) { // dead letters are no lag
+				if !naming.IsRedriveGroup(g.id) { // the dead letters that wait for a queue's redrive do not count as lag
 					all = append(all, g.progress())
 				}
 			}
@@ -40,6 +40,7 @@ func (s *Service) Progress() (all []Progress) {
 	return all
 }
 
+// progress returns the group's Progress. The caller must hold the lock.
 func (g *group) progress() Progress {
 	out := Progress{ID: g.id, Type: g.membership.kind(), Topics: map[string][]PartitionOffset{}}
 	if m, ok := g.membership.(subscriber); ok {
@@ -47,11 +48,12 @@ func (g *group) progress() Progress {
 		out.Subscribed = map[string]bool{}
 		for topic := range m.knownTopics() {
 			if g.membership.subscribes(topic) {
-				out.Topics[topic], out.Subscribed[topic] = nil, hasMembers
+				out.Topics[topic] = nil // the topic is listed even if it has no offsets
+				out.Subscribed[topic] = hasMembers
 			}
 		}
 	}
-	if share, ok := g.membership.(*shareGroup); ok {
+	if share, ok := g.membership.(*shareGroup); ok { // its positions are with the share coordinators
 		for id, t := range share.stored {
 			if share.image().TopicByID(id) != nil {
 				for _, p := range t.initialized {
@@ -65,7 +67,7 @@ func (g *group) progress() Progress {
 		offsets := make([]PartitionOffset, 0, len(partitions))
 		for p, o := range partitions {
 			stored := PartitionOffset{Partition: p, Offset: o.offset}
-			if !o.copied {
+			if !o.copied { // the time of a mirrored offset is not that of a consumer's commit
 				stored.CommitMs = o.commitMs
 			}
 			offsets = append(offsets, stored)
@@ -75,8 +77,10 @@ func (g *group) progress() Progress {
 	return out
 }
 
-// subscriber is a membership that can list topics, among which are all that its members are known to subscribe to.
+// subscriber is a membership whose members subscribe to topics.
 type subscriber interface {
+	// knownTopics yields every topic that a member is known to subscribe to, and possibly others, such as the internal topics
+	// of a streams group. membership.subscribes tells them apart.
 	knownTopics() iter.Seq[string]
 }
 

@@ -1,7 +1,7 @@
 package group
 
-// A topic deletes the records below the positions of the groups in its retention.consumed.groups. This file keeps such a position
-// from passing records that no consumer has received.
+// A queue, like any topic with retention.consumed.groups, deletes the records below the positions of the groups that it names. This
+// file keeps such a position from passing records that no consumer has received, for example by an offset reset.
 
 import (
 	"cmp"
@@ -21,7 +21,8 @@ import (
 	"millrace/net/wire"
 )
 
-// isQueueGroup reports whether id is the name of a queue, and has the configs of its share group.
+// isQueueGroup reports whether id is the share group of a queue: the topic of the same name has the group in
+// retention.consumed.groups, and the group's config has a dead-letter topic.
 func (s *Service) isQueueGroup(id string) bool {
 	return s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
 }
@@ -33,7 +34,7 @@ func (s *Service) isRedriveOfQueue(id string) bool {
 	return ok && s.isQueueGroup(queue)
 }
 
-// admitAs is admitGroup for a group that is to have members of the type t.
+// admitAs is admitGroup for a group that is to have members of the type t. It refuses the IDs that queues reserve.
 func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
 	switch {
 	case naming.IsRedriveGroup(id):
@@ -44,13 +45,16 @@ func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
 	return sh.admitGroup(u, id)
 }
 
+// isChecked reports whether the commit has naming.CheckedTag, with which Millrace's own tools mark offsets that they chose on purpose.
 func (c *commit) isChecked() bool {
 	return wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil
 }
 
-// deletesUnread reports whether c comes from a tool that does not know that it would have records deleted. g may be nil.
+// deletesUnread reports whether c must be refused to protect a queue. The usual case is an offset reset with Kafka's tools, which
+// moves a stopped group forward and does not know that the skipped records would be deleted. g may be nil.
 //
-// Consumers that assign their partitions themselves commit as such a tool does, so only the offsets of members are protected.
+// A consumer that assigns its partitions itself sends the same commits as such a tool. Only an offset that a member has committed is
+// therefore protected.
 func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	switch {
 	case g == nil && sh.svc.isQueueGroup(c.req.Group): // the new consumer group would also lock the workers out
@@ -75,7 +79,8 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 // askLogStarts asks the leaders of partitions for their log start offsets, all at once. The function that it returns gives -1 for a
 // partition whose leader has not answered. askLogStarts blocks for at most logEndWait.
 func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition) func(meta.TopicPartition) int64 {
-	queries, asked := coordinator.OffsetQueries{}, map[meta.TopicPartition]bool{}
+	queries := coordinator.OffsetQueries{}
+	asked := map[meta.TopicPartition]bool{}
 	for _, tp := range partitions {
 		if leader := im.Topic(tp.Topic).Partitions[tp.Partition].Leader; leader >= 0 && s.opts.Call != nil && !asked[tp] {
 			asked[tp] = true
@@ -87,10 +92,11 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 	return queries.Ask(ctx, s.opts.Call).Offset
 }
 
-// addLogStarts answers with the log start offset where a topic keeps its records for a group that has no offset. A consumer could
-// otherwise begin at the end, and its first commit would delete the whole backlog. So could one that gets a guess, because some
-// clients go to the end from an offset below the log start. Without an answer from a leader, the client therefore has to retry.
-// addLogStarts blocks.
+// addLogStarts replaces a missing offset of a named group in a queue by the partition's log start offset. A consumer could otherwise
+// begin at the log end, and its first commit would delete the whole backlog.
+//
+// If a leader does not answer, the client has to retry. A guess such as 0 is not safe, because some clients go to the log end when
+// their offset is below the log start. addLogStarts blocks.
 func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	im := s.opts.Image()
 	var partitions []meta.TopicPartition
@@ -119,7 +125,7 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	}
 }
 
-// keptTargets returns the highest start offset that req asks for in each partition that keeps its records for the group.
+// keptTargets returns the highest start offset that req asks for in each partition of a queue that names the group.
 func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
 	targets := map[sharestate.Key]int64{}
 	for _, asked := range req.Topics {
@@ -139,7 +145,8 @@ func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sh
 
 // checkNoSkip refuses the targets of keptTargets if one lies beyond an unfinished record. It blocks.
 func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) *refusal {
-	keys, found := slices.Collect(maps.Keys(targets)), make(chan []sharestate.Position, 1)
+	keys := slices.Collect(maps.Keys(targets))
+	found := make(chan []sharestate.Position, 1)
 	s.opts.ShareState.Positions(keys, false, func(all []sharestate.Position) { found <- all })
 	for i, position := range <-found {
 		k, t := keys[i], im.TopicByID(keys[i].TopicID)

@@ -46,7 +46,10 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
-		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) || !rewinds && stored.offset >= o.offset.offset {
+		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
+			return kerr.UnstableOffsetCommit
+		}
+		if !rewinds && stored.offset >= o.offset.offset {
 			return kerr.UnstableOffsetCommit
 		}
 		o.metadata, o.lineage = stored.metadata, stored.lineage
@@ -57,7 +60,7 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 			return err
 		}
 	}
-	c.user = g.usage.bytes.User
+	c.user = g.usage.bytes.User // the group keeps its owner
 	return nil
 }
 
@@ -77,8 +80,8 @@ func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffs
 }
 
 // NewRecreateRequest returns a request that gives a share group state in a partition whose share coordinator has none, although the
-// group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not. To version 1.0.0 it is a
-// NewStartRequest without a topic, which fails too.
+// group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not list the partition.
+// A coordinator of version 1.0.0 takes it for a NewStartRequest without a topic, which fails too.
 func NewRecreateRequest(group, topic string, partition int32, startOffset int64) *kmsg.AlterShareGroupOffsetsRequest {
 	req := NewStartRequest(group, "", false)
 	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
@@ -89,7 +92,9 @@ func NewRecreateRequest(group, topic string, partition int32, startOffset int64)
 
 // startShareGroup serves NewStartRequest and NewRecreateRequest, given the tagged field.
 func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field []byte, done func(*kerr.Error)) {
-	id, create, topic := req.GroupID, field[0] != 0, string(field[1:])
+	id := req.GroupID
+	create := field[0] != 0
+	topic := string(field[1:])
 	if ShareType.checkEnabled(s.opts.Image()) != nil || naming.IsRedriveGroup(id) {
 		done(kerr.GroupIDNotFound)
 		return
@@ -107,7 +112,8 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 	})
 }
 
-// recreate uses the state epoch 0. That is below every group epoch, so it cannot replace state that the group has set meanwhile.
+// recreate serves NewRecreateRequest. It uses the state epoch 0, which is below every group epoch, so it cannot replace state that
+// the group has set meanwhile.
 func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition, done func(*kerr.Error)) {
 	if topic == nil || !g.stored[topic.ID].has(p.Partition) {
 		done(kerr.GroupIDNotFound)
@@ -122,6 +128,7 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 	})
 }
 
+// start serves NewStartRequest.
 func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 	if !g.isNamedBy(topic) {
 		done(kerr.CoordinatorLoadInProgress)

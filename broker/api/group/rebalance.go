@@ -142,7 +142,9 @@ func (g *classicGroup) electLeader() bool {
 
 // becomeEmpty moves a group that has lost its last member to Empty.
 func (g *classicGroup) becomeEmpty() {
-	g.protocol, g.leader, g.assignmentRoom = "", "", 0
+	g.protocol = ""
+	g.leader = ""
+	g.assignmentRoom = 0
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
 	g.persist(nil, func(*kerr.Error) {}) // losing this record only brings expired members back
@@ -152,7 +154,8 @@ func (g *classicGroup) becomeEmpty() {
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
 	g.resized()
-	svc, record := g.sh.svc, g.groupRecord(assignments)
+	svc := g.sh.svc
+	record := g.groupRecord(assignments)
 	var held fair.Holding
 	if len(g.members) > 0 { // the record of an empty group is small, and must not be lost
 		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
@@ -194,7 +197,8 @@ func (g *classicGroup) answerJoinGeneration(m *member) {
 
 // fillGeneration fills in a successful JoinGroup response. Only the leader gets the member list.
 func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
-	r.Generation, r.ProtocolType, r.Protocol = g.generation, new(g.protocolType), new(g.protocol)
+	r.Generation = g.generation
+	r.ProtocolType, r.Protocol = new(g.protocolType), new(g.protocol)
 	r.LeaderID, r.MemberID = g.leader, m.id
 	if g.leader != m.id {
 		return
@@ -207,7 +211,8 @@ func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 
 // expireSync removes the members that joined but did not send SyncGroup within the rebalance timeout.
 func (g *classicGroup) expireSync() {
-	if g.state != CompletingRebalance && g.state != Stable || len(g.unsynced) == 0 {
+	expectsSync := g.state == CompletingRebalance || g.state == Stable
+	if !expectsSync || len(g.unsynced) == 0 {
 		return
 	}
 	for id := range g.unsynced {
@@ -232,7 +237,8 @@ func (g *classicGroup) expireSession(m *member) {
 	if g.members[m.id] != m {
 		return
 	}
-	if !m.isNew && (m.join != nil || m.sync != nil) {
+	awaitsResponse := m.join != nil || m.sync != nil
+	if awaitsResponse && !m.isNew {
 		return // the timer is armed again when the response is sent
 	}
 	g.sh.svc.log.Info("removing group member whose session timed out", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(m.id))

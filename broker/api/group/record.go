@@ -35,7 +35,7 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 		v.Version = offsetValueTopicIDVersion
 		v.TopicID = o.topicID
 	}
-	if o.copied {
+	if o.copied { // by a mirror
 		v.UnknownTags.Set(copyTag, []byte{1})
 	}
 	o.lineage.store(&v.UnknownTags)
@@ -71,7 +71,8 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}
-	if g.leader != "" && g.state != CompletingRebalance || assignments != nil {
+	rebalancing := g.leader == "" || g.state == CompletingRebalance
+	if !rebalancing || assignments != nil { // the leader's assignments end the rebalance
 		v.Leader = &g.leader
 	}
 	for _, m := range g.membersInJoinOrder() {

@@ -10,7 +10,7 @@ import (
 	"millrace/broker/meta"
 )
 
-// fields are those of a key or a value, by the names under which tools show them.
+// fields holds the fields of a record's key or value, by the names under which tools show them.
 type fields = map[string]any
 
 var partNames = map[recordPart]string{
@@ -18,8 +18,8 @@ var partNames = map[recordPart]string{
 	currentPart: "current_assignment", regexPart: "regex", extraPart: "topics",
 }
 
-// RecordFields returns the main fields of a record of __consumer_offsets, for display. The value's are nil for a tombstone. With an
-// error, the key's may still be known.
+// RecordFields returns the main fields of a record of __consumer_offsets, for display. valueFields is nil for a tombstone. If only
+// the value cannot be decoded, keyFields is returned together with the error.
 func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err error) {
 	k, err := decodeKey(key)
 	if err == nil && k.kind == otherKind {
@@ -32,13 +32,18 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 	var read func([]byte) (fields, error)
 	switch k.kind {
 	case offsetKind:
-		keyFields["type"], keyFields["topic"], keyFields["partition"], read = "offset", k.topic, k.partition, offsetFields
+		keyFields["type"] = "offset"
+		keyFields["topic"], keyFields["partition"] = k.topic, k.partition
+		read = offsetFields
 	case groupKind:
-		keyFields["type"], read = "classic_group", classicFields
+		keyFields["type"] = "classic_group"
+		read = classicFields
 	case ownerKind:
-		keyFields["type"], read = "owner", ownerFields
+		keyFields["type"] = "owner"
+		read = ownerFields
 	case heartbeatKind:
-		keyFields["type"], read = k.groupType.String()+"_"+partNames[k.part], k.heartbeatFields
+		keyFields["type"] = k.groupType.String() + "_" + partNames[k.part]
+		read = k.heartbeatFields
 		if k.part == regexPart {
 			keyFields["regex"] = k.name
 		} else if k.part&namedParts != 0 {
@@ -82,7 +87,7 @@ func classicFields(value []byte) (fields, error) {
 	}, nil
 }
 
-// heartbeatFields reads the fields with which a value begins. The decoders of the protocols cannot serve, because they change a group.
+// heartbeatFields reads the fields with which a value begins. It cannot use heartbeatRules.decode, which changes a group.
 func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 	err = readValue(value, func(r *kbin.Reader) {
 		switch {
@@ -94,14 +99,15 @@ func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 			if k.groupType == ConsumerType {
 				f["instance"] = r.CompactNullableString()
 			}
-			f["rack"], f["client_id"], f["client_host"] = r.CompactNullableString(), r.CompactString(), r.CompactString()
+			f["rack"] = r.CompactNullableString()
+			f["client_id"], f["client_host"] = r.CompactString(), r.CompactString()
 			f["topics"] = readArray(r, (*kbin.Reader).CompactString)
 		case k.part == targetPart:
 			f = fields{"partitions": assignmentFields(r)}
 		case k.part == currentPart:
 			f = fields{"epoch": r.Int32(), "previous_epoch": r.Int32(), "state": r.Int8(), "partitions": assignmentFields(r)}
 		}
-		r.Span(len(r.Src))
+		r.Span(len(r.Src)) // skips the fields that are not shown
 	})
 	if err == nil && f == nil {
 		err = fmt.Errorf("the values of the type %s_%s are not decoded", k.groupType, partNames[k.part])

@@ -45,7 +45,7 @@ const rankTag = 10_000
 
 // appendMemberTags appends the tagged fields of a member record: tag 0 unless first is nil, and the rank unless it is 0.
 func appendMemberTags(b, first []byte, rank int64) []byte {
-	count := len(b)
+	countAt := len(b) // the index of the byte that holds the number of tagged fields
 	if first != nil {
 		b = appendTag(b, first)
 	} else {
@@ -54,7 +54,7 @@ func appendMemberTags(b, first []byte, rank int64) []byte {
 	if rank == 0 {
 		return b
 	}
-	b[count]++
+	b[countAt]++
 	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank)
 }
 

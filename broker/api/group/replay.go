@@ -47,8 +47,9 @@ func (sh *shard) replay(key, value []byte) error {
 	if err != nil {
 		return err
 	}
+	isNoOp := k.kind == offsetKind && k.group == "" && k.topic == "" && value == nil // see coordinator.Options.NoOp
 	switch {
-	case k.kind == otherKind, k.kind == offsetKind && k.group == "" && k.topic == "" && value == nil: // the latter is the no-op record
+	case k.kind == otherKind, isNoOp:
 		return nil
 	case k.kind == ownerKind:
 		sh.replayOwner(k.group, value)
@@ -122,7 +123,8 @@ func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 			return nil
 		}
 		g = sh.ensureGroup(k.group)
-		g.membership, g.persisted = newMembership(g, k.groupType), true
+		g.membership = newMembership(g, k.groupType)
+		g.persisted = true
 	}
 	if k.part == groupPart && value == nil {
 		g.replayDeletion()
@@ -133,6 +135,7 @@ func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 
 // replayDeletion applies the tombstone of a group's own record. The offsets have separate tombstones.
 func (g *group) replayDeletion() {
-	g.membership, g.persisted = offsetsOnly{g}, false
+	g.membership = offsetsOnly{g}
+	g.persisted = false
 	g.removeIfUnused()
 }

@@ -20,7 +20,7 @@ type Service struct {
 	*coordinator.Runtime[*shard]
 	opts  Options
 	log   *slog.Logger
-	moves moveLog
+	moves moveLog      // for the leaders of queues
 	spawn func(func()) // runs a function on a new goroutine; tests replace it
 	// whenGone runs a function, without a lock, once a client's connection has closed. Tests replace it too.
 	whenGone func(server.Client, func()) (stop func() bool)
@@ -82,7 +82,8 @@ func (s *Service) lockShard(u fair.User, group string) (*shard, *kerr.Error) {
 	return s.LockKey(u, group)
 }
 
-// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist. Its callers share one turn.
+// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist. Users take turns
+// at a shard's lock, and all callers of lockGroup count as the one user fair.Node.
 func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
 	sh, err := s.lockShard(fair.Node, id)
 	if err != nil {

@@ -32,7 +32,8 @@ type shard struct {
 	transactions map[int64]map[groupPartition]struct{}
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
-	// queuedMarkers counts, by producer ID, the markers of the old protocol that are being written. It outlasts an unload.
+	// queuedMarkers counts, by producer ID, the markers that are being written and do not bump the producer's epoch
+	// (transaction version below 2). It outlasts an unload.
 	queuedMarkers map[int64]int
 
 	topicHashes topicHashes
@@ -57,9 +58,11 @@ func (s *Service) newShard(base *coordinator.Shard) *shard {
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.unreadable, sh.misplaced = 0, 0
-	sh.transactions, sh.verifying = map[int64]map[groupPartition]struct{}{}, map[int64][]*verification{}
+	sh.transactions = map[int64]map[groupPartition]struct{}{}
+	sh.verifying = map[int64][]*verification{}
 	sh.pendingByAge = map[fair.User]*list.List{}
-	sh.loadedOwners, sh.resized = map[string]fair.User{}, map[*group]struct{}{}
+	sh.loadedOwners = map[string]fair.User{}
+	sh.resized = map[*group]struct{}{}
 }
 
 // Activated starts the timers of the loaded groups, and deletes their offsets of topics that no longer exist.
@@ -95,7 +98,7 @@ func (sh *shard) trackPending(p *pendingMember) {
 	}
 	p.element = own.PushBack(p)
 	if own.Len() > maxPendingMembers {
-		own.Front().Value.(*pendingMember).session.Fire()
+		own.Front().Value.(*pendingMember).session.Fire() // evicts the oldest, as if it had timed out
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 type shareGroup struct {
 	heartbeatGroup[*shareMember]
 
-	stored storedTopics
+	stored storedTopics // the partitions that have state at the share coordinators
 
 	// One operation on the share state runs at a time. The others wait in queued, oldest first.
 	operation shareOperation
@@ -63,7 +63,8 @@ func (g *shareGroup) computeTarget(im *meta.Image) {
 			}
 		}
 	}
-	members, isStandby := g.sortedMembers(), g.chooseActive()
+	members := g.sortedMembers()
+	isStandby := g.chooseActive()
 	input := make([]assign.Member, len(members))
 	for i, m := range members {
 		input[i] = assign.Member{ID: m.id, Current: m.target}
@@ -84,7 +85,8 @@ func (g *shareGroup) reconcile(m *shareMember) (changed bool) {
 	if m.epoch == g.assignmentEpoch {
 		return false
 	}
-	changed, m.assigned = !m.assigned.Equal(m.target), m.target
+	changed = !m.assigned.Equal(m.target)
+	m.assigned = m.target
 	g.advance(m, g.assignmentEpoch, memberStable)
 	return changed
 }

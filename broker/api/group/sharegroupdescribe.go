@@ -26,7 +26,9 @@ func (s *Service) ShareGroupDescribe(c server.Client, req *kmsg.ShareGroupDescri
 }
 
 func (g *shareGroup) describe(out *kmsg.ShareGroupDescribeResponseGroup) {
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = g.summary().state.String(), g.epoch, g.assignmentEpoch, shareAssignorName
+	out.GroupState = g.summary().state.String()
+	out.GroupEpoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch
+	out.Assignor = shareAssignorName
 	im := g.image()
 	for _, m := range g.sortedMembers() {
 		x := kmsg.ShareGroupDescribeResponseGroupMember{

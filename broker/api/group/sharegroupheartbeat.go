@@ -91,8 +91,11 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: id, Partitions: m.assigned[id]})
 		}
 	}
-	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.epoch, g.heartbeatIntervalMs()
-	if g.operation == initializing && g.retryAtMs == 0 || g.assignmentEpoch < g.epoch && len(m.assigned) == 0 {
+	resp.MemberEpoch = m.epoch
+	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
+	awaitsState := g.operation == initializing && g.retryAtMs == 0 // not after a failure, which may last
+	awaitsTarget := g.assignmentEpoch < g.epoch && len(m.assigned) == 0
+	if awaitsState || awaitsTarget {
 		resp.HeartbeatIntervalMillis = min(resp.HeartbeatIntervalMillis, promptHeartbeatMs)
 	}
 	return nil

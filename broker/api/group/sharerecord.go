@@ -37,16 +37,20 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 		m.assigned = nil
 		return
 	case part == groupPart:
-		g.epoch, g.metadataHash = r.Int32(), r.Int64()
+		g.epoch = r.Int32()
+		g.metadataHash = r.Int64()
 	case part == memberPart:
-		m.rack, m.clientID, m.clientHost = r.CompactNullableString(), r.CompactString(), r.CompactString()
+		m.rack = r.CompactNullableString()
+		m.clientID, m.clientHost = r.CompactString(), r.CompactString()
 		g.subscribe(m, sortedSet(readArray(r, (*kbin.Reader).CompactString)))
 		m.rank = tagReader(kmsg.ReadTags(r), rankTag).Int64()
 		return
 	case part == targetPart:
 		m.target = readAssignment(r)
 	case part == currentPart:
-		m.epoch, m.previousEpoch, m.state, m.assigned = r.Int32(), r.Int32(), memberState(r.Int8()), readAssignment(r)
+		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
+		m.state = memberState(r.Int8())
+		m.assigned = readAssignment(r)
 	}
 	kmsg.SkipTags(r)
 }
@@ -82,7 +86,7 @@ type storedTopic struct {
 	name                      string
 	initializing, initialized []int32             // sorted
 	deleting                  bool                // the deletion of all its partitions' state has begun
-	marks                     map[int32]startMark // only while the topic is a copier's copy
+	marks                     map[int32]startMark // only while the topic is mirrored
 }
 
 // leadingInitialized returns how many partitions, from 0 on and without a gap, have state. t may be nil.
@@ -132,7 +136,7 @@ func (s storedTopics) dropDeleted(im *meta.Image) {
 // storedBytes is an upper bound on the bytes that a topic takes in the record, where it can occur in two lists.
 func storedBytes(t *meta.Topic) int {
 	n := 2*(24+len(t.Name)) + 4*len(t.Partitions)
-	if isCopy(t) {
+	if isCopy(t) { // a mirrored topic also has marks
 		n += 16 + startMarkBytes*len(t.Partitions)
 	}
 	return n

@@ -102,8 +102,8 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 	})
 }
 
-// setState creates or replaces the state of partitions, with the group epoch as their state epoch. The caller completes
-// them in the stored topics.
+// setState creates or replaces the state of partitions, with the group epoch as their state epoch. After a success, the
+// caller must call storedTopics.complete.
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
 		g.stored.begin(t.topic, t.succeeded())
@@ -178,7 +178,8 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 		if topic == nil {
 			continue
 		}
-		stored, startOffset := g.stored[topic.ID], int64(sharestate.NoOffset)
+		stored := g.stored[topic.ID]
+		startOffset := int64(sharestate.NoOffset)
 		if stored != nil && len(stored.initialized) > 0 {
 			startOffset = 0
 		}
@@ -191,7 +192,7 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 		switch {
 		case len(t.calls) == 0:
 		case !g.growAsOwner(g.newStatesBytes(topic)):
-			g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
+			g.retryInitializationLater()
 		case g.stored.reserve(topic, &room):
 			topics = append(topics, t)
 		default:
@@ -201,14 +202,21 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 	return topics
 }
 
-// initialized ends an initialization. A topic is completed as a whole: the next attempt would otherwise take its
-// remaining partitions for added ones.
+// retryInitializationLater makes the first heartbeat after initializeBackoff look for partitions without state again.
+func (g *shareGroup) retryInitializationLater() {
+	g.checkedEpoch = 0
+	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
+}
+
+// initialized ends an initialization. A topic counts as initialized only if all of its calls have succeeded. The next attempt
+// would otherwise treat the failed partitions as added ones, and start them at offset 0.
 func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	if g.dead {
 		return
 	}
 	defer g.endOperation()
-	partitions, failure := 0, err
+	partitions := 0
+	failure := err
 	for _, t := range topics {
 		for _, c := range t.calls {
 			if c.err == kerr.FencedStateEpoch { // a deleted group of this ID has left state, which is as good as new state
@@ -225,7 +233,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 		if g.retryAtMs == 0 { // once for each run of failures
 			g.sh.svc.log.Warn("failed to initialize share partitions; retrying", "group", coordinator.TruncateForLog(g.id), "err", failure)
 		}
-		g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
+		g.retryInitializationLater()
 	} else {
 		g.retryAtMs = 0
 	}

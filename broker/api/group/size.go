@@ -11,7 +11,7 @@ import (
 // This file estimates the memory of a group. Where each of many records repeats the group's ID, the ID counts each
 // time, because deleting the group builds all their tombstones at once.
 
-// The bytes of each thing apart from its strings, including its entries in maps.
+// The estimated bytes of one group, offset, member and so on, with its entries in maps but without its strings.
 const (
 	groupBytes             = 1024
 	offsetBytes            = 96
@@ -30,8 +30,9 @@ const (
 
 func emptyGroupBytes(id string) int64 { return groupBytes + listedBytes(id) }
 
-// listedBytes returns the size of a name that ListGroups returns. A long one counts many times, because that response has no pages, and
-// must stay readable for an administrator when a user has filled the groups' memory.
+// listedBytes returns the size that is charged for a name that ListGroups returns. Each byte beyond nameBytes is multiplied by
+// expansion. ListGroups has no pages, so a user who filled the groups' memory with long names would otherwise make its response too
+// large for an administrator's client.
 func listedBytes(name string) int64 {
 	return int64(len(name) + (expansion-1)*max(len(name)-nameBytes, 0))
 }
@@ -41,7 +42,7 @@ func (g *group) offsetBytes(o *offset) int64 { return offsetBytes + int64(len(g.
 // offsetRecordBytes returns the size of an offset's record without metadata.
 func offsetRecordBytes(group, topic string) int64 { return 64 + int64(len(group)+len(topic)) }
 
-// size visits all of the group's state.
+// size estimates the group's memory in bytes. It visits all of the group's state.
 func (g *group) size() int64 {
 	n := emptyGroupBytes(g.id) + g.usage.inFlight + g.membership.size()
 	for topic, partitions := range g.offsets {
@@ -71,13 +72,15 @@ func (g *classicGroup) size() int64 {
 	return n
 }
 
-// protocolsBytes includes the topics that are decoded from a consumer's metadata.
+// protocolsBytes returns the size of a member's protocols, including the topics that are decoded from a consumer's metadata.
 func protocolsBytes(protocolType string, protocols []protocol) int64 {
 	var n, topics int64
 	for _, p := range protocols {
 		n += nameBytes + int64(len(p.name)+len(p.metadata))
 		if protocolType == consumerProtocol && len(p.metadata) >= 6 {
-			topics = max(topics, min(int64(binary.BigEndian.Uint32(p.metadata[2:])), int64(len(p.metadata)/2)))
+			declared := int64(binary.BigEndian.Uint32(p.metadata[2:])) // the number of topics follows the version
+			possible := int64(len(p.metadata) / 2)                     // each name takes at least two bytes
+			topics = max(topics, min(declared, possible))
 		}
 	}
 	return n + topics*nameBytes
@@ -117,8 +120,9 @@ func countPartitions(a assign.Assignment) (n int64) {
 
 func (g *heartbeatGroup[M]) emptyMemberBytes() int64 { return memberBytes + 3*int64(len(g.id)) }
 
-// membersBytes returns the size of what all protocols have. It sets assignmentBytes to that of the members' targets or
-// of their current assignments, whichever is larger, and includes it.
+// membersBytes returns the size of all members and their assignments. sizes returns, for one member, the bytes of the protocol's
+// own fields, of its target and of its current assignment. Of the targets and the current assignments, only the larger total
+// counts. membersBytes stores that total in assignmentBytes.
 func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int64)) int64 {
 	var n, targets, currents int64
 	for _, m := range g.members {
@@ -180,7 +184,7 @@ func (g *shareGroup) statesBytes(partitions int) int64 {
 	return int64(partitions) * int64(sharePartitionBytes+len(g.id))
 }
 
-// newStatesBytes returns the size of the share partitions of a topic that the group has yet to enter.
+// newStatesBytes returns the size of the share partitions of a topic that are not in g.stored yet.
 func (g *shareGroup) newStatesBytes(topic *meta.Topic) int64 {
 	partitions := len(topic.Partitions)
 	if t := g.stored[topic.ID]; t != nil {
@@ -189,7 +193,7 @@ func (g *shareGroup) newStatesBytes(topic *meta.Topic) int64 {
 	return g.statesBytes(max(partitions, 0))
 }
 
-// targetBytes is 0, because only partitions with state are assigned, and their size includes that.
+// targetBytes is 0, because only partitions with state are assigned, and statesBytes already covers their assignment.
 func (g *shareGroup) targetBytes(*meta.Image) int64 { return 0 }
 
 // topologyBytes includes the maps in which the topology, its layout and its group list the topics. t may be nil.

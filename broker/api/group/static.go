@@ -79,7 +79,8 @@ func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader s
 func (g *classicGroup) restoreStatic(m, old *member) {
 	back := g.swapStatic(m, old.id)
 	g.countProtocols(back, -1)
-	back.protocols, back.sessionMs, back.rebalanceMs = old.protocols, old.sessionMs, old.rebalanceMs
+	back.protocols = old.protocols
+	back.sessionMs, back.rebalanceMs = old.sessionMs, old.rebalanceMs
 	back.isNew, back.unknownToClient = old.isNew, old.unknownToClient
 	g.countProtocols(back, 1)
 	g.resetSession(back)

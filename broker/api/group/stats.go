@@ -32,7 +32,7 @@ func (s *Service) Stats() Stats {
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				sum := g.membership.summary()
-				if !naming.IsRedriveGroup(g.id) {
+				if !naming.IsRedriveGroup(g.id) { // it only stores the progress of a queue's redrive
 					st.Groups[sum.state]++
 					st.Types[g.membership.kind()]++
 				}

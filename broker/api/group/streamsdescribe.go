@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// descriptionNotStored is the status of a topology description that was asked for.
+// descriptionNotStored is the status that answers every request for a topology description, because Millrace stores none.
 const descriptionNotStored = 1
 
 // StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
@@ -28,7 +28,8 @@ func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDe
 }
 
 func (g *streamsGroup) describe(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) {
-	out.State, out.Epoch, out.AssignmentEpoch = g.summary().state.String(), g.epoch, g.assignmentEpoch
+	out.State = g.summary().state.String()
+	out.Epoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch
 	out.AssignorName = new(streams.AssignorName)
 	if g.topology != nil {
 		out.Topology = g.currentLayout(g.image()).Describe()

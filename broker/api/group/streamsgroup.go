@@ -79,7 +79,8 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 		g.watch(g.topology.Topics(), -1)
 	}
 	g.topologyBytes = 0
-	g.topology, g.layout = t, nil
+	g.topology = t
+	g.layout = nil
 	if t != nil {
 		g.topologyBytes = topologyBytes(t, appendTopology(newValue(), t))
 		g.watch(t.Topics(), 1)
@@ -91,7 +92,8 @@ func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 	count := func(name string) (int32, bool) {
 		return int32(partitionCount(im, name)), im.Topic(name) != nil
 	}
-	if g.layout == nil || g.layoutAt != im.Version && g.layout.Outdated(count) {
+	outdated := g.layout != nil && g.layoutAt != im.Version && g.layout.Outdated(count)
+	if g.layout == nil || outdated {
 		g.layout = g.topology.Configure(count)
 		if p := g.layout.Problem; p != nil {
 			g.logInfo("the topics of a streams group are not ready", "reason", p.StatusDetail)
@@ -106,7 +108,8 @@ func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 
 // refreshStreams is refresh for a streams group. It returns the reason if the target assignment has to wait.
 func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
-	validated, settings := int32(notValidated), assignorSettingsOf(&im.GroupConfig(g.id).Streams)
+	settings := assignorSettingsOf(&im.GroupConfig(g.id).Streams)
+	validated := int32(notValidated)
 	if g.currentLayout(im).Problem == nil {
 		validated = g.topology.Epoch
 	}
@@ -183,7 +186,8 @@ func (g *streamsGroup) refreshEndpoints() bool {
 		}
 		entries = append(entries, *m.partitions)
 	}
-	g.endpoints.entries, g.endpoints.stale = entries, false
+	g.endpoints.entries = entries
+	g.endpoints.stale = false
 	return true
 }
 
@@ -191,7 +195,8 @@ func (g *streamsGroup) removed(m *streamsMember) {
 	g.holders.Set(&m.Member, nil, nil)
 	g.endpointChanged(m)
 	if len(g.members) == 0 {
-		g.shutdownBy, g.holders = "", streams.Holders{}
+		g.shutdownBy = ""
+		g.holders = streams.Holders{}
 	}
 }
 

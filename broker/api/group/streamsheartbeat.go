@@ -120,7 +120,9 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		g.noteShutdown(h)
 		return g.leave(&h.heartbeat, func(m *streamsMember) { g.holders.Suspend(&m.Member) })
 	}
-	im, owned, first := g.image(), streams.OwnedBy(h.req), len(g.members) == 0
+	im := g.image()
+	owned := streams.OwnedBy(h.req)
+	first := len(g.members) == 0
 	if r := g.checkAgainstTopology(im, h); r != nil {
 		return r
 	}
@@ -154,9 +156,11 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if e := g.endpoints; e.epoch != h.req.EndpointInformationEpoch || h.epoch == joinEpoch {
 		h.resp.PartitionsByUserEndpoint = e.entries
 	}
-	h.resp.MemberEpoch, h.resp.EndpointInformationEpoch = m.epoch, g.endpoints.epoch
+	h.resp.MemberEpoch = m.epoch
+	h.resp.EndpointInformationEpoch = g.endpoints.epoch
 	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	h.resp.TaskOffsetIntervalMillis, h.resp.AcceptableRecoveryLag = int32(conf.TaskOffsetInterval.Milliseconds()), conf.AcceptableRecoveryLag
+	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
+	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
 	for _, status := range []*streams.Status{g.staleTopology(m), delayed, g.topicProblem(h.client), g.shutdownRequest(), missingTags(h.req, m, conf)} {
 		if status != nil {
 			h.resp.Status = append(h.resp.Status, *status)
@@ -196,7 +200,8 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 		g.markMember(m, memberPart)
 	}
 	if !next.SameEndpoint(m.Instance) {
-		m.partitions, g.endpoints.stale = nil, true
+		m.partitions = nil
+		g.endpoints.stale = true
 		g.markMember(m, memberPart)
 	}
 	m.Instance = next

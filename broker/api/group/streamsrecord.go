@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The tagged fields of the group's record, and the keys in the second.
+// The tagged fields of the group's record, and the keys of the map in settingsTag.
 const (
 	validatedEpochTag = 0
 	settingsTag       = 1
@@ -57,12 +57,15 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 		return
 	case part == memberPart:
 		g.setInstance(m, r.CompactNullableString())
-		m.rack, m.clientID, m.clientHost, m.rebalanceMs = r.CompactNullableString(), r.CompactString(), r.CompactString(), r.Int32()
+		m.rack = r.CompactNullableString()
+		m.clientID, m.clientHost = r.CompactString(), r.CompactString()
+		m.rebalanceMs = r.Int32()
 		m.Instance = readInstance(r)
 	case part == targetPart:
 		m.Target = readTasks(r, 0)
 	case part == currentPart:
-		m.epoch, m.previousEpoch, m.state = r.Int32(), r.Int32(), memberState(r.Int8()-streamsStateShift)
+		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
+		m.state = memberState(r.Int8() - streamsStateShift)
 		g.holders.Set(&m.Member, readTasks(r, max(m.epoch, 0)), readTasks(r, max(m.epoch, 0)))
 	}
 	kmsg.SkipTags(r)
@@ -99,10 +102,12 @@ func (g *streamsGroup) appendGroup(b []byte) []byte {
 }
 
 func (g *streamsGroup) readGroup(r *kbin.Reader) {
-	g.epoch, g.metadataHash = r.Int32(), r.Int64()
+	g.epoch = r.Int32()
+	g.metadataHash = r.Int64()
 	tags := kmsg.ReadTags(r)
 	settings := readStringMap(tagReader(tags, settingsTag))
-	g.validatedEpoch, g.settings = notValidated, assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
+	g.settings = assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
+	g.validatedEpoch = notValidated
 	if field := tagReader(tags, validatedEpochTag); field.Src != nil {
 		g.validatedEpoch = field.Int32()
 	}

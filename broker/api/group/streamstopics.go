@@ -30,7 +30,8 @@ func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
 		creation.failure, creation.retryAt = "", time.Time{}
 		return problem
 	}
-	// Only this member is told, and it does not delay the attempt of a member that has the right.
+	// A member that may not create the topics gets a status of its own. That does not count as an attempt, so a member with the
+	// permission need not wait for creationRetryDelay.
 	if denied := g.layout.Denied(func(topic string) bool { return g.sh.svc.mayCreate(c, topic) }); denied != nil {
 		return denied
 	}
@@ -48,8 +49,10 @@ func (s *Service) mayCreate(c server.Client, topic string) bool {
 }
 
 func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsRequestTopic) {
-	svc, req := g.sh.svc, kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.Topics = req.MaxVersion(), topics
+	svc := g.sh.svc
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version = req.MaxVersion()
+	req.Topics = topics
 	g.creation.inFlight = true
 	svc.spawn(func() {
 		failure := firstCreationFailure(svc.opts.CreateTopics(c, req))

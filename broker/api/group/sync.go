@@ -17,7 +17,8 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		y.resp.ErrorCode = err.Code
 		reply(y.resp)
 	}
-	if req.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
+	namesProtocol := req.ProtocolType != nil && req.Protocol != nil
+	if req.Version >= 5 && !namesProtocol {
 		refuse(kerr.InconsistentGroupProtocol)
 		return
 	}
@@ -100,7 +101,8 @@ func (g *classicGroup) synced(m *member) {
 
 // fillSync fills in the current assignment of the member.
 func (g *classicGroup) fillSync(r *kmsg.SyncGroupResponse, m *member) {
-	r.ProtocolType, r.Protocol, r.MemberAssignment = new(g.protocolType), new(g.protocol), m.assignment
+	r.ProtocolType, r.Protocol = new(g.protocolType), new(g.protocol)
+	r.MemberAssignment = m.assignment
 }
 
 // assign writes the leader's assignment. The group then becomes Stable and each waiting member gets its assignment.

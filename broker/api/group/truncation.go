@@ -1,8 +1,11 @@
 package group
 
-// After an unclean election, new records get the offsets of lost ones. A consumer that does not notice skips them, and its
-// commits would make a topic with retention.consumed.groups delete them. The offset of a named group therefore has a log epoch:
-// the latest leader epoch to whose log the group's position is known to refer. It stays below the epoch of an unclean election until
+// This file protects queues, and other topics with retention.consumed.groups, from consumers that skip records after an unclean
+// election. For example, a group is at offset 100 when the election cuts the log back to 80. New records get the offsets 80 to 99.
+// A consumer that does not notice continues at 100, and its next commit would make the topic delete those records unread.
+//
+// Each offset of a named group therefore has a log epoch: the latest leader epoch to whose log the position is known to refer. An
+// offset is confirmed if its log epoch is at least the partition's UncleanEpoch. After an unclean election it stays unconfirmed until
 //
 //   - a commit has naming.CheckedTag and a leader epoch since the election, or
 //   - a member commits after the partition's leader has moved the group back while it had no members.
@@ -10,7 +13,8 @@ package group
 // A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
 //
 // A consumer that continues from an offset beyond the log end skips records too. Such an offset gets NoLogEpoch, which lasts until one
-// of the same two events. It gets it when it is committed (logend.go), or from the leader if the group was not named then.
+// of the same two events. The coordinator sets NoLogEpoch at the commit (logend.go). If the topic did not name the group at that time,
+// the partition's leader sets it later (Rewind.BeyondEnd).
 
 import (
 	"cmp"
@@ -23,7 +27,8 @@ import (
 	"millrace/net/wire"
 )
 
-// logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response. In a group of the request, it asks for those.
+// logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response.
+// In a group of an OffsetFetch request, it asks for the lineages.
 const logEpochTag = 10102
 
 // confirmedTag is the tagged field of AskForConfirmedOffsets.
@@ -61,15 +66,18 @@ func (l lineage) store(tags *kmsg.Tags) {
 	}
 }
 
-// AskForLogEpochs makes the partitions of the response have what LogEpoch reads.
+// AskForLogEpochs asks the coordinator to add each offset's log epoch to the OffsetFetch response. LogEpoch reads it from there.
 func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpochTag, []byte{1}) }
 
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-// AskForConfirmedOffsets takes the tagged fields of a group in a request, and asks to withhold each offset below which the group may
-// have skipped records. A copy of such an offset would have no lineage, and so would delete those records. OffsetFetch returns the log
-// start offset in its place. DescribeShareGroupOffsets fails until the leader has moved the group back. Kafka ignores the field.
+// AskForConfirmedOffsets asks the coordinator to withhold each offset below which the group may have skipped records. tags are the
+// tagged fields of a group in the request. A mirror needs this: its copy of such an offset would have no lineage, and so would make
+// the mirrored queue delete the skipped records.
+//
+// OffsetFetch returns the log start offset in place of a withheld offset. DescribeShareGroupOffsets fails until the partition's leader
+// has moved the group back. Kafka ignores the field.
 func AskForConfirmedOffsets(tags *kmsg.Tags) { tags.Set(confirmedTag, []byte{1}) }
 
 // hideUnconfirmed removes the unconfirmed offsets from a response, for addLogStarts to replace. g may be nil.
@@ -88,8 +96,8 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 	}
 }
 
-// setLineages completes the offsets of a commit, except those of a leader, which checkRaise completes. It fails the offsets that would
-// have records deleted, and that could not be compared with their logs.
+// setLineages sets the lineage of each offset of a commit, unless the commit comes from a queue's leader and checkRaise has done so.
+// It fails an offset of a named group if the offset had to be compared with the log end and the partition's leader did not answer.
 func (g *group) setLineages(c *commit) {
 	if c.raises {
 		return
@@ -104,7 +112,8 @@ func (g *group) setLineages(c *commit) {
 				c.setError(o, kerr.CoordinatorLoadInProgress) // clients retry, and keep their coordinator
 				continue
 			}
-			o.expireMs = -1 // it would not apply, and a record with it has no tagged fields
+			// The offsets of a named group never expire, and the record version with an expiry time cannot hold a lineage.
+			o.expireMs = -1
 		case t.Partitions[o.partition].UncleanEpoch > 0:
 			o.logEpoch = t.Partitions[o.partition].LeaderEpoch // the topic may name the group later
 		}
@@ -125,7 +134,8 @@ func (g *group) countMarked(c *commit, delta int) {
 	}
 }
 
-// nextLineage reports false if the lineage depends on a placement that o lacks.
+// nextLineage returns the lineage of o, a named group's new offset in the partition p. known is false if the lineage depends on
+// whether o is beyond the log end, and compareWithLogEnds could not find that out.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
 	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
 	for _, pending := range g.pendingOffsets[o.topicPartition] {
@@ -134,22 +144,27 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 		}
 	}
 	if g.writingMarked[o.topicPartition] > 0 {
-		stored.logEpoch, stored.rewoundIn, exists = NoLogEpoch, NoLogEpoch, true
+		stored.logEpoch, stored.rewoundIn = NoLogEpoch, NoLogEpoch
+		exists = true
 	}
 	member := c.req.Generation >= 0
 	if !member {
 		next.origin = fromNonMember
 	}
 	checked := c.isChecked() && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
+	wasConfirmed := stored.logEpoch >= p.UncleanEpoch
+	fromMirror := c.copy != nil
+	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
 	switch {
-	case stored.logEpoch >= p.UncleanEpoch, checked, c.copy != nil, member && stored.rewoundIn >= p.UncleanEpoch:
-		unchanged := stored.offset == o.offset.offset && stored.logEpoch >= p.UncleanEpoch
-		known = unchanged || c.copy != nil
+	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
+		unchanged := stored.offset == o.offset.offset && wasConfirmed
+		known = unchanged || fromMirror
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
 	case !exists:
 		next.origin = firstAfterElection
-	default:
-		next.logEpoch, next.origin = stored.logEpoch, max(next.origin, stored.origin)
+	default: // the offset stays unconfirmed
+		next.logEpoch = stored.logEpoch
+		next.origin = max(next.origin, stored.origin)
 		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
 		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
 			return next, true
@@ -161,7 +176,7 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	return next, known || o.placement != notCompared
 }
 
-// Rewind moves a group back to the first record that it may have skipped.
+// Rewind is the request of a queue's leader to move a group back to the first record that it may have skipped.
 type Rewind struct {
 	From        int64 // the committed offset, which must not have changed
 	To          int64 // at most From
@@ -173,7 +188,8 @@ type Rewind struct {
 	BeyondEnd bool
 }
 
-// NewRewindRequest is like NewRaiseRequest. It fails with NON_EMPTY_GROUP if consumers may be running, or there is nothing to change.
+// NewRewindRequest returns the commit that carries out r. It fails with NON_EMPTY_GROUP if consumers may be running, or there is
+// nothing to change.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
 	req := NewRaiseRequest(group, topic, partition, r.To, r.LeaderEpoch)
 	field := kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force)
@@ -189,21 +205,24 @@ func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 	return r, field.Ok()
 }
 
-// checkRewind completes o, which replaces stored.
+// checkRewind returns the error that rejects a Rewind, or else sets the lineage and the metadata of o, which replaces stored.
 func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Error {
 	if r.BeyondEnd && stored.offset >= r.From && stored.logEpoch <= r.LogEpoch {
-		o.metadata, o.logEpoch, o.rewoundIn = "", NoLogEpoch, NoLogEpoch
+		o.metadata = ""
+		o.logEpoch, o.rewoundIn = NoLogEpoch, NoLogEpoch
 		return nil
 	}
 	if stored.offset != r.From || stored.logEpoch >= r.LogEpoch {
 		return kerr.UnstableOffsetCommit
 	}
 	if o.offset.offset < stored.offset {
-		o.metadata = "" // it may describe the offsets too
+		o.metadata = "" // a client may keep offsets in the metadata too, and those would refer to the lost records
 	}
 	_, memberless := g.membership.(offsetsOnly)
-	switch stopped := !memberless && stored.origin == fromMember && g.isUnused(); {
-	case stopped && (o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch):
+	stopped := !memberless && stored.origin == fromMember && g.isUnused()
+	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
+	switch {
+	case stopped && changesOffsetOrLineage:
 		o.rewoundIn = r.LogEpoch
 	case !r.Force || stored.origin == firstAfterElection:
 		return kerr.NonEmptyGroup

@@ -37,7 +37,8 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	}
 	out.Group, out.UnknownTags = req.Group, req.UnknownTags
 	if req.Version >= 3 {
-		out.Generation, out.MemberID, out.InstanceID = req.Generation, req.MemberID, req.InstanceID
+		out.Generation = req.Generation
+		out.MemberID, out.InstanceID = req.MemberID, req.InstanceID
 	}
 	out.Topics = make([]kmsg.OffsetCommitRequestTopic, len(req.Topics))
 	for i, t := range req.Topics {
@@ -56,7 +57,8 @@ func txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, from *kmsg.Offset
 	for i, t := range from.Topics {
 		partitions := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
-			partitions[j].Partition, partitions[j].ErrorCode = p.Partition, txnOffsetCommitCode(req.Version, p.ErrorCode)
+			partitions[j].Partition = p.Partition
+			partitions[j].ErrorCode = txnOffsetCommitCode(req.Version, p.ErrorCode)
 		}
 		resp.Topics[i] = kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions}
 	}

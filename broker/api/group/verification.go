@@ -84,8 +84,9 @@ func (sh *shard) commitVerified(producerID int64) {
 	}
 }
 
-// verifyAgain is the verification guard. A marker may end the transaction that the coordinator has just confirmed, so
-// the commits that would follow the marker in the log need a new answer.
+// verifyAgain repeats the producer's verifications because the marker m has arrived. The marker may end the transaction that the
+// transaction coordinator has just confirmed, so a commit that would follow the marker in the log needs a new answer. Kafka's
+// verification guard serves the same purpose.
 func (sh *shard) verifyAgain(m *kmsg.WriteTxnMarkersRequestMarker) {
 	for _, v := range sh.verifying[m.ProducerID] {
 		switch {
