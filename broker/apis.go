@@ -119,7 +119,7 @@ func APIBounds() map[int16]cost.Bound {
 	return bounds
 }
 
-// ControllerAPIs returns the keys of the APIs that the controller listener serves, for the same test.
+// ControllerAPIs returns the keys of the APIs that the controller listener serves. Tests use it to cover them all.
 func ControllerAPIs() (keys []int16) {
 	b := &Broker{config: &config.Broker{Cluster: config.Cluster{IsBroker: true}}}
 	for _, a := range b.controllerTable(nil) {

@@ -47,11 +47,12 @@ type Options struct {
 	LogLevel *slog.LevelVar
 	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
 	InCluster func()
-	// Pending, if not nil, reports that the caller has yet to apply its definitions. The health checks then say that the node is not ready.
+	// Pending, if not nil, reports that the caller has yet to apply the node's file of definitions (the YAML file of
+	// `millrace apply`). The health checks then say that the node is not ready.
 	Pending func() bool
 	// StateDir is a directory outside the log dirs in which a node records which cluster it serves. "" means none.
 	StateDir string
-	// Storage says when that record keeps the node from founding a cluster in empty log dirs.
+	// Storage says whether the node may found a new cluster if its log dirs are empty although StateDir records an earlier one.
 	Storage membership.Storage
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
@@ -61,14 +62,14 @@ type Options struct {
 	Timeouts Timeouts
 	// ClockOffset, if not nil, returns an error to add to the machine's wall clock. Tests set it.
 	ClockOffset func() time.Duration
-	// Decoders, if not nil, takes the place of the registry for filters on fields. Tests set it.
+	// Decoders, if not nil, takes the place of the schema registry for the queue feature's filters on fields. Tests set it.
 	Decoders framing.Decoders
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
 type Broker struct {
 	config        *config.Broker
-	nearMisses    []error // config.NearMisses at the start; joining a cluster replaces config
+	nearMisses    []error // misspelled config keys; kept here because joining a cluster replaces config
 	version       string
 	clusterID     string
 	log           *slog.Logger
@@ -125,6 +126,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if !claimed || !wasEmpty {
 		return b, err
 	}
+	// The node began with empty log dirs, but an existing cluster counts it as a member. It starts again to join that cluster.
 	if undoErr := claim.JoinInstead(files, o.Logger); undoErr != nil {
 		return nil, errors.Join(err, undoErr)
 	}
@@ -172,7 +174,9 @@ func newBroker(o *Options) *Broker {
 	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
-	b.log, b.logLevel, b.pending, b.nearMisses = o.Logger, o.LogLevel, o.Pending, o.Config.NearMisses
+	b.log, b.logLevel = o.Logger, o.LogLevel
+	b.pending = o.Pending
+	b.nearMisses = o.Config.NearMisses
 	b.running, b.stop = context.WithCancel(context.Background())
 	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
 	b.tls = security.NewTLS(b.running, o.Logger)

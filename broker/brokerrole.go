@@ -50,7 +50,7 @@ type brokerRole struct {
 	shareCoordinator   *sharestate.Service
 	shareState         *sharestate.Client
 	calls              *call.Client
-	callChannels       map[peer.Purpose]*callChannel // includes that of calls; immutable once the listeners are bound
+	callChannels       map[peer.Purpose]*callChannel // includes the channel of the field calls; immutable once the listeners are bound
 	callHandlers       call.Handlers
 	router             *txn.Router
 	markers            *txn.MarkerHandler
@@ -216,6 +216,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, o.Cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
+	// The inter-broker listener may be bound already; see earlyListener.
 	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
 	early := b.early.take()
 	options.Listeners[shared].Bound = early
@@ -280,11 +281,11 @@ func (b *Broker) awaitLogs(ctx context.Context) {
 func (b *Broker) reportTopicsToGroups(prev, next *meta.Image) {
 	var gone []string
 	next.EachChanged(prev, func(old, now *meta.Topic) {
-		if old != nil && (now == nil || now.ID != old.ID) {
-			gone = append(gone, old.Name)
-		}
-		if old == nil {
+		switch {
+		case old == nil:
 			b.groups.TopicsCreated()
+		case now == nil, now.ID != old.ID: // deleted, or deleted and created again
+			gone = append(gone, old.Name)
 		}
 	})
 	if len(gone) > 0 {
@@ -363,7 +364,8 @@ func (b *Broker) startLagMonitor() {
 	})
 }
 
-// inSyncHighWatermark is group.Options.HighWatermark. Any other replica may have records that an unclean election has given up.
+// inSyncHighWatermark returns the high watermark of this broker's replica, or 0 unless the replica is in sync in the partition's
+// current leader epoch. Any other replica may have records that an unclean election has given up.
 func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {
 	p, err := b.replicas.Lookup(t.Name, partition)
 	if err != nil || p.TopicID != t.ID || p.CheckFollowerRead(t.Partitions[partition].LeaderEpoch) != nil {

@@ -57,7 +57,8 @@ func (b *Broker) conditions() condition.List {
 	return l
 }
 
-// pendingDefinitions fails only the health checks. It is no part of unready, because the node's metadata and replicas are current.
+// pendingDefinitions returns a condition until the node's file of definitions is applied; see Options.Pending. It fails the
+// health checks, but unready leaves it out: the node's metadata and replicas are current, so clients may use the node.
 func (b *Broker) pendingDefinitions() condition.List {
 	if !b.pending() {
 		return nil

@@ -66,14 +66,17 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// Waiting before a connection is served would keep it among the handshakes of nodes.
+	// The listener counts as one that serves nodes, so that no quota delays a new connection. While it waited, the connection
+	// would count against the Transport's limit on the handshakes of nodes.
 	d := b.newDispatcher(image, func(*server.Listener) bool { return true })
 	d.Serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
 	d.Open()
 
 	// Admin requests are few, so this server gets a small part of what a broker's has.
 	o := b.serverOptions(b.config, 1, d)
-	o.Listeners, o.Loops, o.NodeAPIKey = nil, 1, 0
+	o.Listeners = nil // the Transport accepts the connections
+	o.Loops = 1
+	o.NodeAPIKey = 0
 	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
 	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8

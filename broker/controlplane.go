@@ -110,7 +110,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.dirs.PartitionCapacity
 		}
-		options.Quotas, options.MaxConfigBytes = b.quotas, b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
+		options.Quotas = b.quotas
+		options.MaxConfigBytes = b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
 		options.StallTimeout = o.Timeouts.Decision
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
@@ -176,8 +177,13 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 	return b.controller.Handle(c, req)
 }
 
-// watchMembership reports a failure when the node can no longer take part in its cluster. A standalone node serves its
-// open partitions even after its metadata log has failed, because nobody else can take them over.
+// servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed. A
+// standalone node does, because nobody else can take them over, unless its log has diverged or was superseded.
+func (b *Broker) servesWithoutMetadataLog() bool {
+	return b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil
+}
+
+// watchMembership reports a failure when the node can no longer take part in its cluster.
 func (b *Broker) watchMembership() {
 	quorumStopped := b.meta.Quorum().Done()
 	var replaced <-chan error
@@ -188,7 +194,7 @@ func (b *Broker) watchMembership() {
 		select {
 		case <-b.running.Done():
 		case <-quorumStopped:
-			if b.running.Err() != nil || b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil {
+			if b.running.Err() != nil || b.servesWithoutMetadataLog() {
 				quorumStopped = nil
 				continue
 			}

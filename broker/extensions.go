@@ -24,7 +24,8 @@ func Extensions() extension.Table {
 	return t
 }
 
-// collectHandlers panics unless each request has exactly one handler. An undeclared one would be served with the wrong right.
+// collectHandlers sets b.handlers. It panics unless the handlers match the requests of Extensions one to one, because a request
+// that is not declared there would be authorized with the wrong ACL.
 func (b *Broker) collectHandlers() {
 	answerStatus := func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 		return b.status.Answer(req, b.authorizer.Describable(c))

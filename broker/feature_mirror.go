@@ -18,7 +18,7 @@ import (
 	"millrace/net/server"
 )
 
-// mirrorFeature wires the copies of other clusters.
+// mirrorFeature wires mirrors, which copy topics and groups from other clusters.
 type mirrorFeature struct {
 	noSteps
 	b       *Broker

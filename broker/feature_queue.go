@@ -57,7 +57,8 @@ func (f *queueFeature) open(Options) error {
 	b.seams.appendChecks = append(b.seams.appendChecks, func(a data.Append) data.Rules { return f.delay.CheckAppend(a) })
 
 	f.filter = &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots}
-	b.seams.fetchFilter, b.seams.shareFilter, b.seams.renamedInDeadLetter = f.filter, f.filter, header.RenamedInDeadLetter
+	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
+	b.seams.renamedInDeadLetter = header.RenamedInDeadLetter
 
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
@@ -73,7 +74,8 @@ func (f *queueFeature) open(Options) error {
 	return nil
 }
 
-// wake passes on a change in a partition. The services that call it are created before f.consumed.
+// wake tells f.consumed that more records of a partition may be deletable. It is a method of the feature because the services
+// that call it are created before f.consumed.
 func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 
 func (f *queueFeature) connect(o Options) {

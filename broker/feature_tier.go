@@ -50,7 +50,8 @@ func (f *tierFeature) open(Options) (err error) {
 	}
 	b.seams.remoteLog = f.service
 	b.seams.logPolicies = append(b.seams.logPolicies, tier.LogPolicy)
-	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending } // a backup reads like a new replica
+	// A backup in progress reads the logs as a new replica does, so compaction must keep the tombstones until it ends.
+	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending }
 
 	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion

@@ -104,8 +104,8 @@ type declarations struct {
 	configRights     []access.ConfigRule
 	sideFilePrefixes []string // see logdirs.Dirs.Open
 
-	// discardRemote gives up what the remote store has of a partition whose log is cut at from. One feature offers it to the change
-	// handler of another.
+	// discardRemote returns the changes that discard a partition's records in the remote store, for a log that is truncated at
+	// from. Tiered storage sets it, and the change handler of mirrors calls it.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
 }
 
@@ -123,29 +123,30 @@ func (b *Broker) declared() declarations {
 
 // seams holds what the features give to the core in open. Each type is declared by the package that calls it.
 type seams struct {
-	// Check an append.
+	// Check an append: schema validation and queues.
 	appendChecks []data.AppendCheck
 
-	// Filter a read.
+	// Filter a read, and rename the queue headers of a dead letter: queues.
 	fetchFilter         data.Filter
 	shareFilter         share.Filter
 	renamedInDeadLetter func(key, value []byte) bool
 
-	// Read below the local start.
+	// Read below the start of the local log: tiered storage.
 	remoteLog replica.RemoteLog
 
 	// Hold back a deletion.
-	logPolicies     []replica.LogPolicy
-	holdsTombstones func() bool                  // see logdirs.Dirs.StartCleaner
-	progressStored  func(*replication.Partition) // see share.Options.Stored
-	raiseHold       func(ctx context.Context, p *replication.Partition, offset int64) error
+	logPolicies     []replica.LogPolicy          // queues, mirrors and tiered storage
+	holdsTombstones func() bool                  // backups; see logdirs.Dirs.StartCleaner
+	progressStored  func(*replication.Partition) // queues; see share.Options.Stored
+	// raiseHold serves delays; see data.Options.RaiseHold.
+	raiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 
 	// Answer a request; see also the steps calls and handlers.
-	countLag      func(context.Context, []counts.Question) []counts.Answer
-	serveTestLink func(net.Conn)
-	countShareLag func([]sharestate.Key) []int64
+	countLag      func(context.Context, []counts.Question) []counts.Answer // queues
+	serveTestLink func(net.Conn)                                           // the self-test
+	countShareLag func([]sharestate.Key) []int64                           // queues
 
-	// Tell the transaction coordinator when a topic was rewritten; see txn.Options.RewrittenMs.
+	// Tell the transaction coordinator when a failback last made a topic a mirror; see txn.Options.RewrittenMs.
 	rewrittenMs func(topic string) int64
 }
 
@@ -153,25 +154,27 @@ type seams struct {
 // The others read them from connect on, so the order of the features does not matter. Without its feature, a field
 // has the default of newOffers.
 type offers struct {
-	// admitDelayed returns an error if a topic may get no more copies of delayed records.
+	// admitDelayed returns an error if a mirror may copy no more delayed records into a topic. The queue feature sets it.
 	admitDelayed func(topic string) error
 
 	// deletionPaused and acknowledgedHeld report that a backup in progress needs records which a queue would delete.
 	deletionPaused   func(*replication.Partition) bool
 	acknowledgedHeld func() bool
-	// remoteTimeMs bounds the time of the first record from an offset on that only the remote log has. It is 0 or less if unknown.
+	// remoteTimeMs returns a bound on the time of the first record at or after offset, if only tiered storage has that record.
+	// It returns 0 or less if the time is unknown. Queues use it for the age of their backlog.
 	remoteTimeMs func(p *replication.Partition, offset int64) int64
 
 	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
 	decoders framing.Decoders
 
-	// hasNoContent reports whether a broker has appended a record only for its own use.
+	// hasNoContent reports whether a record holds no message, and only cancels or purges delayed ones. The queue feature sets it,
+	// and mirrors call it.
 	hasNoContent func(batch.Batch, *batch.Record) bool
 
 	// hasRegistry reports whether a broker of the cluster serves schemas.
 	hasRegistry func() bool
 
-	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one copies them.
+	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one mirrors them.
 	sourceSchemasEnd func(context.Context) (int64, error)
 }
 

@@ -83,7 +83,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address
 	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
-	o.Node, o.RecentLog = b.identity(), b.recentLog.Lines
+	o.Node = b.identity()
+	o.RecentLog = b.recentLog.Lines
 	o.MayAdminister = func(id gateway.Identity) bool { return callers.MayAdminister(id.Client()) }
 	o.WriteLogin = web.WriteLogin
 	o.Logins.Cluster = &login.Cluster{
@@ -175,7 +176,7 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
 // listenForGateways prepares the broker's end of the connections of all nodes' gateways. o holds the options of the Kafka
-// listeners, of which interBroker lends its address.
+// listeners. The new listener advertises the address of interBroker.
 func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listener) {
 	b.httpRouter.Listener.Store(gateway.NewListener(server.Options{
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,

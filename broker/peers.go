@@ -24,7 +24,8 @@ import (
 //
 // acceptPeer is called on the event loop.
 func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
-	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
+	client := r.Client()
+	version, hello := r.Header.APIVersion, bytes.Clone(r.Body)
 	nc, err := r.Detach()
 	if err != nil {
 		b.badRequests.RefusedPeer(client, err)
@@ -155,7 +156,9 @@ func (b *Broker) failCalls(broker int32, cause error) {
 // leaders, so the callers should not wait for the time limit.
 func (b *Broker) disconnectFenced(prev, next *meta.Image) {
 	for _, was := range prev.Brokers {
-		if now, ok := next.Broker(was.ID); was.Status != election.Fenced && (!ok || now.Status == election.Fenced) {
+		now, registered := next.Broker(was.ID)
+		fencedOrGone := !registered || now.Status == election.Fenced
+		if was.Status != election.Fenced && fencedOrGone {
 			b.failCalls(was.ID, errFenced)
 		}
 	}

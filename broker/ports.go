@@ -36,7 +36,8 @@ func (b *Broker) servePorts(o http.Options) error {
 	return nil
 }
 
-// portURL returns the address of a feature's port, or "". One on all interfaces gets the host that Kafka clients are told.
+// portURL returns the URL of a feature's port, such as the schema registry's, or "" if it is not open. If the port listens on
+// all interfaces, the URL has the host that is advertised to Kafka clients.
 func (b *Broker) portURL(name string) string {
 	p, open := b.ports[name]
 	if !open {

@@ -85,8 +85,8 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 	return o
 }
 
-// servers returns those that are running of the servers for Kafka clients, for HTTP callers and for the admin clients of
-// the controller listener.
+// servers returns the running servers. There are up to three: for Kafka clients, for the admin clients of the controller
+// listener, and for HTTP callers.
 func (b *Broker) servers() []*server.Server {
 	all := []*server.Server{b.server}
 	if c := b.controllerClients.Load(); c != nil {
@@ -98,8 +98,8 @@ func (b *Broker) servers() []*server.Server {
 	return slices.DeleteFunc(all, func(s *server.Server) bool { return s == nil })
 }
 
-// followQuotas applies the quotas of a new image. A change ends the current mutes, so that raising a quota helps at once.
-// Debts remain, and are paid at the new rates.
+// followQuotas applies the quotas of a new image. A change unmutes the throttled connections, so that raising a quota helps at
+// once. What a client has used beyond its quota still counts, at the new rate.
 func (b *Broker) followQuotas(_, next *meta.Image) {
 	if !b.quotas.Update(next) {
 		return

@@ -76,7 +76,8 @@ func (b *Broker) newShareService() *share.Service {
 	})
 }
 
-// recreateShareState is share.Options.Recreate.
+// recreateShareState asks the coordinator of share group id to replace the group's lost state for p, starting at the log start
+// offset. See share.Options.Recreate.
 func (b *Broker) recreateShareState(id string, p *replication.Partition, done func(error)) {
 	node, ok := b.groups.Find(id, b.config.Cluster.InterBrokerListener)
 	if !ok {

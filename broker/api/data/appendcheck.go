@@ -37,7 +37,8 @@ type Append struct {
 // Rules are what one check demands of one batch. Every field is optional, and most checks need only Record. The rules apply in the
 // order of the fields, on one goroutine at a time. Only Await may block.
 //
-// The producer gets the text of an error, with its ErrorCode. The log gets the result of its method Redacted, if it has one.
+// The producer gets the text of an error, with its ErrorCode. If the text may quote a record, give the error a method Redacted:
+// the server log then gets the result of that method.
 type Rules struct {
 	// Refusal refuses the batch without reading it.
 	Refusal error
@@ -50,8 +51,8 @@ type Rules struct {
 	Headers func(batch.Record) error
 	// Record gets the records in order, until it fails. The error for an invalid record wraps batch.ErrInvalidRecord.
 	Record func(batch.Record) error
-	// Await waits for what Record lacked if it returned ErrPending. Record then gets all records again. If Await fails, the
-	// producer is told to retry.
+	// Await is called after Record has returned ErrPending. It waits for the missing information, such as a schema from the
+	// registry. Record then gets all records again. If Await fails, the producer is told to retry.
 	Await func(context.Context) error
 	// Accept gets a valid batch as the log would store it, and may change its header or refuse it.
 	Accept func(b batch.Batch, nowMs int64) error

@@ -26,8 +26,8 @@ type producedTopic struct {
 	denied    error
 }
 
-// lookupAuthorized is lookup for a client that needs Write on the topic. Whether a denied name exists does not change the
-// result.
+// lookupAuthorized is lookup for a client that needs Write on the topic. A denied client gets the same error whether or not a
+// topic of that name exists.
 func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	if op.current.requested != requested {
 		t, ifUnknown := op.findTopic(requested)
@@ -56,7 +56,10 @@ func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
 // mayUseTransactionalID reports whether the request has a transactional ID that the client may write.
 func (op *produceOp) mayUseTransactionalID() bool {
 	id := op.req.TransactionalID
-	return id != nil && (op.s.opts.Guard == nil || op.s.opts.Guard.MayProduceInTransaction(op.r.Client(), id))
+	if id == nil {
+		return false
+	}
+	return op.s.opts.Guard == nil || op.s.opts.Guard.MayProduceInTransaction(op.r.Client(), id)
 }
 
 // topicName returns the name of a requested topic, or false for an unknown ID. It allocates only for an unknown name.

@@ -9,7 +9,7 @@ import (
 )
 
 // brokerWriteTimeout limits each wait of a batch: for its log to accept it, and for the high watermark to pass it. The
-// request has no timeout of its own. The broker that has made the batch sends it again.
+// request has no timeout of its own. After a timeout, the broker that has made the batch sends it again.
 const brokerWriteTimeout = 5 * time.Second
 
 // brokerWrite appends a batch that a broker has made, such as a marker or dead letters. It does not block. It gives up

@@ -53,15 +53,18 @@ func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *pro
 // smallBatchBytes is a size that the memory of any node allows.
 const smallBatchBytes = 2 << 20
 
-// checkSize refuses a batch that is too large for the memory of a broker, or whose records did not fit in their request.
+// checkSize refuses a batch that is too large for the memory of a broker. It also refuses a batch of which only the header is
+// left, because the server dropped its records from an oversized request (see wire.ProduceShortener).
 func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	dropped := op.r.Shortened != nil && len(b) == batch.HeaderSize
 	if !dropped && len(b) <= smallBatchBytes {
 		return nil
 	}
-	size, most := len(b), min(int(op.s.opts.Metadata.Image().MaxBatchBytes()), maxBytes(t.Config()))
+	size := len(b)
+	most := min(int(op.s.opts.Metadata.Image().MaxBatchBytes()), maxBytes(t.Config()))
 	if dropped {
-		size, most = b.Size(), min(most, op.r.Shortened.Limit-wire.ProduceOverheadBytes)
+		size = b.Size() // as the client sent it
+		most = min(most, op.r.Shortened.Limit-wire.ProduceOverheadBytes)
 	}
 	switch {
 	case size > most:

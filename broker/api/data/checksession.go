@@ -16,11 +16,11 @@ import (
 type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
-	ctx     context.Context // of ChargeTo
+	ctx     context.Context // set by ChargeTo
 	// unavailable is set once Rules.Await has failed. The other batches of the request then do not wait.
 	unavailable error
 
-	current Append  // of Begin
+	current Append  // the batch that was last passed to Begin
 	rules   []Rules // for current, indexed like checker.Checks
 }
 
@@ -66,7 +66,8 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 	}
 }
 
-// await prepares another attempt. It replaces the rules that never wait, because they may count records or depend on the time.
+// await prepares another attempt after ErrPending, by calling each Rules.Await. Rules without an Await are created anew, because
+// they may have counted records in the first attempt, or depend on the time.
 func (s *checkSession) await() error {
 	for i, r := range s.rules {
 		if r.Await == nil {

@@ -37,9 +37,11 @@ type BatchChecker struct {
 func (c *BatchChecker) fromClient(
 	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, rules []Rules,
 ) (batch.Batch, []batch.RecordError, error) {
-	slow := slices.ContainsFunc(rules, func(r Rules) bool { return r.Slow })
-	if slot == nil && (slow || needsSlot(cfg, records, rules)) {
-		return nil, nil, segment.ErrWouldBlock
+	if slot == nil { // the caller is an event loop
+		slow := slices.ContainsFunc(rules, func(r Rules) bool { return r.Slow })
+		if slow || needsSlot(cfg, records, rules) {
+			return nil, nil, segment.ErrWouldBlock
+		}
 	}
 	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
@@ -57,7 +59,8 @@ func (c *BatchChecker) fromClient(
 	return c.Conform(slot, cfg, b, rules)
 }
 
-// maxBytes returns the topic's limit for batch.Limits, where 0 would mean no limit. In Kafka it admits nothing.
+// maxBytes returns the topic's max.message.bytes, but at least 1. In Kafka a limit of 0 admits no batch, whereas batch.Limits
+// would take it for no limit.
 func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // Conform validates the records of a well-formed batch, applies the rules, and gives it the timestamp type and codec of the topic.
@@ -139,8 +142,8 @@ func both(first, second func(batch.Record) error) func(batch.Record) error {
 	}
 }
 
-// maxCompressionRatio is allowed beyond batch.UsualDecompressedBytes. Kafka has no limit, because it holds only one record
-// in memory at a time.
+// maxCompressionRatio limits the batches that decompress to more than batch.UsualDecompressedBytes. Kafka has no limit, because
+// it holds only one record in memory at a time.
 const maxCompressionRatio = 100
 
 // maxDecompressed returns the limit on the decompressed size of a batch of size bytes.

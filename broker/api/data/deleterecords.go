@@ -14,7 +14,7 @@ import (
 
 // DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
 // followers have done the same or the request's timeout has passed. A low watermark in the response is below the requested
-// offset if a hold keeps the records from there on.
+// offset if a hold prevents the deletion, as it does for delayed messages that are still waiting.
 func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -39,7 +39,7 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	defer context.AfterFunc(c.Context(), cancel)() // the followers go on without a client that waits
+	defer context.AfterFunc(c.Context(), cancel)() // stop waiting if the client leaves; the followers still delete
 	for rp, partition := range advanced {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
 		rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err)
@@ -63,7 +63,7 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 		err = kerr.RequestTimedOut
 	}
 	if err == nil && offset == -1 {
-		offset = p.HighWatermark() // before RaiseHold appends anything
+		offset = p.HighWatermark() // before RaiseHold appends copies of delayed messages
 	}
 	if err == nil && s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
 		err = s.opts.RaiseHold(ctx, p, offset)
@@ -84,10 +84,14 @@ func (s *Service) CheckDeletable(name string) error {
 		return kerr.InvalidTopicException
 	}
 	if t := s.opts.Replicas.Topic([]byte(name)); t != nil {
-		switch c := t.Config(); {
-		case c.ViewSource != "":
+		c := t.Config()
+		isView := c.ViewSource != ""
+		isMirror := c.CopiedBy != ""
+		onlyCompacted := c.Compact && !c.Delete
+		switch {
+		case isView:
 			return kerr.InvalidTopicException
-		case c.Compact && !c.Delete, c.CopiedBy != "":
+		case onlyCompacted, isMirror:
 			return kerr.PolicyViolation
 		}
 	}

@@ -28,10 +28,12 @@
 //
 // # Hidden records
 //
-// Fetch leaves out the records that a [Filter] hides (fetchvisible.go). It searches for the others
-// as a cold read. Fetch, ListOffsets and OffsetForLeaderEpoch answer for a view from the partitions of its source.
-// The same search leaves out the markers of promotions and restores, and empty batches. If only hidden records remain, the client
+// The queue feature hides records with a [Filter]: delayed messages, expired ones, and those that a view's filter excludes.
+// Fetch searches for the visible records in a cold read (fetchvisible.go). The same search leaves out empty batches, and the
+// markers that the promotion of a mirror and the restore of a backup have written. If only hidden records remain, the client
 // gets a batch that moves its position past them (fetchempty.go).
+//
+// Fetch, ListOffsets and OffsetForLeaderEpoch answer for a view from the partitions of its source.
 //
 // # Dead letters
 //

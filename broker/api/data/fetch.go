@@ -35,7 +35,7 @@ type fetchOp struct {
 	full     bool     // the response lists every partition, not only those that changed
 	deadline time.Time
 	budget   int64     // bytes taken from Service.fetchBudget
-	holder   fair.User // of budget, and of cold-read slots
+	holder   fair.User // the user to whom budget and cold-read slots are charged
 
 	*fetchSet // points to serving.partitions or to own
 	own       fetchSet
@@ -60,8 +60,8 @@ type progress struct {
 
 // collected summarizes one pass over the partitions of a fetch.
 type collected struct {
-	bytes      int  // in ranges
-	files      int  // in ranges
+	bytes      int  // the total size of fetchOp.ranges
+	files      int  // how many of those ranges are read from files
 	failed     bool // a partition has an error or refers the client to another replica, so the response is due
 	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
 	awaitsTier bool // a partition has records that are being loaded from the remote store, which will wake the fetch
@@ -80,7 +80,7 @@ type fetchEntry struct {
 	order     uint64 // an incremental fetch reads the lowest first
 	trigger   replication.Trigger
 	role      replicaRole // of the partition, when it was last read
-	hasRole   bool        // a different role ends the current fetch
+	hasRole   bool        // role is set, and a change of it ends the current fetch
 	active    bool        // in set.entries
 	changed   bool        // in set.changed; guarded by set.mu
 	forgotten bool
@@ -191,7 +191,8 @@ func (s *Service) beginLargeFetch(r *server.Request) {
 
 func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
-	op.s, op.r, op.budget, op.holder = s, r, budget, r.Conn.User()
+	op.s, op.r = s, r
+	op.budget, op.holder = budget, r.Conn.User()
 	if err := wire.Guard(op.decode); err != nil {
 		s.opts.BadRequests.Malformed(r, err)
 		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
@@ -209,7 +210,7 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 			if op.serving == nil {
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {
-				r.Enter(server.PhaseIdle) // they may be long polls
+				r.Enter(server.PhaseIdle) // the earlier fetches may be long polls
 			}
 			return // the fetch starts when the earlier fetches of its session are answered
 		}
@@ -217,8 +218,8 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op.begin(r.Arrived)
 }
 
-// decode also refuses more partitions than one user's share of the fetch budget stands for. That is more than a node with
-// this budget can have.
+// decode decodes the request. It refuses a large fetch that names more partitions than fit in one user's share of the fetch
+// budget. A node with this budget cannot have that many partitions.
 func (op *fetchOp) decode() error {
 	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
 	if most := int(op.s.fetchBudgetShare / partitionRequestBytes); err == nil && op.budget > 0 && op.requestedPartitions() > most {
@@ -251,14 +252,15 @@ func (s *Service) largeFetchMaxWaitMs() int32 {
 	return largeFetchMaxWaitMs
 }
 
-// releaseRequest gives back the frame, and the part of the fetch budget that was taken for padding. From here on the fetch
-// uses only its entries and the numbers in req.
+// releaseRequest gives back the frame, and the part of the fetch budget that the entries do not need, for example because the
+// request repeats partitions. From here on the fetch uses only its entries and the numbers in req.
 func (op *fetchOp) releaseRequest() {
 	switch {
 	case op.budget > 0:
 		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
 		op.s.fetchBudget.Release(op.holder, op.budget-needed)
-		op.budget, op.req.Topics, op.req.Forgotten, op.req.RackID = needed, nil, nil, nil
+		op.budget = needed
+		op.req.Topics, op.req.Forgotten, op.req.RackID = nil, nil, nil
 		op.own.byKey = nil
 		op.r.Hold(int(needed))
 	case op.session != nil: // the session cache bounds its entries
@@ -305,8 +307,8 @@ func (op *fetchOp) minBytes() int {
 	return min(int(op.req.MinBytes), op.maxBytes)
 }
 
-// tierWaitMs is how long a fetch waits for the remote store or for a verdict although it has asked for less, like Kafka's
-// remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
+// tierWaitMs is how long a fetch waits for tiered storage, or for a schema that a view's filter needs, although it has asked for
+// less. It is like Kafka's remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
 const tierWaitMs = 500
 
 // collect reads the active entries, from start on, into ranges. The only possible error is
@@ -325,8 +327,11 @@ func (op *fetchOp) collect(block bool) error {
 	}
 	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
 	// sent.
-	op.limited = op.limited || op.outOfFiles && op.bytes > 0
-	if op.bytes == 0 && (op.awaitsTier || op.scanned.awaitsVerdict) {
+	if op.outOfFiles && op.bytes > 0 {
+		op.limited = true
+	}
+	awaitsLoad := op.awaitsTier || op.scanned.awaitsVerdict
+	if op.bytes == 0 && awaitsLoad {
 		op.extendWait()
 	}
 	return nil
@@ -335,7 +340,8 @@ func (op *fetchOp) collect(block bool) error {
 // extendWait gives a fetch that has asked for less than tierWaitMs that much more time, unless its wait is over already.
 func (op *fetchOp) extendWait() {
 	if !op.waitExtended && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
-		op.deadline, op.waitExtended = op.deadline.Add(op.r.MaxWait(tierWaitMs*time.Millisecond)), true
+		op.deadline = op.deadline.Add(op.r.MaxWait(tierWaitMs * time.Millisecond))
+		op.waitExtended = true
 	}
 }
 
@@ -348,7 +354,9 @@ var (
 // read replaces the result of an entry. The only possible error is segment.ErrWouldBlock. Any other error is for the client, and
 // becomes the entry's error code.
 func (op *fetchOp) read(e *fetchEntry, block bool) error {
-	e.fetchResult, e.search.end, op.hiding.entry = emptyResult, endNotHidden, entryHiding{}
+	e.fetchResult = emptyResult
+	e.search.end = endNotHidden
+	op.hiding.entry = entryHiding{}
 	e.first = len(op.ranges)
 	err := op.readPartition(e, block)
 	if err == nil || err == segment.ErrWouldBlock {
@@ -392,8 +400,10 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err error) {
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
-	switch hasRoom := limit > 0 || first; {
-	case !hasRoom && (e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd):
+	hasRoom := limit > 0 || first // the first batch of a response may exceed the limits (KIP-74)
+	outOfRange := e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd
+	switch {
+	case !hasRoom && outOfRange:
 		err = segment.ErrOffsetOutOfRange
 	case !hasRoom:
 	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
@@ -460,8 +470,11 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	}
 	e.seenChanges = p.Changes()
 	role := roleOf(p)
-	op.roleChanged = op.roleChanged || e.hasRole && role != e.role
-	e.partition, e.role, e.hasRole = p, role, true
+	if e.hasRole && role != e.role {
+		op.roleChanged = true
+	}
+	e.partition = p
+	e.role, e.hasRole = role, true
 	switch {
 	case op.req.ReplicaID == debuggingReplica:
 		return p.CheckInspection(e.fetch.currentLeaderEpoch)
@@ -531,8 +544,10 @@ func (op *fetchOp) free() {
 	clear(op.parts)
 	clear(op.ranges)
 	op.ranges, op.parts = op.ranges[:0], op.parts[:0]
-	op.s, op.r, op.resp.B = nil, nil, nil
-	op.session, op.full = nil, false
+	op.s, op.r = nil, nil
+	op.resp.B = nil
+	op.session = nil
+	op.full = false
 	op.progress = progress{}
 	fetchOps.Put(op)
 }

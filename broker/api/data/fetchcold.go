@@ -69,7 +69,8 @@ func (op *fetchOp) readCold() {
 		})
 		return
 	}
-	if op.satisfied() || op.wasCold && op.bytes > 0 || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
+	hasDataFromRepeatedRead := op.wasCold && op.bytes > 0
+	if op.satisfied() || hasDataFromRepeatedRead || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
 		op.finish()
 		return
 	}
@@ -115,7 +116,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 		o.Mode = segment.ForVerifier
 	}
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
-	// The tests follow the read, so that they cover every batch that was read.
+	// The checks for batches to hide follow the read, so that they cover every batch that was read.
 	hides := false
 	if err == nil && !op.readsStored() {
 		hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
@@ -125,7 +126,8 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	}
 	if hides {
 		op.drop(e.first)
-		e.aborted, op.hiding.entry.rules = nil, op.s.opts.Filter.DefaultRules()
+		e.aborted = nil
+		op.hiding.entry.rules = op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
 	if err == nil && op.r.Meter != nil {

@@ -47,7 +47,8 @@ func countInMemory(ranges []segment.Range) (records, bytes int) {
 		if !b.IsControl() {
 			records += max(int(b.Count()), 0)
 		}
-		at, bytes = at+b.Size(), bytes+b.Size()
+		at += b.Size()
+		bytes += b.Size()
 	}
 	return records, bytes
 }

@@ -15,7 +15,8 @@ const hiddenEndWait = 100 * time.Millisecond
 // noteHiddenEnd notes that all records from the entry's offset on are hidden. A new fetch is then answered soon, because the
 // application may be waiting for its position to reach the end offset. A fetch that has already waited keeps its deadline.
 func (op *fetchOp) noteHiddenEnd(e *fetchEntry) {
-	e.search.end, op.scanned.endsHidden = endHidden, true
+	op.scanned.endsHidden = true
+	e.search.end = endHidden
 	if op.hiding.entry.endsInMarker {
 		e.search.end = endHiddenButForMarker
 	}
@@ -40,7 +41,8 @@ func (op *fetchOp) skipHiddenEnds() {
 			return
 		}
 		b.SetLeaderEpoch(e.partition.Log().EpochForOffset(end - 1))
-		e.first, e.n, e.bytes = len(op.ranges), 1, len(b)
+		e.first, e.n = len(op.ranges), 1
+		e.bytes = len(b)
 		op.ranges = append(op.ranges, segment.Range{Mem: b, Len: len(b), Ref: server.ReleaseFunc(func() {})})
 		op.bytes += e.bytes
 	}
@@ -50,10 +52,12 @@ func (op *fetchOp) skipHiddenEnds() {
 // clients without transactions deliver as a record, or an empty batch, which several clients mishandle (see batch.Skip). Compaction,
 // mirrors and restores store such batches. It also sets endsInMarker. The only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
-	ranges, plainFrom := op.ranges[e.first:], e.partition.Log().PlainFrom()
+	ranges := op.ranges[e.first:]
+	plainFrom := e.partition.Log().PlainFrom()
 	read := segment.BytesIn(ranges)
 	mayBeAllEmpty := read%batch.HeaderSize == 0
-	if read == 0 || e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty { // the usual case, which reads no header
+	knownPlain := e.fetch.fetchOffset >= plainFrom && !mayBeAllEmpty
+	if read == 0 || knownPlain { // the usual case, which reads no header
 		return false, nil
 	}
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {
@@ -65,5 +69,5 @@ func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ erro
 	if err == segment.ErrWouldBlock {
 		return false, err
 	}
-	return found, nil // the client meets a corrupt batch itself
+	return found, nil // a corrupt batch is left for the client to detect
 }

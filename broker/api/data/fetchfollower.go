@@ -34,9 +34,11 @@ func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	}
 }
 
-// checkLeaderOffset sends a client that is ahead of this log to look for a successor, if there may be one.
+// checkLeaderOffset handles a client whose offset or epoch is ahead of the leader's log. If another broker may have taken over
+// the leadership, it returns ErrNotLeader, so that the client looks for the new leader instead of resetting its position.
 func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
-	if e.role.role == replication.Follower || e.fetch.fetchOffset <= offsets.LogEnd && e.fetch.lastFetchedEpoch <= e.role.epoch {
+	clientIsAhead := e.fetch.fetchOffset > offsets.LogEnd || e.fetch.lastFetchedEpoch > e.role.epoch
+	if e.role.role == replication.Follower || !clientIsAhead {
 		return nil
 	}
 	return e.partition.CheckLogEnd()
@@ -50,11 +52,14 @@ type nearbyReplicas struct {
 	maybeReferred bool
 }
 
-// findNearbyBrokers sets op.nearby. A broker that is not current sends no client away: its followers may have lost the
-// controller too, and would then send the client back.
+// findNearbyBrokers sets op.nearby. A broker whose metadata may be out of date refers no client to a follower: its followers
+// may have lost the controller too, and would then send the client back.
 func (op *fetchOp) findNearbyBrokers() {
-	n, im, rack := &op.nearby, op.s.opts.Metadata.Image(), op.req.RackID
-	n.brokers, n.maybeReferred = n.brokers[:0], false
+	im := op.s.opts.Metadata.Image()
+	rack := op.req.RackID
+	n := &op.nearby
+	n.brokers = n.brokers[:0]
+	n.maybeReferred = false
 	if len(rack) == 0 || op.req.ReplicaID == debuggingReplica {
 		return
 	}
@@ -113,9 +118,11 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 // error from a follower, franz-go and KafkaJS ask the same follower again, and Sarama takes OFFSET_OUT_OF_RANGE for final.
 // Every client that was sent to a follower obeys a preferred read replica. Other clients need the error to refresh their metadata.
 func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
-	// After an error in a read, the leader would send the client here again.
-	replicaRefuses := e.partition == nil && (e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.KafkaStorageError.Code)
-	if !op.nearby.maybeReferred || !replicaRefuses && e.err != kerr.OffsetOutOfRange.Code {
+	unavailable := e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.KafkaStorageError.Code
+	// An error from reading the log does not count, because the leader would send the client here again.
+	replicaRefuses := unavailable && e.partition == nil
+	leaderMayHelp := replicaRefuses || e.err == kerr.OffsetOutOfRange.Code
+	if !op.nearby.maybeReferred || !leaderMayHelp {
 		return -1
 	}
 	im := op.s.opts.Metadata.Image()
@@ -130,7 +137,8 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	return p.Leader
 }
 
-// readsStored reports whether the client gets the batches as they are stored, with the records that the Filter hides.
+// readsStored reports whether the client is a mirror or a tool that compares replicas. These get the batches as they are
+// stored, including the records that the Filter hides.
 func (op *fetchOp) readsStored() bool {
 	return op.req.ReplicaID == debuggingReplica || op.req.ReplicaID == wire.MirrorReplica
 }

@@ -41,7 +41,8 @@ func (op *fetchOp) chooseStart() {
 		return
 	}
 	p := v.(resumePoint)
-	if !slices.ContainsFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset }) {
+	asksAgain := slices.ContainsFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset })
+	if !asksAgain {
 		op.start = max(slices.IndexFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.leftOut }), 0)
 	}
 }

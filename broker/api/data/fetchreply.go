@@ -79,7 +79,8 @@ func (op *fetchOp) finish() {
 func (op *fetchOp) omitUnchanged() {
 	op.rotateSession()
 	for _, e := range op.entries {
-		e.omitted, e.sent = !op.full && !e.mustReport(), e.state()
+		e.omitted = !op.full && !e.mustReport()
+		e.sent = e.state()
 	}
 }
 

@@ -43,7 +43,7 @@ func (op *fetchOp) openSession() int16 {
 	}
 	op.fetchSet = &x.partitions
 	op.eachRequested(op.request)
-	size := op.sessionSize(x) // the map and the lists keep the room of the entries that are forgotten next
+	size := op.sessionSize(x) // measured first, because forgetting entries does not shrink the map and the lists
 	op.eachForgotten(op.forget)
 	op.takeChanged()
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
@@ -68,7 +68,8 @@ func (op *fetchOp) beginFull() {
 	if op.req.SessionID != 0 {
 		op.s.sessions.close(op.sessionOwner(), op.req.SessionID)
 	}
-	op.full, op.fetchSet = true, &op.own
+	op.full = true
+	op.fetchSet = &op.own
 	if op.req.SessionEpoch == initialEpoch && !op.hasOverlongName() { // even without partitions, as in Kafka
 		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.opts.Now())
 	}
@@ -119,7 +120,9 @@ func (op *fetchOp) refresh() {
 		conn: op.r.Conn.ID(), version: op.r.Header.APIVersion, replicaID: op.req.ReplicaID, isolation: op.req.Isolation,
 	}
 	if now != x.conditions || !slices.Equal(roles, x.roles) || !slices.Equal(op.nearby.brokers, x.nearby) {
-		x.conditions, x.roles, x.nearby = now, roles, append(x.nearby[:0], op.nearby.brokers...)
+		x.conditions = now
+		x.roles = roles
+		x.nearby = append(x.nearby[:0], op.nearby.brokers...)
 		for _, e := range op.byKey {
 			op.activate(e)
 		}

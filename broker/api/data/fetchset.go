@@ -33,7 +33,8 @@ func (s *fetchSet) request(k partitionKey, p *wire.FetchPartition) {
 		if e == nil {
 			e = new(fetchEntry)
 		}
-		e.set, e.key, e.sent = s, k, sentState{highWatermark: -1, logStart: -1}
+		e.set, e.key = s, k
+		e.sent = sentState{highWatermark: -1, logStart: -1}
 		s.byKey[k] = e
 		s.moveToBack(e)
 	}
@@ -52,7 +53,8 @@ func (s *fetchSet) forget(k partitionKey) {
 
 func (s *fetchSet) activate(e *fetchEntry) {
 	if !e.active {
-		e.active, s.entries = true, append(s.entries, e)
+		e.active = true
+		s.entries = append(s.entries, e)
 	}
 }
 
@@ -70,9 +72,10 @@ func (e *fetchEntry) Triggered() replication.Watcher {
 	if e.changed {
 		return nil
 	}
-	e.changed, s.changed = true, append(s.changed, e)
+	e.changed = true
+	s.changed = append(s.changed, e)
 	if len(s.changed) > 1 {
-		return nil // the first has woken the fetch
+		return nil // the first changed entry has woken the fetch
 	}
 	return s.parked
 }

@@ -25,10 +25,10 @@ const (
 	maxFetchScanBytes = 256 << 20
 )
 
-// hiding is the state of a fetch that concerns topics with hidden records.
+// hiding is the state of a fetch that concerns topics with hidden records, such as views and queues with delays or expiry.
 type hiding struct {
 	entry     entryHiding
-	passes    int // that ended before they had found a record or the end
+	passes    int // the number of passes that stopped scanning before they had found a record or the end of the log
 	hasParked bool
 	bytes     int                 // scanned in those passes
 	session   *readfilter.Session // nil until the first scan
@@ -44,7 +44,7 @@ type entryHiding struct {
 // search is how far one fetch has come in looking for the visible records of a partition. It is zero if nothing is hidden.
 type search struct {
 	skippedBy int64              // how far the fetch offset was raised to reach the log start offset
-	awaited   readfilter.Awaited // the answer without which the first visible record cannot be found, or nil
+	awaited   readfilter.Awaited // the look-up of a schema that a view's filter needs for the next record, or nil
 	scanned   bool               // some pass of the fetch has scanned the partition
 	end       hiddenEnd          // as of the last read
 }
@@ -63,7 +63,7 @@ type scanned struct {
 	bytes         int
 	unfinished    bool // a partition has offsets that were not examined
 	endsHidden    bool // an entry's end is hidden
-	awaitsVerdict bool // an entry's search awaits an answer
+	awaitsVerdict bool // an entry's search waits for a schema; see search.awaited
 }
 
 // lookupHiding is lookup for a topic that the Filter applies to.
@@ -72,14 +72,17 @@ func (op *fetchOp) lookupHiding(named *replica.Topic, index int32) (*replication
 	if stored == nil {
 		return nil, replica.ErrUnknownPartition
 	}
-	if stored != named || !op.readsStored() { // the readers of one topic may have no right to read all of another
+	// A view is filtered even for mirrors and tools, because its readers may have no right to read all of its source.
+	isView := stored != named
+	if isView || !op.readsStored() {
 		op.hiding.entry.rules, op.hiding.entry.skipsDeleted = op.s.opts.Filter.FetchRules(named.Config(), stored.Config())
 	}
 	return stored.Lookup(index)
 }
 
-// skipDeleted continues a fetch at the log start offset, as after a gap that compaction has left. Given
-// OFFSET_OUT_OF_RANGE, most clients would go to the end of the log and commit there, which deletes the records between.
+// skipDeleted serves queues that delete consumed records (retention.consumed.groups). A fetch below the log start offset
+// continues at that offset, as after a gap that compaction has left. Given OFFSET_OUT_OF_RANGE, most clients would go to the
+// end of the log and commit there, and the queue would then delete the records that they have skipped.
 func (op *fetchOp) skipDeleted(e *fetchEntry) {
 	h := &op.hiding.entry
 	if h.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
@@ -135,12 +138,14 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		Room:         func() int { return op.s.copies.Room(conn) },
 		Hold:         func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },
 	})
-	op.ranges, e.search.scanned = ranges, true
+	op.ranges = ranges
+	e.search.scanned = true
 	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
 	switch found := len(ranges) > e.first; {
 	case err != nil:
 	case result.Awaited != nil && !found:
-		e.search.awaited, op.scanned.awaitsVerdict = result.Awaited, true
+		e.search.awaited = result.Awaited
+		op.scanned.awaitsVerdict = true
 	case result.Next < end:
 		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
 		op.limited = op.limited || found
@@ -150,7 +155,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	return err
 }
 
-// watchAwaited wakes a parked fetch when the first answer that it awaits has come. The fetch then parks again for the next one.
+// watchAwaited wakes a parked fetch when the first schema look-up that it awaits has ended. The fetch then parks again for the next one.
 func (w *fetchWait) watchAwaited(entries []*fetchEntry) {
 	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.search.awaited != nil })
 	if i < 0 {

@@ -17,7 +17,7 @@ type fetchWait struct {
 	posted      atomic.Bool
 	timer       *time.Timer
 	cancelClose func()
-	cancelAwait func() // nil unless the fetch awaits a verdict
+	cancelAwait func() // nil unless the fetch waits for a schema; see watchAwaited
 }
 
 // Advanced implements replication.Watcher.
@@ -47,7 +47,8 @@ func (op *fetchOp) park() bool {
 	op.release()
 	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left)
 	w := &fetchWait{conn: op.r.Conn, op: op}
-	op.wait, op.hiding.hasParked = w, true
+	op.wait = w
+	op.hiding.hasParked = true
 	op.watchAll()
 	if op.scanned.awaitsVerdict {
 		w.watchAwaited(op.entries)
@@ -128,7 +129,8 @@ func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
 		return true
 	}
 	defer op.release()
-	op.files, op.limited, op.outOfFiles = 0, false, false
+	op.files, op.outOfFiles = 0, false
+	op.limited = false
 	for _, e := range changed {
 		op.bytes -= e.bytes
 		err := op.read(e, false)

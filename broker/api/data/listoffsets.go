@@ -87,7 +87,8 @@ const tierSearchWait = 5 * time.Second
 
 var tierSearchBackoff = wait.Backoff{First: time.Millisecond, Max: 25 * time.Millisecond}
 
-// answerOffset sets the result of one partition. It reports whether that is only a timeout for now, because records are being loaded.
+// answerOffset sets the result of one partition. If the records are still being loaded from tiered storage, it sets
+// REQUEST_TIMED_OUT and returns true, and the caller may try again.
 func (s *Service) answerOffset(
 	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) (awaitsTier bool) {
@@ -105,7 +106,9 @@ func (s *Service) listOffset(
 	if err != nil {
 		return err
 	}
-	if since, special := specialTimestampVersions[q.Timestamp]; q.Timestamp < 0 && (!special || req.Version < since) {
+	since, special := specialTimestampVersions[q.Timestamp]
+	supportedSpecial := special && req.Version >= since
+	if q.Timestamp < 0 && !supportedSpecial {
 		return kerr.UnsupportedVersion
 	}
 	// The operator compares the logs before an unclean election. The epoch is that of the last record, as in the election.
@@ -159,7 +162,8 @@ func (s *Service) listOffset(
 
 // tieredOffset returns the last offset that the remote store has, or the first that waits for its upload.
 func tieredOffset(p *replication.Partition, which int64) segment.TimestampOffset {
-	found, t, o := noOffset, p.Tier(), p.Offsets()
+	found := noOffset
+	t, o := p.Tier(), p.Offsets()
 	switch uploaded := t != nil && t.Serves && t.Start < t.End; {
 	case uploaded && which == latestTieredTimestamp:
 		found.Offset, found.LeaderEpoch = t.End-1, int32(t.LastEpoch)

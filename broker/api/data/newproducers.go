@@ -22,8 +22,8 @@ const (
 // log makes room by evicting its least recently active producer. Any goroutine may call it.
 type producerAllowance struct {
 	mu    sync.Mutex
-	added fair.Limit // since start
-	start time.Time
+	added fair.Limit // the producers added in the current period
+	start time.Time  // when that period began
 }
 
 // take reports whether u may add one more producer.

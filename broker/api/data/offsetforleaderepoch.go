@@ -13,7 +13,7 @@ import (
 // OffsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
 func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	deadline := time.Now().Add(tierWaitMs * time.Millisecond) // afterwards the answers of the local logs must do
+	deadline := time.Now().Add(tierWaitMs * time.Millisecond) // afterwards, tiered storage is no longer asked for old epochs
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic

@@ -146,9 +146,12 @@ func (op *produceOp) begin() {
 	if cap(op.results) < n {
 		op.results = make([]produceResult, n)
 	}
-	op.results, op.appended, op.explained = op.results[:n], 0, 0
+	op.results = op.results[:n]
+	op.appended, op.explained = 0, 0
 	op.pending.Store(1)
-	if op.refusal = op.checkTransactional(); op.refusal == nil && (op.req.Acks < -1 || op.req.Acks > 1) {
+	op.refusal = op.checkTransactional()
+	invalidAcks := op.req.Acks < -1 || op.req.Acks > 1
+	if op.refusal == nil && invalidAcks {
 		op.refusal = kerr.InvalidRequiredAcks
 	}
 }
@@ -229,7 +232,8 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		op.s.produced.rejected.add(res.err, res.cause)
 		op.logRejected(t, requested, in.Index, res)
 	}
-	if p != nil && (res.err == kerr.NotLeaderForPartition.Code || res.err == kerr.NotEnoughReplicas.Code) {
+	mayAcceptSoon := res.err == kerr.NotLeaderForPartition.Code || res.err == kerr.NotEnoughReplicas.Code
+	if p != nil && mayAcceptSoon {
 		expectFirstBatch(p, in.Records)
 	}
 	return true
@@ -263,7 +267,9 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.opts.Replicas.Applied() != im:
 		err = replica.ErrOpening
 	}
-	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && hasStoppedLeading(p) {
+	ledElsewhere := err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID
+	resigned := err == nil && hasStoppedLeading(p)
+	if ledElsewhere || resigned {
 		err = replication.ErrNotLeader // without the cost of waiting, or of validating the batch
 	}
 	return t, p, err
@@ -297,7 +303,8 @@ func (op *produceOp) acks() replication.Acks {
 // checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
 func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
 	defer op.checker.Release()
-	res, b := &op.results[slot], op.checked.of(slot)
+	res := &op.results[slot]
+	b := op.checked.of(slot)
 	if b == nil {
 		var err error
 		if b, err = op.check(t, in, res); err == segment.ErrWouldBlock {
@@ -321,7 +328,8 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 		res.refuse(p, err)
 		return true
 	}
-	res.partition, res.baseOffset, res.logStart = p, info.BaseOffset, info.LogStartOffset
+	res.partition = p
+	res.baseOffset, res.logStart = info.BaseOffset, info.LogStartOffset
 	if info.Duplicate {
 		res.appendTimeMs = info.AppendTimeMs
 		return true
@@ -345,11 +353,12 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
 }
 
-// checkWritable begins the checks of a batch. It refuses writes to copies of other topics, and to internal topics. Kafka exempts
+// checkWritable begins the checks of a batch. It refuses writes to mirrored topics and to internal topics. Kafka exempts
 // the client ID __admin_client, which any client can claim.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
 	cfg := t.Config()
-	// The log would refuse too, but only after the verification of a transaction, which would meet the source's producers.
+	// A mirror's log would refuse the batch too. But a transaction is verified before that, and its producer would be compared
+	// with the producers that were copied from the source cluster.
 	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}
@@ -361,7 +370,8 @@ func (op *produceOp) checkWritable(t *replica.Topic) error {
 	return op.checker.Begin(Append{Topic: t.Name(), Config: cfg, Arrived: op.r.Arrived})
 }
 
-// maxShortReplyPartitions is the size of the largest response that need not take turns with the tasks of other users.
+// maxShortReplyPartitions is the most partitions that a response may have to count as a short task of the event loop. Larger
+// responses take turns with the tasks of other users.
 const maxShortReplyPartitions = 16
 
 // Appended implements replication.Acker. Its caller is usually the writer of a log dir or the reader of a replication
@@ -386,7 +396,8 @@ func (op *produceOp) Run() { op.finish() }
 // Stored implements replication.StoreObserver.
 func (op *produceOp) Stored(slot int) { op.results[slot].storedAt = time.Since(op.r.Arrived) }
 
-// splitWait divides the wait for acknowledgements at the time when the last batch was stored here.
+// splitWait divides the wait for acknowledgements into the request's disk phase and its replication phase. The latter begins
+// when this broker has stored the last batch.
 func (op *produceOp) splitWait() {
 	var last time.Duration
 	for i := range op.results {
@@ -418,7 +429,8 @@ func (op *produceOp) finish() {
 	for i := range op.results {
 		res := &op.results[i]
 		// With acks=0 a slow acknowledgement is not an error: the batch is in the log, and nothing more was promised.
-		if err := res.ackErr; err != nil && (op.req.Acks != 0 || err != replication.ErrAckTimeout) {
+		harmlessTimeout := op.req.Acks == 0 && res.ackErr == replication.ErrAckTimeout
+		if err := res.ackErr; err != nil && !harmlessTimeout {
 			*res = produceResult{err: ErrorCode(err), baseOffset: -1, appendTimeMs: -1, logStart: -1, message: err.Error()}
 		}
 		r.CountError(res.err)
@@ -441,8 +453,12 @@ func (op *produceOp) finish() {
 func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]
-	op.r, op.checked, op.timedOutDir = nil, checkedBatch{}, nil
-	op.refusal, op.verifications, op.current = nil, nil, producedTopic{}
+	op.r = nil
+	op.checked = checkedBatch{}
+	op.current = producedTopic{}
+	op.refusal = nil
+	op.verifications = nil
+	op.timedOutDir = nil
 	op.checker.Reset()
 	op.s.produceOps.Put(op)
 }

@@ -41,6 +41,11 @@ func (op *produceOp) deadline() time.Time {
 // memoryContended reports whether the memory of waiting requests is needed by requests for other log dirs.
 func (op *produceOp) memoryContended() bool { return op.s.opts.LogDirs > 1 && op.r.Conn.InputShort() }
 
+// mayTimeOut reports whether there is a reason to end the request's waits: its deadline has passed, or others need its memory.
+func (op *produceOp) mayTimeOut(now time.Time) bool {
+	return now.After(op.deadline()) || op.memoryContended()
+}
+
 // shouldShed reports whether a wait for dir must end before the deadline.
 func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() && op.memoryContended() }
 
@@ -53,7 +58,7 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 		if err != replica.ErrOpening {
 			return t, p, err
 		}
-		if time.Since(op.r.Arrived) > minWait && (time.Now().After(op.deadline()) || op.memoryContended()) {
+		if time.Since(op.r.Arrived) > minWait && op.mayTimeOut(time.Now()) {
 			return t, nil, kerr.RequestTimedOut
 		}
 		wait.Sleep(changed, checkInterval)
@@ -83,10 +88,11 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 // waiting since began, has timed out.
 func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Time) bool {
 	for {
-		dir, left := p.Log().Dir(), time.Until(op.deadline())
+		dir := p.Log().Dir()
+		left := time.Until(op.deadline())
 		switch {
 		case hasStoppedLeading(p):
-			return true // the next attempt says so
+			return true // the next attempt fails with ErrNotLeader
 		case op.shouldShed(dir):
 			return false
 		case errors.Is(err, segment.ErrBusy):
@@ -100,7 +106,8 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 		if left <= 0 {
 			return false
 		}
-		step, start := min(left, checkInterval), time.Now()
+		step := min(left, checkInterval)
+		start := time.Now()
 		if p.Await(err, step) {
 			return true
 		}
@@ -135,7 +142,7 @@ type ackWait struct {
 	list *ackWaitList // nil unless listed; written only by add and remove, which produceOp.pending orders
 
 	// Guarded by the list's lock.
-	firstSeen time.Time // by scan; stands in for the start of the wait
+	firstSeen time.Time // when scan first saw the op, which approximates the start of the wait
 }
 
 // add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of pending.
@@ -177,7 +184,9 @@ func (w *ackWaits) scan() {
 			if p == nil {
 				continue
 			}
-			if dir := p.Log().Dir(); expired && (due.waited >= minWait || dir.Stalled()) || op.shouldShed(dir) {
+			dir := p.Log().Dir()
+			overdue := expired && due.waitedEnoughFor(dir)
+			if overdue || op.shouldShed(dir) {
 				p.TimeOutAck(op, slot)
 			}
 		}
@@ -190,6 +199,9 @@ type dueOp struct {
 	waited time.Duration
 }
 
+// waitedEnoughFor reports whether the op has had its minWait, which a stalled log dir does not get.
+func (d dueOp) waitedEnoughFor(dir *segment.Dir) bool { return d.waited >= minWait || dir.Stalled() }
+
 // collect returns the ops that may have to be timed out, with a count of pending held for each. Those of one connection
 // are oldest first.
 func (w *ackWaits) collect(now time.Time) (due []dueOp) {
@@ -201,7 +213,7 @@ func (w *ackWaits) collect(now time.Time) (due []dueOp) {
 			if op.ackWait.firstSeen.IsZero() {
 				op.ackWait.firstSeen = now
 			}
-			if (now.After(op.deadline()) || op.memoryContended()) && op.retain() {
+			if op.mayTimeOut(now) && op.retain() {
 				due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
 			}
 			w.schedule()

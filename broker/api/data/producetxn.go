@@ -179,7 +179,8 @@ func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) 
 // verificationError translates the coordinator's code into an error that the producer's version of Produce handles
 // correctly, and sets the message of the result.
 func (op *produceOp) verificationError(code int16, res *produceResult) error {
-	err, version := kerr.ErrorForCode(code), op.r.Header.APIVersion
+	err := kerr.ErrorForCode(code)
+	version := op.r.Header.APIVersion
 	switch {
 	case err == kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch

@@ -46,7 +46,8 @@ type rejectionCounts [len(rejectionReasons)]atomic.Int64
 // add counts a batch that was refused with an error code. cause may be nil.
 func (c *rejectionCounts) add(code int16, cause error) {
 	i := slices.IndexFunc(rejectionReasons[:], func(r rejectionReason) bool {
-		return r.cause != nil && errors.Is(cause, r.cause) || slices.ContainsFunc(r.codes, func(e *kerr.Error) bool { return e.Code == code })
+		hasCause := r.cause != nil && errors.Is(cause, r.cause)
+		return hasCause || slices.ContainsFunc(r.codes, func(e *kerr.Error) bool { return e.Code == code })
 	})
 	if i < 0 {
 		i = len(c) - 1

@@ -66,7 +66,8 @@ type Options struct {
 	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
 	// done within a time limit, with a code for each partition.
 	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
-	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
+	// RaiseHold, if not nil, serves DeleteRecords on queues with delays. A hold keeps the messages that are still waiting from
+	// being deleted, and RaiseHold moves it as far towards offset as it can without losing one. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
 	Slots  *decompress.Slots

@@ -25,8 +25,8 @@ type partitionKey struct {
 
 // sessionOwner is the client that has opened a session.
 type sessionOwner struct {
-	principal string    // no other may use the session
-	user      fair.User // whose share it uses
+	principal string    // no other principal may use the session
+	user      fair.User // the session counts against this user's share of the cache
 }
 
 // session is one fetch session. Only one fetch uses it at a time, however many the client sends on however many connections.

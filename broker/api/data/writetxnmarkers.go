@@ -14,7 +14,8 @@ import (
 // An administrator aborts a transaction with the same request as a coordinator.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
 	p, err := s.opts.Replicas.Lookup(topic, partition)
-	if err == nil && (m.ProducerID < 0 || m.ProducerEpoch < 0) {
+	invalidProducer := m.ProducerID < 0 || m.ProducerEpoch < 0
+	if err == nil && invalidProducer {
 		err = kerr.InvalidProducerEpoch
 	}
 	if err != nil {
