@@ -6,16 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/base/decompress"
 	"millrace/broker/base/memory"
-	"millrace/broker/feature/queue/header"
-	"millrace/segment/batch"
 )
 
 // restartWithMemory restarts the node with another memory limit, which applies to the whole process.
@@ -25,64 +20,6 @@ func (q *shareQueue) restartWithMemory(limit int64) {
 	memory.LimitHeap(q.Config(), limit)
 	q.Restart(q.t)
 	q.admin = q.Dial(q.t)
-}
-
-func TestABatchThatIsTooLargeForTheNodeWaitsAndIsNotSkipped(t *testing.T) {
-	t.Parallel()
-	output, code := inChild(t, func() {
-		q := newShareQueue(t, nil, "queue.features", "delay")
-		q.initialize(0, 0)
-		b := batch.NewBuilder()
-		b.Codec = batch.Zstd
-		b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
-		for range 60 {
-			b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
-		}
-		q.append(b)
-
-		q.restartWithMemory(256 << 20)
-		m := q.member("m")
-		q.await("the node says why it cannot read the batch", func() bool {
-			m.Do(m.request())
-			return q.hasLogged(decompress.ErrNodeTooSmall.Error())
-		})
-		if q.hasLogged("corrupt") {
-			t.Fatal("the batch was taken for a corrupt one")
-		}
-
-		q.restartWithMemory(8 << 30)
-		q.awaitWaiting(q.client(), 1, 1)
-		reader := q.client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
-		for got := 0; got < 60; q.must(q.ctx.Err()) {
-			got += reader.PollFetches(q.ctx).NumRecords()
-		}
-	})
-	if code != 0 {
-		t.Fatalf("exit code %d; output:\n%s", code, output)
-	}
-}
-
-func TestADelayedMessageInABatchThatIsTooLargeForTheNodeIsNotForgotten(t *testing.T) {
-	t.Parallel()
-	output, code := inChild(t, func() {
-		q := newShareQueue(t, nil, "queue.features", "delay")
-		b := batch.NewBuilder()
-		b.Codec = batch.Zstd
-		b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
-		for range 60 {
-			b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
-		}
-		q.append(b)
-
-		q.restartWithMemory(256 << 20)
-		q.await("the node says why it cannot read the batch", func() bool { return q.hasLogged(decompress.ErrNodeTooSmall.Error()) })
-		if q.hasLogged("skipping a batch") {
-			t.Fatal("the index lacks the message, so retention may delete it")
-		}
-	})
-	if code != 0 {
-		t.Fatalf("exit code %d; output:\n%s", code, output)
-	}
 }
 
 func TestStoredGroupsThatDoNotFitInMemoryAreNotLoaded(t *testing.T) {

@@ -89,14 +89,20 @@ func TestSiblingFoldersFormNoCycle(t *testing.T) {
 	}
 }
 
+// testsWiringOf reports whether a file is a test that is named for the feature, and so is deleted with the feature's wiring.
+// For example, feature_queue_schema_test.go may import the features queue and schema.
+func testsWiringOf(feature, file string) bool {
+	isWiringTest, _ := path.Match("feature_*_test.go", file)
+	return isWiringTest && strings.Contains(file, "_"+feature+"_")
+}
+
 // This also keeps the features from importing each other. TestNoFolderImportsOneAboveIt covers the folders below the broker.
 func TestOnlyItsWiringImportsAFeature(t *testing.T) {
 	for _, i := range brokerImports(t) {
 		rest, isFeature := strings.CutPrefix(i.imported, "feature/")
 		name, _, _ := strings.Cut(rest, "/")
 		own := strings.HasPrefix(i.file, "feature/"+name+"/") || i.file == "feature_"+name+".go"
-		testsNode := i.inTest() && path.Dir(i.file) == "."
-		if isFeature && !own && !testsNode {
+		if isFeature && !own && !testsWiringOf(name, i.file) {
 			t.Errorf("%s imports %s; declare what it needs, and connect that in feature_%s.go", i.file, i.imported, name)
 		}
 	}

@@ -1,6 +1,6 @@
 //go:build long
 
-package broker_test
+package queue
 
 import (
 	"errors"
@@ -8,14 +8,45 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/brokertest"
-	"millrace/broker/feature/queue/header"
-	"millrace/segment/batch"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/brokertest"
+	"millrace/broker/feature/queue/header"
+	"millrace/segment/batch"
 )
+
+// oneRecordBatch returns a batch with one record. shape, if not nil, may change the batch or add records.
+func oneRecordBatch(t *testing.T, shape func(*batch.Builder)) []byte {
+	t.Helper()
+	b := batch.NewBuilder()
+	b.Add(time.Now().UnixMilli(), []byte("k0"), []byte("v"))
+	if shape != nil {
+		shape(b)
+	}
+	return buildBatch(t, b)
+}
+
+func buildBatch(t *testing.T, b *batch.Builder) []byte {
+	t.Helper()
+	out, err := b.Build(nil)
+	if err != nil {
+		t.Fatalf("build batch: %v", err)
+	}
+	return out
+}
+
+// batchRequest returns a request that appends the batch, unchanged, to partition 0.
+func batchRequest(topic string, records []byte) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
+	}}}
+}
+
+func produceBatch(c *brokertest.Conn, topic string, records []byte) kmsg.ProduceResponseTopicPartition {
+	return c.Do(batchRequest(topic, records)).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+}
 
 func TestABatchWithABadQueueHeaderIsRefusedWithEveryCodec(t *testing.T) {
 	n := brokertest.Start(t, nil)
@@ -23,24 +54,24 @@ func TestABatchWithABadQueueHeaderIsRefusedWithEveryCodec(t *testing.T) {
 	c.CreateTopic("jobs", 1, "queue.features", "delay,priority", "queue.delay.max.ms", "1000")
 	c.CreateTopic("plain", 1)
 	for codec := batch.None; codec <= batch.Zstd; codec++ {
-		bad := records(t, 1, func(b *batch.Builder) {
+		bad := oneRecordBatch(t, func(b *batch.Builder) {
 			b.Codec = codec
 			b.Add(time.Now().UnixMilli(), nil, nil, batch.Header{Key: header.DelayMs, Value: []byte("1001")})
 			b.Add(time.Now().UnixMilli(), nil, nil, batch.Header{Key: header.TTLMs, Value: []byte("not a feature of the topic")})
 			b.Add(time.Now().UnixMilli(), nil, nil, batch.Header{Key: header.Priority})
 		})
-		got := produce(c, "jobs", bad)
+		got := produceBatch(c, "jobs", bad)
 		if got.ErrorCode != kerr.InvalidRecord.Code || !strings.Contains(*got.ErrorMessage, header.DelayMs) {
 			t.Fatalf("%v: error %d, %+v", codec, got.ErrorCode, got)
 		}
 		if e := got.ErrorRecords; len(e) != 2 || e[0].RelativeOffset != 1 || e[1].RelativeOffset != 3 || !strings.Contains(*e[1].ErrorMessage, header.Priority) {
 			t.Errorf("%v: record errors %+v", codec, e)
 		}
-		if got := produce(c, "plain", bad); got.ErrorCode != 0 {
+		if got := produceBatch(c, "plain", bad); got.ErrorCode != 0 {
 			t.Errorf("%v: error %d from a topic without features", codec, got.ErrorCode)
 		}
 	}
-	if got := produce(c, "jobs", records(t, 1, nil)); got.ErrorCode != 0 || got.BaseOffset != 0 {
+	if got := produceBatch(c, "jobs", oneRecordBatch(t, nil)); got.ErrorCode != 0 || got.BaseOffset != 0 {
 		t.Errorf("the next batch got error %d and offset %d", got.ErrorCode, got.BaseOffset)
 	}
 }
@@ -85,17 +116,17 @@ func TestClientsCannotForgeTheMarksOfTheBroker(t *testing.T) {
 	c := n.Dial(t)
 	c.CreateTopic("jobs", 1, "queue.features", "delay")
 	c.CreateTopic("plain", 1)
-	marked := batch.Batch(records(t, 1, nil))
+	marked := batch.Batch(oneRecordBatch(t, nil))
 	marked.SetHidden(0)
 	for name, forged := range map[string][]byte{
 		"attribute":   marked,
-		"producer ID": records(t, 1, func(b *batch.Builder) { b.ProducerID = batch.BrokerProducerID }),
-		"transaction": records(t, 1, func(b *batch.Builder) {
+		"producer ID": oneRecordBatch(t, func(b *batch.Builder) { b.ProducerID = batch.BrokerProducerID }),
+		"transaction": oneRecordBatch(t, func(b *batch.Builder) {
 			b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = batch.BrokerProducerID, 0, 0, true
 		}),
 	} {
 		for _, topic := range []string{"jobs", "plain"} {
-			req := produceRequest(11, -1, topic, 0, forged)
+			req := batchRequest(topic, forged)
 			req.TransactionID = kmsg.StringPtr("billing")
 			if got := c.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; got.ErrorCode != kerr.InvalidRecord.Code {
 				t.Errorf("%s in %s: error %d", name, topic, got.ErrorCode)
@@ -116,7 +147,7 @@ func TestADelayCountsFromTheBrokersClockIfTheTimestampIsOld(t *testing.T) {
 	b := batch.NewBuilder()
 	b.Add(1000, nil, nil, batch.Header{Key: header.DelayMs, Value: []byte("3600000")})
 	sentMs := time.Now().UnixMilli()
-	if got := produce(c, "jobs", built(t, b)); got.ErrorCode != 0 {
+	if got := produceBatch(c, "jobs", buildBatch(t, b)); got.ErrorCode != 0 {
 		t.Fatalf("error %d", got.ErrorCode)
 	}
 	const maxTimestamp = -3
