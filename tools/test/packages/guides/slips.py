@@ -9,6 +9,11 @@ def config(line):
     return f"sed -i '/^{line.split('=')[0]}=/d' {CONFIG}; echo {line} >>{CONFIG}\n"
 
 
+def first_log_dir(path):
+    """Sets the log dir as for the node's first start. A node that has run would refuse any new path, because its data is elsewhere."""
+    return f"rm -f {STATE}-node/*\n" + config(f"log.dirs={path}")
+
+
 def unit(line):
     return f"printf '[Service]\\n{line}\\n' >>{OVERRIDES}/slip.conf\n"
 
@@ -23,12 +28,13 @@ def occupy(port):
 
 # What is wrong, the commands that make it so, and what the log must say.
 SLIPS = [
-    ("no ReadWritePaths=", directory("/srv/log") + config("log.dirs=/srv/log"), "/srv/log.*ReadWritePaths="),
+    ("a misspelled log dir", config("log.dirs=dta"), "this machine has run node 3.*correct log.dirs"),
+    ("no ReadWritePaths=", directory("/srv/log") + first_log_dir("/srv/log"), "/srv/log.*ReadWritePaths="),
     ("no ReadWritePaths= for a second log dir", directory("/srv/log") + config("log.dirs=data,/srv/log"), "/srv/log.*ReadWritePaths="),
-    ("no ReadWritePaths= for a link", directory("/srv/log") + f"ln -s /srv/log {STATE}/link\n" + config("log.dirs=link"),
+    ("no ReadWritePaths= for a link", directory("/srv/log") + f"ln -s /srv/log {STATE}/link\n" + first_log_dir("link"),
      "ReadWritePaths="),
     ("no ReadWritePaths= for the audit log", directory("/srv/log") + config("audit.log.file=/srv/log/audit"), "/srv/log.*ReadWritePaths="),
-    ("a log dir of root", "mkdir /srv/log\n" + unit("ReadWritePaths=/srv/log") + config("log.dirs=/srv/log"), "/srv/log.*chown"),
+    ("a log dir of root", "mkdir /srv/log\n" + unit("ReadWritePaths=/srv/log") + first_log_dir("/srv/log"), "/srv/log.*chown"),
     ("data that root has copied", f"chown -R root: {STATE}/data", "data.*chown"),
     ("a partition that root has copied", f"chown -R root: {STATE}/data/kept-0", "kept-0.*chown"),
     ("a key of root", f"chown root: {STATE}/node.pem", "node.pem.*chown"),
@@ -36,12 +42,12 @@ SLIPS = [
     ("the key beside the config", f"mv {STATE}/node.pem /etc/millrace", f"node.pem.*{STATE}"),
     ("a key in /root", f"cp -p {STATE}/node.pem /root\n" + config("ssl.keystore.location=/root/node.pem"), "ProtectHome="),
     ("a key in /tmp", f"cp -p {STATE}/node.pem /tmp\n" + config("ssl.keystore.location=/tmp/node.pem"), "PrivateTmp="),
-    ("a log dir in /home", directory("/home/log") + config("log.dirs=/home/log"), "ProtectHome="),
-    ("the same with ReadWritePaths=", directory("/home/log") + unit("ReadWritePaths=/home/log") + config("log.dirs=/home/log"),
+    ("a log dir in /home", directory("/home/log") + first_log_dir("/home/log"), "ProtectHome="),
+    ("the same with ReadWritePaths=", directory("/home/log") + unit("ReadWritePaths=/home/log") + first_log_dir("/home/log"),
      "ProtectHome="),
     ("a second log dir in /var/tmp", config("log.dirs=data,/var/tmp/log"), "PrivateTmp="),
     ("a store in /tmp", config("remote.storage.url=file:///tmp/store"), "PrivateTmp="),
-    ("an unmounted disk", "mkdir /srv/log\n" + unit("ReadWritePaths=/srv/log") + config("log.dirs=/srv/log/data"), "/srv/log.*mounted"),
+    ("an unmounted disk", "mkdir /srv/log\n" + unit("ReadWritePaths=/srv/log") + first_log_dir("/srv/log/data"), "/srv/log.*mounted"),
     ("an unmounted disk that systemd notices", unit("ReadWritePaths=/srv/log/data"), "/srv/log/data: No such file"),
     ("an unmounted first disk", f"umount {STATE}", f"{STATE}.*mount the disk"),
     ("the clients' port in use", occupy(9092), "9092.*address already in use"),
@@ -53,12 +59,12 @@ SLIPS = [
     ("another node's certificate", f"cp {HOME}/secure/node2/node.pem {STATE}", "certificate does not name.*10.0.0.3"),
     ("another node's config", f"cp {HOME}/secure/node2/server.properties {CONFIG}", r"^millrace: .*node\.id"),
     ("another node's files at the first start",
-     f"cd {HOME}/secure/node2; cp node.pem {STATE}; cp server.properties {CONFIG}\n" + config("log.dirs=new"),
+     f"cd {HOME}/secure/node2; cp node.pem {STATE}; cp server.properties {CONFIG}\n" + first_log_dir("new"),
      "node 2 is already running"),
     ("files of a second security init", f"cp {HOME}/other/node3/*.pem {STATE}", "signed by unknown authority"),
     ("a low LimitNOFILE=", unit("LimitNOFILE=256"), "open file limit of 256 is low"),
     ("a LimitNOFILE= too low to start", unit("LimitNOFILE=20"), "LimitNOFILE"),
-    ("a log dir in /tmp", config("log.dirs=/tmp/kafka-logs"), "PrivateTmp="),
+    ("a log dir in /tmp", first_log_dir("/tmp/kafka-logs"), "PrivateTmp="),
 ]
 
 
@@ -67,7 +73,7 @@ def prepare(c):
     c.admin.run("millrace topic create kept; seq 100 | millrace produce kept")
     node.receive(c.admin.path("secure"))
     node.run("millrace security init --dir other 10.0.0.1 10.0.0.2 10.0.0.3")
-    node.root(f"systemctl stop millrace; tar -cPf correct.tar {CONFIG} {STATE}/*.pem")
+    node.root(f"systemctl stop millrace; tar -cPf correct.tar {CONFIG} {STATE}/*.pem {STATE}-node")
 
 
 def make(node, commands):
@@ -80,7 +86,7 @@ def undo(node):
         systemctl stop millrace 'background*'
         systemctl reset-failed
         mountpoint {STATE} || mount {STATE}
-        rm -rf /srv/log /home/log {STATE}/link {STATE}/new /etc/millrace/node.pem {OVERRIDES}/slip.conf
+        rm -rf /srv/log /home/log {STATE}/link {STATE}/new {STATE}/dta /etc/millrace/node.pem {OVERRIDES}/slip.conf
         tar -xPf correct.tar
         chown -R millrace: {STATE}""")
 
