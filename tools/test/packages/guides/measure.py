@@ -8,8 +8,9 @@ SHORT = "{} --duration 2s --max-bytes 64MiB"
 def benchmark(c):
     a = c.admin
     a.follow("millrace cluster self-test", "/var/lib/millrace/data")
-    a.run("millrace user create alice --save alice.properties")
+    a.follow("millrace user create alice *")
     a.follow("millrace acl allow alice *")
+    a.follow("millrace bench --profile *", form=SHORT)
     a.follow("millrace bench --brokers node1:9092", "(?i)limit", form=SHORT + " --profile alice.properties", node1="10.0.0.1")
     a.follow("millrace bench * --against *", form=SHORT, **{"node1": "10.0.0.1", "kafka1:9092": "alice.properties"})
     a.follow("millrace bench", form=SHORT + " --json | tee before.json >after.json")
