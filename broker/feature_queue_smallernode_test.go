@@ -13,18 +13,23 @@ import (
 	"millrace/segment/batch"
 )
 
+// largeBatchWithADelayedMessage returns a compressed batch with one delayed message, followed by 60 records of 1 MiB.
+func largeBatchWithADelayedMessage() *batch.Builder {
+	b := batch.NewBuilder()
+	b.Codec = batch.Zstd
+	b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
+	for range 60 {
+		b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
+	}
+	return b
+}
+
 func TestABatchThatIsTooLargeForTheNodeWaitsAndIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	output, code := inChild(t, func() {
 		q := newShareQueue(t, nil, "queue.features", "delay")
 		q.initialize(0, 0)
-		b := batch.NewBuilder()
-		b.Codec = batch.Zstd
-		b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
-		for range 60 {
-			b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
-		}
-		q.append(b)
+		q.append(largeBatchWithADelayedMessage())
 
 		q.restartWithMemory(256 << 20)
 		m := q.member("m")
@@ -52,13 +57,7 @@ func TestADelayedMessageInABatchThatIsTooLargeForTheNodeIsNotForgotten(t *testin
 	t.Parallel()
 	output, code := inChild(t, func() {
 		q := newShareQueue(t, nil, "queue.features", "delay")
-		b := batch.NewBuilder()
-		b.Codec = batch.Zstd
-		b.Add(time.Now().UnixMilli(), nil, []byte("delayed"), textHeader(header.DelayMs, 3_600_000))
-		for range 60 {
-			b.Add(time.Now().UnixMilli()+1, nil, make([]byte, 1<<20))
-		}
-		q.append(b)
+		q.append(largeBatchWithADelayedMessage())
 
 		q.restartWithMemory(256 << 20)
 		q.await("the node says why it cannot read the batch", func() bool { return q.hasLogged(decompress.ErrNodeTooSmall.Error()) })

@@ -50,7 +50,8 @@ func CheckStop(ctx context.Context, client *kgo.Client, node int32) (StopCheck, 
 	return c, nil
 }
 
-// isFailed reports whether a broker cannot serve. The ISRs and the quorum notice a failure only after some seconds.
+// isFailed reports whether a broker is down, unreachable or fenced. Such a broker still counts as in sync, and as a running voter,
+// for some seconds after its failure, so the checks must leave it out themselves.
 func (h *Report) isFailed(id int32) bool {
 	return slices.ContainsFunc(h.Brokers, func(b Broker) bool {
 		return b.ID == id && (b.State == "down" || b.State == "unreachable" || b.State == "fenced")
@@ -58,17 +59,19 @@ func (h *Report) isFailed(id int32) bool {
 }
 
 func (c *StopCheck) checkQuorum(report *Report, node int32) {
-	voters, others := len(report.Voters), 0
+	voters := len(report.Voters)
+	stillRunning := 0
 	for _, v := range report.Voters {
 		if v.ID != node && v.State != "down" && !report.isFailed(v.ID) {
-			others++
+			stillRunning++
 		}
 	}
 	switch majority := voters/2 + 1; {
 	case voters-1 < majority:
 		c.Permanent = append(c.Permanent, fmt.Sprintf("the cluster has only %s, so it would have no controller", display.Plural(voters, "voter")))
-	case others < majority:
-		c.Temporary = append(c.Temporary, fmt.Sprintf("only %d of %d voters would run, so the cluster would have no controller", others, voters))
+	case stillRunning < majority:
+		c.Temporary = append(c.Temporary, fmt.Sprintf("only %d of %d voters would run, so the cluster would have no controller",
+			stillRunning, voters))
 	}
 }
 

@@ -20,8 +20,8 @@ const (
 	maxPendingErrorBytes = 128 << 10
 )
 
-// errorOutput passes on the standard error of one command, and keeps its end. It does not use the pipe of exec.Cmd, whose Wait
-// cannot abandon a write that is blocked, and closes the pipe on the processes that are left behind.
+// errorOutput passes on the standard error of one command, and keeps the last bytes of that output for the dead letter.
+// It makes its own pipe. With the pipe of exec.Cmd, Wait would hang for as long as a write to the worker's standard error is blocked.
 type errorOutput struct {
 	to      io.Writer
 	ended   chan struct{} // closed when all processes have closed the pipe, and everything is passed on
