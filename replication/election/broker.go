@@ -76,7 +76,8 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	clean := known && r.CleanShutdownEpoch == old.Epoch
 	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)
-		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || !clean && !survivesCrash(&p) {
+		mayLackUnflushed := !clean && !survivesCrash(&p)
+		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed {
 			d.removeUnavailable(&e)
 			e.disqualify(r.ID)
 		} else if !clean && len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
@@ -132,7 +133,8 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 
 // survivesCrash reports whether the replicas of p count only records that are on disk.
 func survivesCrash(p *Partition) bool {
-	return p.Durability == isr.Flush || p.Durability == isr.Replicated && len(p.Replicas) == 1
+	replicatedAlone := p.Durability == isr.Replicated && len(p.Replicas) == 1
+	return p.Durability == isr.Flush || replicatedAlone
 }
 
 // onLogDirs reports whether b's replica of p is certainly in one of dirs. An unassigned replica may be in any of b's.
@@ -185,7 +187,9 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 // ChangesNothing reports whether all that Controller.Heartbeat would do with h is to renew the session of b. The caller
 // may then answer with b.Status while a commit is under way, and call Renew afterwards.
 func (h Heartbeat) ChangesNothing(b Broker) bool {
-	return h.Epoch == b.Epoch && !h.failsLogDir(b) && (b.Status == Active && !h.WantShutdown || b.Status == Stopped)
+	remainsActive := b.Status == Active && !h.WantShutdown
+	keepsStatus := remainsActive || b.Status == Stopped
+	return h.Epoch == b.Epoch && !h.failsLogDir(b) && keepsStatus
 }
 
 func (h Heartbeat) failsLogDir(b Broker) bool {

@@ -15,7 +15,7 @@ type Condition struct {
 	UnwritableDirs []UUID
 	// Unreachable lists the active brokers to which the broker cannot connect, or from which it gets no answer.
 	Unreachable []isr.BrokerID
-	// MetadataLag is from isr.Lease.
+	// MetadataLag is how long the broker's metadata has been behind the controller's; see isr.Lease.
 	MetadataLag time.Duration
 }
 
@@ -72,7 +72,8 @@ func (d *draft) reportedLinks() map[link]bool {
 // updateConnectivity takes over the reported links, and reports whether they have changed. The reports about one fault
 // come in several heartbeats, so new links count only after a third of the session timeout.
 func (d *draft) updateConnectivity() bool {
-	c, reported := &d.links, d.reportedLinks()
+	c := &d.links
+	reported := d.reportedLinks()
 	isNew := func(l link, _ bool) bool { return !c.cut[l] }
 	known := maps.Clone(reported)
 	maps.DeleteFunc(known, isNew)
@@ -80,7 +81,8 @@ func (d *draft) updateConnectivity() bool {
 	case len(known) == len(reported):
 		c.collecting = false
 	case !c.collecting:
-		c.collecting, c.newSince, reported = true, d.now, known
+		c.collecting, c.newSince = true, d.now
+		reported = known
 	case d.now-c.newSince < d.timeouts.Session/3:
 		reported = known
 	default:
@@ -89,12 +91,14 @@ func (d *draft) updateConnectivity() bool {
 	if maps.Equal(c.cut, reported) {
 		return false
 	}
-	c.cut, c.demoted = reported, d.coverLinks(reported)
+	c.cut = reported
+	c.demoted = d.coverLinks(reported)
 	return true
 }
 
-// coverLinks returns few brokers that include an end of each link. Among equals it takes the broker that leads least,
-// so a later choice, also by another controller, does not move the leaderships back.
+// coverLinks returns a small set of brokers that includes an end of each link. It repeatedly takes the broker with the
+// most remaining links, and among equals the one that leads the fewest partitions. So a later choice, also by another
+// controller, does not move the leaderships back.
 func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 	if len(links) == 0 {
 		return nil
@@ -131,7 +135,7 @@ func (d *draft) lagsAlone(b Broker) bool {
 	if b.Status != Active || d.session(b.ID).condition.MetadataLag < limit {
 		return false
 	}
-	balance := 0
+	balance := 0 // the active brokers that keep up, minus those that lag
 	for other := range d.st.Brokers() {
 		switch {
 		case other.Status != Active:

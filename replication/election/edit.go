@@ -30,7 +30,8 @@ func newEdit(p Partition, reason string) edit { return edit{Partition: p, old: p
 // leave then keep every committed record, and become eligible leaders (KIP-966).
 func (e *edit) setISR(members []isr.BrokerID) {
 	former := e.ISR
-	e.ISR, e.ELR = members, without(append(slices.Clip(e.ELR), former...), members...)
+	e.ISR = members
+	e.ELR = without(append(slices.Clip(e.ELR), former...), members...)
 	if !e.UnderMinISR() {
 		e.ELR = nil
 	}
@@ -61,7 +62,11 @@ func without[T comparable](s []T, removed ...T) []T {
 // available reports whether the replica of p on a broker can be the leader or be in the ISR.
 func (d *draft) available(p *Partition, id isr.BrokerID) bool {
 	b, dir := d.broker(id), p.directory(id)
-	return b.Status == Active && (slices.Contains(b.LogDirs, dir) || dir == UUID{} && len(b.LogDirs) > 0)
+	if b.Status != Active {
+		return false
+	}
+	mayUseAnyDir := dir == UUID{} && len(b.LogDirs) > 0 // the replica is not assigned to a log dir yet
+	return slices.Contains(b.LogDirs, dir) || mayUseAnyDir
 }
 
 // affected iterates over the partitions that have a replica on a broker that the draft has changed.
@@ -83,7 +88,8 @@ func (d *draft) reviewEach(partitions iter.Seq[Partition], reason string) {
 // removeUnavailable takes the unavailable replicas out of the ISR in one step, and clears an ELR that is no longer valid.
 func (d *draft) removeUnavailable(e *edit) {
 	unavailable := func(id isr.BrokerID) bool { return !d.available(&e.Partition, id) }
-	if slices.ContainsFunc(e.ISR, unavailable) || len(e.ELR) > 0 && !e.UnderMinISR() {
+	obsoleteELR := len(e.ELR) > 0 && !e.UnderMinISR()
+	if slices.ContainsFunc(e.ISR, unavailable) || obsoleteELR {
 		e.setISR(slices.DeleteFunc(slices.Clone(e.ISR), unavailable))
 	}
 }
@@ -102,7 +108,8 @@ func (d *draft) review(e *edit) {
 		delete(d.pending, e.ID)
 	}
 	if len(e.Unverified) > 0 {
-		e.Unverified = without(e.Unverified, without(e.Unverified, e.ELR...)...)
+		notInELR := without(e.Unverified, e.ELR...)
+		e.Unverified = without(e.Unverified, notInELR...)
 	}
 	if invariant.Enabled {
 		invariant.Check(e.Leader == isr.NoLeader || slices.Contains(e.ISR, e.Leader), "leader %d is not in ISR %v", e.Leader, e.ISR)
@@ -124,13 +131,14 @@ func (d *draft) review(e *edit) {
 	if c.Replicas != nil {
 		c.Directories = e.Directories
 	}
-	if e.Leader != e.old.Leader || c.Unclean || c.Replicas != nil && e.removesReplica() {
-		c.Leader = e.Leader
+	removesReplica := c.Replicas != nil && e.removesReplica()
+	if e.Leader != e.old.Leader || c.Unclean || removesReplica {
+		c.Leader = e.Leader // starts a new leader epoch, even with the same leader
 	}
 	reassigns := c.Replicas != nil || c.Adding != nil || c.Removing != nil
 	c.Reassigned = reassigns && !e.Reassigning()
-	regroups := c.ISR != nil || c.ELR != nil || c.Unverified != nil
-	if e.kind == always || reassigns || regroups || c.Leader != LeaderUnchanged || c.Directories != nil {
+	changesISROrELR := c.ISR != nil || c.ELR != nil || c.Unverified != nil
+	if e.kind == always || reassigns || changesISROrELR || c.Leader != LeaderUnchanged || c.Directories != nil {
 		d.decision.Records = append(d.decision.Records, c)
 	}
 }

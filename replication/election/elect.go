@@ -39,7 +39,8 @@ func (d *draft) elect(e *edit) {
 	}
 	available := func(id isr.BrokerID) bool { return d.available(&e.Partition, id) }
 	pending := d.pendingFor(e)
-	mayLose := e.UncleanElection || pending != nil && pending.uncleanRequested
+	uncleanRequested := pending != nil && pending.uncleanRequested
+	mayLose := e.UncleanElection || uncleanRequested
 	switch {
 	case slices.ContainsFunc(e.ELR, available):
 		d.electEligible(e, mayLose)
@@ -54,8 +55,8 @@ func (d *draft) elect(e *edit) {
 	}
 }
 
-// electEligible elects a replica that has every committed record. If the reports prove that of none, the election goes
-// on, unless mayLose allows an unclean one.
+// electEligible elects a replica that has every committed record. If the reports show no such replica, the election
+// stays pending, unless mayLose allows an unclean one.
 func (d *draft) electEligible(e *edit, mayLose bool) {
 	leader := e.ELR[0]
 	if len(e.Replicas) > 1 {
@@ -71,9 +72,12 @@ func (d *draft) electEligible(e *edit, mayLose bool) {
 		leader = d.safestLeader(&e.Partition, safe)
 	}
 	e.setISR([]isr.BrokerID{leader})
-	e.Leader, e.reason = leader, reasonEligible
+	e.Leader = leader
+	e.reason = reasonEligible
 }
 
+// lackSafeLeader handles an election in which no replica is proven to have every committed record. It holds an unclean
+// election if mayLose is set, and otherwise reports the partition as blocked, once.
 func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
 	p := d.pendingFor(e)
 	if mayLose {
@@ -95,7 +99,9 @@ func (d *draft) electLongest(e *edit, reason string) {
 
 // electUnclean makes id's log authoritative. The former eligible leaders may differ from it, so they are eligible no more.
 func (e *edit) electUnclean(id isr.BrokerID, reason string) {
-	e.Leader, e.ISR, e.ELR = id, []isr.BrokerID{id}, nil
+	e.Leader = id
+	e.ISR = []isr.BrokerID{id}
+	e.ELR = nil
 	e.kind, e.reason = unclean, reason
 }
 
@@ -142,7 +148,8 @@ const maxPendingPerTick = 2500
 func (d *draft) reviewPending() {
 	for left, reviewed := len(d.pendingOrder), 0; left > 0 && reviewed < maxPendingPerTick; left-- {
 		pending := d.pendingOrder[0]
-		d.pendingOrder[0], d.pendingOrder = nil, d.pendingOrder[1:]
+		d.pendingOrder[0] = nil
+		d.pendingOrder = d.pendingOrder[1:]
 		if d.pending[pending.id] != pending {
 			continue
 		}

@@ -12,14 +12,14 @@ import (
 type evidence []*LogReport
 
 // gather asks every available replica for its log, and returns the answers so far. It reports false while the election
-// should wait for more: until Timeouts.CandidateWait has passed, the available replicas and the given ones are awaited.
+// should wait for more. It waits for the available replicas and for those in awaited, at most for Timeouts.CandidateWait.
 func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, complete bool) {
 	p := d.startElection(e)
 	if d.now >= p.queryAt {
 		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
 	}
 	complete = true
-	answered := true // all available replicas
+	answered := true // whether all available replicas have reported
 	for _, id := range e.Replicas {
 		if !d.available(&e.Partition, id) {
 			complete = complete && !slices.Contains(awaited, id)
@@ -37,7 +37,8 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 	}
 	deadline := p.deadline
 	if answered && len(reports.safeLeaders(&e.Partition)) > 0 {
-		deadline -= d.timeouts.CandidateWait * 2 / 3 // a further log would matter only after too many losses
+		// A safe leader is known. Another log would matter only if more replicas had lost records than the ELR tolerates.
+		deadline -= d.timeouts.CandidateWait * 2 / 3
 	}
 	return reports, complete || d.now >= deadline
 }
@@ -57,7 +58,10 @@ func compareLogs(a, b *LogReport) int {
 // afterUncleanElections reports whether r's log cannot hold records that an unclean election has given up. An empty log
 // has no epoch that shows it, but a member of the ELR has been in sync since then.
 func afterUncleanElections(p *Partition, r *LogReport) bool {
-	return p.UncleanEpoch == 0 || r.LastEpoch >= p.UncleanEpoch || r.LastEpoch == isr.NoLeaderEpoch && slices.Contains(p.ELR, r.Broker)
+	if p.UncleanEpoch == 0 || r.LastEpoch >= p.UncleanEpoch {
+		return true
+	}
+	return r.LastEpoch == isr.NoLeaderEpoch && slices.Contains(p.ELR, r.Broker)
 }
 
 // unrefuted returns the reports of the logs that reach the highest high watermark. The others lack committed records.
@@ -84,13 +88,15 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 }
 
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
-// knowing it, as when its disk was rolled back. The result is empty if the reports prove that of none.
+// knowing it, as when its disk was rolled back. The result is empty if the reports prove this for no replica.
+// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining := v.unrefuted(p)
 	trusted := remaining.from(without(p.ELR, p.Unverified...))
 	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
-	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), max(2, p.EffectiveMinISR())) {
+	neededWithoutTrusted := min(len(p.ELR), max(2, p.EffectiveMinISR())) // reports from members of the ELR
+	if len(trusted) == 0 && len(v.from(p.ELR)) < neededWithoutTrusted {
 		return nil
 	}
 	if len(eligible) == 0 {
@@ -110,13 +116,15 @@ func contains(p *Partition, r, best *LogReport) bool {
 	if best.Committed != nil {
 		needed = *best.Committed
 	}
-	if r.StoredOffset < needed.End || r.StoredOffset == 0 && r.EndOffset > 0 {
+	onlyUnstoredRecords := r.StoredOffset == 0 && r.EndOffset > 0
+	if r.StoredOffset < needed.End || onlyUnstoredRecords {
 		return false
 	}
 	if r.EndOffset == 0 {
 		return true // nothing is needed
 	}
-	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && (r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch)
+	epochMatches := r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch
+	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && epochMatches
 	if !afterUncleanElections(p, r) { // a longer log would bring back records that were given up, and that the ELR lacks
 		return sameHistory && r.EndOffset == needed.End
 	}
@@ -126,7 +134,7 @@ func contains(p *Partition, r, best *LogReport) bool {
 // safestLeader returns the fittest of the safe leaders, and among equals the one with the longest log. Records that
 // only a longer log has are probably not committed, but keeping them costs nothing.
 func (d *draft) safestLeader(p *Partition, safe evidence) isr.BrokerID {
-	eligible := func(r *LogReport) int { return min(0, slices.Index(p.ELR, r.Broker)) }
+	eligible := func(r *LogReport) int { return min(0, slices.Index(p.ELR, r.Broker)) } // 0 in the ELR, else -1
 	return slices.MaxFunc(safe, func(a, b *LogReport) int {
 		return cmp.Or(cmp.Compare(d.fitness(p, a.Broker), d.fitness(p, b.Broker)), compareLogs(a, b), eligible(a)-eligible(b))
 	}).Broker

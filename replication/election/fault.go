@@ -23,9 +23,10 @@ type ReplicaFault struct {
 	Repairable bool
 }
 
-// ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. The last member of the two
-// stays, because no other replica is known to have the committed records, unless it has lost some that another replica
-// may have. A repeated or delayed report loses nothing.
+// ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. If the ISR and ELR have no
+// other member, the replica stays, because no other is known to have the committed records. The exception is a damaged
+// replica of a partition with other replicas, which may have the records that it lost. A repeated or delayed report
+// loses nothing.
 //
 // A replica that is not damaged may stay eligible, since its successors may turn out to be worse. It answers no
 // LogQuery while it cannot serve, so it is not elected as long as there is another candidate.
@@ -35,7 +36,9 @@ func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Memb
 	}
 	p, _ := st.Partition(f.Partition)
 	last := len(without(slices.Concat(p.ISR, p.ELR), broker.ID)) == 0
-	if !slices.Contains(p.Replicas, broker.ID) || last && (!f.Damaged || len(p.Replicas) == 1) {
+	othersMayHaveMore := f.Damaged && len(p.Replicas) != 1
+	stays := last && !othersMayHaveMore
+	if !slices.Contains(p.Replicas, broker.ID) || stays {
 		return Decision{}, nil
 	}
 	if f.Repairable && len(without(p.ISR, broker.ID)) == 0 {

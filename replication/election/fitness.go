@@ -28,8 +28,8 @@ var reasonsToMove = [fit]string{
 	avoiding:   "broker is in maintenance or draining",
 }
 
-// fitness returns that of a replica. Lag does not count against the present leader: it is often brief, and if it lasts,
-// the broker is fenced.
+// fitness ranks the replica of p on a broker. Lag does not count against the present leader: it is often brief, and
+// if it lasts, the broker is fenced.
 func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
 	switch {
 	case !d.writable(p, id):
@@ -88,7 +88,7 @@ func (d *draft) fittest(p *Partition, candidates []isr.BrokerID) (best isr.Broke
 
 // leaderReview says when MoveLeaders has to visit the partitions again.
 type leaderReview struct {
-	nextOffset int64         // of the metadata in which nothing was left to move, or 0
+	nextOffset int64         // State.NextOffset at the last visit; 0 forces a visit
 	repeatAt   time.Duration // when to look again even if nothing has changed
 	// deposed holds when each partition's leader may next be deposed in favor of a replica outside the ISR.
 	deposed map[PartitionID]time.Duration
@@ -123,11 +123,16 @@ func (c *Controller) MoveLeaders(st State, now time.Duration, limit int) Decisio
 func (d *draft) unfitBrokers() []isr.BrokerID {
 	unfit := endsOf(d.links.cut)
 	for b := range d.st.Brokers() {
-		if b.AvoidsLeadership || b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0 {
+		if b.AvoidsLeadership || d.hasUnwritableDir(b) {
 			unfit = append(unfit, b.ID)
 		}
 	}
 	return unfit
+}
+
+// hasUnwritableDir reports whether b is active and has reported a log dir as stalled, slow or full.
+func (d *draft) hasUnwritableDir(b Broker) bool {
+	return b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0
 }
 
 func (d *draft) moveLeader(p Partition) {
@@ -137,8 +142,9 @@ func (d *draft) moveLeader(p Partition) {
 	}
 	e := newEdit(p, reasonsToMove[current])
 	if successor, f := d.fittest(&p, p.ISR); f > current {
-		// The successor would remove these members too, but only after a time-out. They have lost nothing. A member that
-		// is merely cut off stays if the successor would otherwise be the only replica that can be elected.
+		// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would remove
+		// them too, but only after a time-out. They have lost no records. A member that is merely cut off stays if the
+		// successor would otherwise be the only replica that can be elected.
 		if current == unwritable {
 			e.setISR(without(e.ISR, p.Leader))
 		}

@@ -46,8 +46,11 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 		}
 		// A present member needs no check: its fencing or restart would have changed the partition epoch. A new one
 		// may have lost its disk since the leader saw it catch up (KIP-841, KIP-903).
-		if !slices.Contains(p.ISR, id) && (!d.available(p, id) || d.broker(id).Epoch != proposed[i].Epoch) {
-			return nil, ErrIneligibleReplica
+		if !slices.Contains(p.ISR, id) {
+			eligible := d.available(p, id) && d.broker(id).Epoch == proposed[i].Epoch
+			if !eligible {
+				return nil, ErrIneligibleReplica
+			}
 		}
 		members = append(members, id)
 	}

@@ -88,9 +88,14 @@ func (d *draft) setReplicas(e *edit, replicas []isr.BrokerID) {
 // targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. The remaining ISR
 // must reach the minimum, and must be no smaller than it would be without the reassignment, unless it is the whole target.
 func (e *edit) targetInSync() bool {
-	target, remaining := len(e.Replicas)-len(e.Removing), without(e.ISR, e.Removing...)
-	return len(without(without(e.Adding, e.Removing...), remaining...)) == 0 &&
-		len(remaining) >= min(target, max(1, e.MinISR, len(without(e.ISR, e.Adding...))))
+	remainingISR := without(e.ISR, e.Removing...)
+	newReplicas := without(e.Adding, e.Removing...)
+	if len(without(newReplicas, remainingISR...)) > 0 {
+		return false
+	}
+	targetSize := len(e.Replicas) - len(e.Removing)
+	originalISR := without(e.ISR, e.Adding...)
+	return len(remainingISR) >= min(targetSize, max(1, e.MinISR, len(originalISR)))
 }
 
 // completeReassignment drops the removing replicas. If the leader is among them, the first target replica in the ISR

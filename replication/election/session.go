@@ -13,8 +13,8 @@ const refusalsToFence = 2
 // session is what the active controller knows about a broker, apart from the metadata.
 type session struct {
 	lastHeartbeat time.Duration
-	heard         bool // in this term
-	refusals      int  // since the last heartbeat
+	heard         bool // a heartbeat has arrived in this term
+	refusals      int  // refused connections since the last heartbeat
 	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration.
 	changedBefore int64
 
@@ -40,10 +40,14 @@ func (d *draft) session(id isr.BrokerID) *session {
 func (d *draft) renew(at time.Duration, h Heartbeat) {
 	s := d.session(h.ID)
 	if !slices.Equal(s.condition.UnwritableDirs, h.Condition.UnwritableDirs) {
-		d.leaders.nextOffset = 0
+		d.leaders.nextOffset = 0 // makes MoveLeaders visit the partitions again
 	}
-	s.lastHeartbeat, s.heard, s.refusals, s.lostBecause = max(s.lastHeartbeat, at), true, 0, ""
-	s.nextOffset, s.condition = h.NextMetadataOffset, h.Condition
+	s.lastHeartbeat = max(s.lastHeartbeat, at)
+	s.heard = true
+	s.refusals = 0
+	s.lostBecause = ""
+	s.nextOffset = h.NextMetadataOffset
+	s.condition = h.Condition
 }
 
 // Renew records a heartbeat that changes nothing. It arrived at the given time, which may be before that of earlier events.
@@ -97,19 +101,21 @@ func (s *session) presumeDead(now time.Duration, reason string) {
 func (d *draft) awaitsOthers() bool {
 	inDoubt := false
 	for b := range d.st.Brokers() {
-		switch s := d.session(b.ID); {
+		s := d.session(b.ID)
+		mayHaveFailed := !s.heard || s.refusals > 0 || d.now-s.lastHeartbeat >= d.timeouts.Session/2
+		switch {
 		case !b.Status.Running():
 		case s.lostBecause != "" && d.now-s.lostAt >= d.timeouts.Session:
 			return false
-		case s.lostBecause == "" && (!s.heard || s.refusals > 0 || d.now-s.lastHeartbeat >= d.timeouts.Session/2):
+		case s.lostBecause == "" && mayHaveFailed:
 			inDoubt = true
 		}
 	}
 	return inDoubt
 }
 
-// fenceLost fences the brokers that are presumed dead, apart from one, unless they have to wait. It returns the reason
-// for one of them, or "" if it has fenced none.
+// fenceLost fences the brokers that are presumed dead, unless awaitsOthers holds. It skips the broker except;
+// isr.NoLeader skips none. It returns the reason for one of the fenced brokers, or "" if it has fenced none.
 func (d *draft) fenceLost(except isr.BrokerID) (reason string) {
 	if d.awaitsOthers() {
 		return ""

@@ -120,10 +120,12 @@ func (c *Core) queueApply(m *pb.Message) {
 	// The library hands out only durable entries, so the stored commit index never passes the end of the stored log.
 	c.state.commit = max(c.state.commit, t.end.index)
 	switch {
-	case changesMembers: // after a restart, the node must not count votes by an older membership than it has used
+	case changesMembers:
+		// The commit index is stored first. Otherwise a restarted node could count votes by an older membership.
 		c.saveState()
 		t.afterWrites = c.writes.issued
-	case c.hasOtherMembers() && c.state.commit > c.writes.commit: // after a restart, it must notice if what it has used is undone
+	case c.hasOtherMembers() && c.state.commit > c.writes.commit:
+		// The commit index is stored first, so that a restarted node notices a leader that lacks batches it has applied.
 		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}
@@ -134,7 +136,8 @@ func (c *Core) queueApply(m *pb.Message) {
 }
 
 func (c *Core) queueRestore(s snapshot) {
-	c.tasks.bytesSinceSnapshot, c.out.MembersChanged = 0, true
+	c.tasks.bytesSinceSnapshot = 0
+	c.out.MembersChanged = true
 	t := Task{kind: taskRestore, end: s.position, data: s.data}
 	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, afterWrites: c.writes.issued})
 }

@@ -11,7 +11,7 @@ type pace uint8
 
 const (
 	paceStopped pace = iota // not at all; see Core.idle
-	paceGrid                // at the grid of package wait; see Core.steady
+	paceGrid                // every wait.GridInterval, together with the process's other timers; see Core.steady
 	paceTick                // at every tick
 )
 
@@ -41,13 +41,15 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	} else if c.steady() && now.Sub(k.lateAt) >= recoveryTime {
 		next = paceGrid
 	}
-	if next == k.pace && (next == paceStopped || !k.wakeAt.IsZero()) {
+	needsWakeUp := next != paceStopped && k.wakeAt.IsZero()
+	if next == k.pace && !needsWakeUp {
 		return false
 	}
 	if k.pace == paceStopped {
 		k.tickedAt = now
 	}
-	switch k.pace = next; next {
+	k.pace = next
+	switch next {
 	case paceStopped:
 		k.wakeAt = time.Time{}
 	case paceGrid:
@@ -80,7 +82,8 @@ func (k *clock) advance(c *Core, now time.Time) {
 	if late {
 		k.lateAt = now
 	}
-	switch { // a pause of this process is not the silence of others
+	// Not all due ticks are run. Otherwise the peers would seem silent after a pause of this process.
+	switch {
 	case k.pace == paceTick:
 		c.Tick()
 	case late:
@@ -91,7 +94,8 @@ func (k *clock) advance(c *Core, now time.Time) {
 }
 
 // idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no
-// other node, waits for no write, and has recorded its address. After Recover, no other node can join without that.
+// other node, waits for no write, and has no list of voters to record. After Recover, no other node can join until
+// that list has this node's address.
 func (c *Core) idle() bool {
 	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
 		len(c.peers) == 0 && c.writes.idle() && c.nextList() == nil
@@ -107,7 +111,8 @@ func (c *Core) steady() bool {
 	if l == nil {
 		return c.now-c.heartbeatAt <= gridTicks
 	}
-	return c.acceptsProposals() && len(l.transfers) == 0 && c.now-max(l.since, l.changedAt) >= silenceTicks &&
+	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // since the election and the last change of members
+	return c.acceptsProposals() && len(l.transfers) == 0 && settled &&
 		c.hasMajorityWithin(gridTicks+heartbeatTicks, 0)
 }
 

@@ -50,7 +50,8 @@ func decodeChange(b []byte) (change, error) {
 	return c, d.finish()
 }
 
-// appendMembership marks a recorded list of voters with an empty list of IDs before it.
+// appendMembership appends the IDs of the voters, learners and retired members. If a list of voters is recorded, an empty
+// list of IDs and that list come first. The decoder can tell the two forms apart, because a membership always has a voter.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
 		b = appendVoters(appendIDs(b, nil), m.listed)
@@ -133,7 +134,8 @@ func (d *decoder) voters() (voters []Voter) {
 		v := Voter{ID: NodeID(d.Int32())}
 		v.Address, v.Directory = d.endpoint()
 		d.require(v.ID > last, "order of voters")
-		voters, last = append(voters, v), v.ID
+		voters = append(voters, v)
+		last = v.ID
 	}
 	d.require(len(voters) > 0, "list of voters")
 	return voters
@@ -174,6 +176,7 @@ func (d *decoder) snapshotMeta() snapshotMeta {
 		size:     d.size(),
 		crc:      d.Uint32(),
 	}
-	d.require(s.index > 0 && s.members.valid() && (s.offset > 0 || s.size == 0), "snapshot")
+	sizeValid := s.offset > 0 || s.size == 0 // a snapshot at offset 0 has no data
+	d.require(s.index > 0 && s.members.valid() && sizeValid, "snapshot")
 	return s
 }

@@ -49,9 +49,9 @@ type Core struct {
 	address   string // see SetAddress
 	suggested suggestion
 
-	run            run
+	run            run // see mark.go
 	peers          peerTable
-	witnessed      []witnessed // as last stored; never modified
+	witnessed      []witnessed // the other voters' marks, as last stored; never modified
 	incoming       snapshot    // the snapshot that is being received
 	warnedAt       map[string]ticks
 	refusals       map[NodeID]receivedRefusal
@@ -113,15 +113,17 @@ func (c *Core) load(from Stored) error {
 	latest := c.members
 	for _, b := range from.batches {
 		e := entryOf(b, c.log.last()+1)
-		if end := c.log.endOffset(c.log.last()); b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
+		end := c.log.endOffset(c.log.last())
+		if b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
 			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
 		}
 		ch, isChange := changeInEntry(e)
 		if isChange {
 			latest, _ = latest.with(ch)
-			// A leader proposes a change only after it has applied the one before.
-			c.state.commit, lastChange = max(c.state.commit, lastChange), e.GetIndex()
+			// The previous change is committed, because a leader proposes a change only after it has applied the one before.
+			c.state.commit = max(c.state.commit, lastChange)
+			lastChange = e.GetIndex()
 		}
 		c.log.put(e.GetIndex(), b)
 		entries = append(entries, e)
@@ -179,7 +181,9 @@ func (c *Core) start() {
 // stop stops the Core for good.
 func (c *Core) stop(err error) {
 	phaseTransitions.Move(&c.phase, phaseStopped)
-	c.err, c.leader, c.leadership = err, nil, Leadership{Leader: NoNode, Epoch: c.state.term}
+	c.err = err
+	c.leader = nil
+	c.leadership = Leadership{Leader: NoNode, Epoch: c.state.term}
 	c.abandonProposals(0, err)
 }
 
@@ -208,7 +212,11 @@ func (c *Core) Tick() {
 		}
 		c.tickRestart()
 		c.tickMarks()
-		if c.now%helloTicks == 0 && (c.ticksLeft == 0 || c.now%(2*helloTicks) == 0) {
+		helloInterval := ticks(helloTicks)
+		if c.ticksLeft != 0 { // catchUp sends half of the hello frames
+			helloInterval *= 2
+		}
+		if c.now%helloInterval == 0 {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()
 		}
@@ -221,7 +229,8 @@ func (c *Core) Tick() {
 }
 
 // tickRaft passes one tick to the RawNode. Raft has one time-out both for suspecting a leader and for campaigning without one.
-// Config.ElectionTimeout lengthens only the first, so without a leader the RawNode gets as many ticks as make up for that.
+// Config.ElectionTimeout lengthens only the first, so without a leader the RawNode is ticked faster: four times per tick
+// if the time-out is four times the default.
 func (c *Core) tickRaft() {
 	n := ticks(1)
 	if c.leadership.Leader == NoNode {
@@ -268,7 +277,7 @@ func (c *Core) handleReady(rd raft.Ready) {
 		case pb.MsgSnap:
 			c.beginTransfer(raftID(m.GetTo()))
 		case pb.MsgHeartbeat:
-			if c.ticksLeft <= heartbeatTicks { // otherwise a later one follows at once
+			if c.ticksLeft <= heartbeatTicks { // catchUp sends only its last round of heartbeats
 				c.send(raftID(m.GetTo()), raftBody{m})
 			}
 		default:

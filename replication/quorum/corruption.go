@@ -44,7 +44,10 @@ func (e *applyError) Unwrap() error { return e.err }
 // its end is valid in itself; only the log dir's checkpoints show the loss.
 func (s *storage) checkComplete(from int64) error {
 	damagedAt, damaged := s.log.FirstDamagedOffset()
-	if !damaged || damagedAt < from && s.log.LogEndOffset() > from {
+	if !damaged {
+		return nil
+	}
+	if damagedAt < from && s.log.LogEndOffset() > from { // a snapshot covers the damaged offset, and the log goes on after it
 		return nil
 	}
 	if damagedAt >= s.log.LogEndOffset() {

@@ -80,12 +80,17 @@ func (c *Core) Compare(h History) {
 		if h.Epoch.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded)
 		}
-	case c.votesAlone() && (h.Index > c.log.last() || c.log.differs(h.Index, h.EntryEpoch, h.EntryCRC)):
+	case c.votesAlone() && c.lacksLastEntryOf(h):
 		c.exclude(excludedDiverged)
 	case c.restart != nil:
 		c.restart.noteCommitted(position{index: h.Index, term: h.EntryEpoch})
 	}
 	c.advance()
+}
+
+// lacksLastEntryOf reports whether this node's log ends before the last committed entry of h, or has another in its place.
+func (c *Core) lacksLastEntryOf(h History) bool {
+	return h.Index > c.log.last() || c.log.differs(h.Index, h.EntryEpoch, h.EntryCRC)
 }
 
 // votesAlone reports whether this node is the only voter, so that nothing can be committed without it. While the log is
@@ -108,8 +113,9 @@ const conflictTicks = 2 * silenceTicks
 // does not check that: it would acknowledge its own entries as if they were the leader's.
 func (c *Core) contradictsCommits(m *pb.Message) bool {
 	kind, term := m.GetType(), Epoch(m.GetTerm())
+	fromLeader := kind == pb.MsgApp || kind == pb.MsgHeartbeat
 	switch {
-	case term < c.state.term || kind != pb.MsgApp && kind != pb.MsgHeartbeat:
+	case term < c.state.term || !fromLeader:
 		return false
 	case c.inConflictWith(raftID(m.GetFrom()), term):
 		return true
@@ -160,10 +166,11 @@ func (c *Core) refusedAsLeader(by raftID) {
 func (c *Core) hasOtherMembers() bool { return len(c.members.voters)+len(c.members.learners) > 1 }
 
 // tickMarks stores the other voters' marks soon after they have moved, so that a rollback is also recognized after a
-// crash. It prefers a pause, because the write delays the next batch.
+// crash. The write delays the next batch, so it waits for a pause in the writes, but at most for silenceTicks.
 func (c *Core) tickMarks() {
 	paused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
-	if c.hasOtherMembers() && !c.stalled() && (paused || c.now%silenceTicks == 0) {
+	due := paused || c.now%silenceTicks == 0
+	if c.hasOtherMembers() && !c.stalled() && due {
 		c.storeMarks()
 	}
 }

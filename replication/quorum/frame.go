@@ -26,7 +26,7 @@ type frame struct {
 	from   raftID
 	to     raftID     // 0 in a hello to a node from which the sender has not heard
 	mark   runMark    // the sender's
-	seen   [2]runMark // what the sender has seen of to
+	seen   [2]runMark // the highest marks that the sender has seen of the receiver
 	body   body
 }
 

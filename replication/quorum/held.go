@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A node that has no other member cannot start without writing, and cannot free space before it has started. So it may
-// hold writes in memory that find no space, and report them to the Core as stored. They reach the disk in their order.
-// A crash before that undoes them, which no other node can notice. The owner must ensure that nothing durable relies on
-// them.
+// A node that has no other member cannot start without writing, and cannot free space before it has started. So if its
+// disk is full, it may hold writes in memory and report them to the Core as stored. They reach the disk later, in order.
+// A crash before that undoes them, which no other node can notice. The caller of Open must ensure that nothing durable
+// relies on them.
 
 // maxHeldWrites bounds the memory of held writes. Further ones wait for space.
 const maxHeldWrites = 1000
@@ -18,14 +18,14 @@ const maxHeldWrites = 1000
 // errHeld ends the wait of a write that may be held.
 var errHeld = errors.New("the write is held in memory")
 
-// heldWrites are the writes that count as stored, and are not.
+// heldWrites are the writes that were reported to the Core as stored, but are only in memory.
 type heldWrites struct {
 	changed func(held bool) // see Options.OnHeld; nil: nothing is held
 	alone   func() bool
 	writes  []Write // owned by the goroutine that writes
 
 	forbidden atomic.Bool                   // see Node.ForbidHolding
-	stored    atomic.Pointer[chan struct{}] // closed when writes becomes empty; nil while it is
+	stored    atomic.Pointer[chan struct{}] // closed when writes becomes empty; nil while writes is empty
 }
 
 // allows reports whether writes may be held.
@@ -33,6 +33,7 @@ func (h *heldWrites) allows(writes []Write) bool {
 	return h.changed != nil && h.alone() && !h.forbidden.Load() && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustBeStored)
 }
 
+// mustBeStored reports whether w must wait for space and may not be held.
 func mustBeStored(w Write) bool {
 	switch w.kind {
 	case writeState, writeCommit, writeOwnSnapshot:
@@ -44,7 +45,7 @@ func mustBeStored(w Write) bool {
 	return true
 }
 
-// set replaces the held writes. Those that it drops must be durable.
+// set replaces the held writes. The former ones that are not in writes must be durable by now.
 func (h *heldWrites) set(writes []Write) {
 	h.writes = writes
 	switch stored := h.stored.Load(); {

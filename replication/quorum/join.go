@@ -68,6 +68,7 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 	default:
 		p.hello = helloAgreed
 	}
+	// If the member on that node is still heard well after the sender has appeared, two processes have one node ID.
 	if old := c.peers.find(c.members.memberOn(p.id.node())); old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
 		c.refuse(p.id, refusedDuplicate)
 	}
@@ -122,7 +123,7 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
 }
 
-// found begins a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
+// found founds a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
 // would not do: two wiped voters out of three would found a second cluster.
 func (c *Core) found() {
 	if c.state.snapshot.quorum != 0 || len(c.cfg.Voters) == 0 || c.cfg.NodeID != c.cfg.Voters[0] {
@@ -142,7 +143,8 @@ func (c *Core) found() {
 	}
 	c.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
 	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
-	c.members, c.log = s.members, newMemoryLog(s)
+	c.members = s.members
+	c.log = newMemoryLog(s)
 	c.saveSnapshot(writeSnapshot, s)
 	c.queueRestore(s)
 	phaseTransitions.Move(&c.phase, phaseStarting)

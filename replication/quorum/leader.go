@@ -18,11 +18,11 @@ type leaderState struct {
 	recentCommit uint64
 	caughtUpAt   map[raftID]ticks
 	changeIndex  uint64 // of the last membership change that this leader has proposed
-	changedAt    ticks  // when it last had a change to make for the nodes that have said hello
+	changedAt    ticks  // when nextChange last returned a membership change
 	transfers    []*transfer
 	lastTarget   raftID // of the last attempt to hand over
 	last         uint64 // the last index at the previous heartbeat
-	grewAt       ticks  // when last has changed
+	grewAt       ticks  // when a heartbeat last found a new last index
 }
 
 // observeLeadership notices and reports a change of leadership.
@@ -36,7 +36,8 @@ func (c *Core) observeLeadership() {
 		now.Leader = raftID(status.Lead).node()
 	}
 	leads := status.RaftState == raft.StateLeader
-	if c.leader != nil && (!leads || c.leader.epoch != now.Epoch) {
+	stillLeads := c.leader != nil && leads && c.leader.epoch == now.Epoch
+	if c.leader != nil && !stillLeads {
 		c.abandonProposals(c.leader.commit, fmt.Errorf("leadership in epoch %d has ended", c.leader.epoch))
 		c.leader = nil
 	}
@@ -53,10 +54,12 @@ func (c *Core) observeLeadership() {
 	if now == c.leadership {
 		return
 	}
-	switch was := c.leadership; {
+	was := c.leadership
+	newLeaderOrEpoch := now.Leader != was.Leader || now.Epoch != was.Epoch
+	switch {
 	case now.Leader == NoNode && was.Leader != NoNode:
 		c.logRoutine("quorum leader lost", "old_leader", was.Leader, "epoch", was.Epoch, "reason", c.whyLeaderLost(status))
-	case now.Leader != NoNode && (now.Leader != was.Leader || now.Epoch != was.Epoch):
+	case now.Leader != NoNode && newLeaderOrEpoch:
 		c.logRoutine("quorum leader elected", "leader", now.Leader, "epoch", now.Epoch)
 	}
 	c.leadership = now
@@ -108,8 +111,8 @@ func (c *Core) tickLeader() {
 	c.appendIfIdle()
 }
 
-// appendIfIdle makes the members' marks rise although nothing is proposed. Otherwise a copy of a member's disk would
-// pass for the current one until the metadata next changes.
+// appendIfIdle appends an empty entry after idleEntryTicks without any, so that the members' marks rise. Otherwise an old
+// copy of a member's disk could not be told from the current disk until the metadata next changes.
 func (c *Core) appendIfIdle() {
 	l := c.leader
 	if l.last != c.log.last() {
@@ -157,7 +160,10 @@ func (c *Core) handOver(reason string) {
 		if id == c.state.id || !c.peers.find(id).present(c.now) {
 			continue
 		}
-		if last := c.leader.lastTarget; target == 0 || target == last || id != last && progress[id].Match > progress[target].Match {
+		lastTried := c.leader.lastTarget
+		needsTarget := target == 0 || target == lastTried
+		isBetter := id != lastTried && progress[id].Match > progress[target].Match
+		if needsTarget || isBetter {
 			target = id
 		}
 	}

@@ -1,7 +1,7 @@
 package quorum
 
-// mark summarizes the promises that a node has made durable. A node's mark never decreases, even across a crash,
-// unless its storage loses data or is replaced by an old copy.
+// mark summarizes the promises that a node has made durable: its term, its vote and the entries that it has acknowledged.
+// A node's mark never decreases, even across a crash, unless its storage loses data or is replaced by an old copy.
 type mark struct {
 	term  Epoch
 	voted bool   // in term
@@ -13,14 +13,16 @@ func (m mark) exceeds(o mark) bool {
 	if m.term != o.term {
 		return m.term > o.term
 	}
-	return m.index > o.index || m.voted && !o.voted
+	hasExtraVote := m.voted && !o.voted
+	return m.index > o.index || hasExtraVote
 }
 
 func (m *mark) raise(to mark) {
 	if to.term > m.term {
 		*m = to
 	} else if to.term == m.term {
-		m.voted, m.index = m.voted || to.voted, max(m.index, to.index)
+		m.voted = m.voted || to.voted
+		m.index = max(m.index, to.index)
 	}
 }
 
@@ -33,7 +35,8 @@ type runMark struct {
 	mark
 }
 
-// run is this node's side of the detection of lost state.
+// run holds this node's own marks since the start of the RawNode. Comparing them with the marks that peers have seen
+// shows whether storage has lost state; see hasForgotten.
 type run struct {
 	id      runID
 	initial mark // an upper bound of the marks of earlier runs, according to storage
@@ -67,7 +70,8 @@ func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
 
 func (c *Core) replaceID(kind writeKind, logArgs ...any) {
 	old := c.state.id
-	c.state.id, c.state.vote = newRaftID(c.cfg.NodeID), 0
+	c.state.id = newRaftID(c.cfg.NodeID)
+	c.state.vote = 0
 	c.cfg.Logger.Warn("giving up this node's identity in the metadata quorum",
 		append(logArgs, "old", old.String(), "new", c.state.id.String())...)
 	c.issue(Write{kind: kind, state: c.state})

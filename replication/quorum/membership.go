@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// raftID identifies one life of one node's storage. The high half is the node ID, so that a message can be routed
-// without a table. The low half is random and not zero.
+// raftID identifies a member to Raft. A node takes a new one when its storage is wiped or has lost state. The high half
+// is the node ID, so that a message can be routed without a table. The low half is random and not zero.
 type raftID uint64
 
 func newRaftID(node NodeID) raftID {
@@ -117,7 +117,8 @@ func (m membership) with(c change) (next membership, ok bool) {
 		next.voters, next.learners = remove(m.voters), add(m.learners)
 	case c.kind == removeMember && m.isMember(c.id) && !m.isOnlyVoter(c.id):
 		retired := append(slices.Clone(m.retired), c.id)
-		next.voters, next.learners, next.retired = remove(m.voters), remove(m.learners), retired[max(0, len(retired)-maxMembers):]
+		next.voters, next.learners = remove(m.voters), remove(m.learners)
+		next.retired = retired[max(0, len(retired)-maxMembers):]
 	case c.kind != listVoters:
 		return m, false
 	}

@@ -45,7 +45,9 @@ func (l *memoryLog) Snapshot() (*pb.Snapshot, error) { return l.snapshot.raftSna
 
 // reset makes the log continue after s.
 func (l *memoryLog) reset(s snapshot) {
-	l.snapshot, l.base, l.ends = s, s.index, []entryEnd{{offset: s.offset, term: s.term}}
+	l.snapshot = s
+	l.base = s.index
+	l.ends = []entryEnd{{offset: s.offset, term: s.term}}
 }
 
 func (l *memoryLog) last() uint64 { return l.base + uint64(len(l.ends)) - 1 }
@@ -66,7 +68,11 @@ func (l *memoryLog) lastTerm() Epoch { return l.end(l.last()).term }
 // would not do, because voters that have lost their state can use a term again.
 func (l *memoryLog) differs(index uint64, term Epoch, crc uint32) bool {
 	own := l.end(index)
-	return own.offset >= 0 && (own.term != term || own.crc != 0 && crc != 0 && own.crc != crc)
+	if own.offset < 0 {
+		return false
+	}
+	crcDiffers := own.crc != 0 && crc != 0 && own.crc != crc
+	return own.term != term || crcDiffers
 }
 
 func (l *memoryLog) bytesAfter(index uint64) int64 {

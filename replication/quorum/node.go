@@ -83,8 +83,10 @@ func Open(o Options) (*Node, error) {
 		err = o.CheckEmpty()
 	}
 	if err == nil {
-		n.disk, disk.rolledBack = disk, o.RolledBack
-		disk.held.changed, disk.held.alone = o.OnHeld, func() bool { return n.members.Load().Alone }
+		n.disk = disk
+		disk.rolledBack = o.RolledBack
+		disk.held.changed = o.OnHeld
+		disk.held.alone = func() bool { return n.members.Load().Alone }
 		n.core, err = NewCore(cfg, stored)
 	}
 	if err != nil {
@@ -113,7 +115,8 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		if n.core.Err() != nil {
 			return
 		}
-		writes, tasks = append(writes, out.Writes...), append(tasks, out.Tasks...)
+		writes = append(writes, out.Writes...)
+		tasks = append(tasks, out.Tasks...)
 		if now := time.Now(); clock.plan(n.core, now) {
 			timer.Stop()
 			if clock.pace != paceStopped {

@@ -9,8 +9,8 @@ import (
 type peer struct {
 	id                    raftID
 	firstHeardAt, heardAt ticks
-	// marks are the highest marks of two of the peer's runs. With only one, a restored peer could overwrite the
-	// evidence against it before it is told.
+	// marks are the highest marks of two of the peer's runs. With only one, the first frame of a restored peer would
+	// replace the higher mark of its earlier run, which proves the rollback.
 	marks [2]runMark
 	hello helloState
 	// address and directory are those of the last hello.
@@ -32,6 +32,7 @@ const (
 func (p *peer) agrees() bool           { return p.hello != helloNone && p.hello != helloOtherVoters }
 func (p *peer) present(now ticks) bool { return p != nil && now-p.heardAt < silenceTicks }
 
+// witness records a mark that the peer has sent. The mark of a new run replaces the lower of the two.
 func (p *peer) witness(m runMark) {
 	for i := range p.marks {
 		if p.marks[i].run == m.run {
@@ -64,7 +65,10 @@ func (t peerTable) find(id raftID) *peer {
 // latestOn returns the peer on a node that was heard last, or nil.
 func (t peerTable) latestOn(node NodeID) (latest *peer) {
 	for _, p := range t {
-		if p.id.node() == node && (latest == nil || p.heardAt > latest.heardAt) {
+		if p.id.node() != node {
+			continue
+		}
+		if latest == nil || p.heardAt > latest.heardAt {
 			latest = p
 		}
 	}

@@ -73,7 +73,8 @@ func (c *Core) hasMajorityWithout(removed raftID) bool {
 	return c.hasMajorityWithin(silenceTicks, removed)
 }
 
-// hasMajorityWithin is hasMajorityWithout for voters that have been silent for less than the given time.
+// hasMajorityWithin reports whether a majority of the voters has been silent for less than the given time. This node
+// always counts as heard. The member removed is left out; 0 leaves out none.
 func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 	var voters, present int
 	for _, id := range c.members.voters {
@@ -81,7 +82,9 @@ func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 			continue
 		}
 		voters++
-		if p := c.peers.find(id); id == c.state.id || p != nil && c.now-p.heardAt < silence {
+		p := c.peers.find(id)
+		heard := p != nil && c.now-p.heardAt < silence
+		if id == c.state.id || heard {
 			present++
 		}
 	}

@@ -102,12 +102,13 @@ type Config struct {
 // normalized checks c and returns it with defaults and sorted voters.
 func (c Config) normalized() (Config, error) {
 	c.Voters = slices.Sorted(slices.Values(c.Voters))
+	hasNegativeVoter := len(c.Voters) > 0 && c.Voters[0] < 0
 	switch {
 	case c.NodeID < 0:
 		return c, fmt.Errorf("node ID %d is negative", c.NodeID)
 	case len(c.Voters) > maxMembers:
 		return c, fmt.Errorf("the quorum can have at most %d voters, not %d", maxMembers, len(c.Voters))
-	case len(c.Voters) > 0 && c.Voters[0] < 0 || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
+	case hasNegativeVoter || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
 		return c, fmt.Errorf("voters %v contain a negative or repeated node ID", c.Voters)
 	}
 	for node, address := range c.Addresses {

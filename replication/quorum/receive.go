@@ -60,7 +60,7 @@ func (c *Core) accept(f frame) bool {
 			c.send(f.from, refusedRetired)
 		}
 		return false
-	case f.to != c.state.id: // the frame is for an earlier life of this node
+	case f.to != c.state.id: // the frame is for an earlier raft ID of this node, or the sender knows none yet
 		return isHello
 	case c.run.hasForgotten(f.seen):
 		c.renewID(writeRollback, "a peer has seen later state of this node than its storage holds", f.from)
@@ -97,7 +97,11 @@ func (c *Core) receiveRaft(m *pb.Message) {
 
 // onlyWaitsForStorage reports whether a message has no effect, on a node in ownTerm, before a write has completed.
 func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
-	return t == pb.MsgPreVote || term < ownTerm || term == ownTerm && (t == pb.MsgApp || t == pb.MsgVote || t == pb.MsgTimeoutNow)
+	if t == pb.MsgPreVote || term < ownTerm {
+		return true
+	}
+	needsWrite := t == pb.MsgApp || t == pb.MsgVote || t == pb.MsgTimeoutNow
+	return term == ownTerm && needsWrite
 }
 
 func (c *Core) send(to raftID, b body) { c.sendTo(to.node(), to, b) }

@@ -41,8 +41,9 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 	if err != nil {
 		return err
 	}
+	id := newRaftID(cfg.NodeID)
 	// The higher term gives the snapshot a file name of its own, so the old state stays valid until it is replaced.
-	id, term := newRaftID(cfg.NodeID), (stored.state.term.generation()+1)*epochsPerGeneration
+	term := (stored.state.term.generation() + 1) * epochsPerGeneration
 	if term < stored.state.term {
 		return fmt.Errorf("epoch %d is too high to be raised again", stored.state.term)
 	}

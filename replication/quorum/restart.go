@@ -17,13 +17,13 @@ const lateVoterTicks = 6 * electionTicks
 // lags, it could then elect a leader that lacks committed entries. So it supports only a candidate whose log is as
 // recent as that of every voter. A voter without a leader states the end of its log in each request for votes.
 //
-// The wait for absent voters expires, because nothing shows that they have more. The wait for an entry that another node
-// knows to be committed does not.
+// The wait for absent voters expires, because nothing shows that their logs are more recent. The wait for an entry that
+// another node knows to be committed does not.
 type restartWait struct {
 	committed position // the latest entry that another node has reported as committed; without its offset
 	expired   bool
-	ends      map[raftID]position // without offsets
-	until     ticks               // 0 while no majority of the voters is present
+	ends      map[raftID]position // the log ends of the voters that have campaigned; without offsets
+	until     ticks               // when the wait expires; 0 while no majority of the voters is present
 }
 
 func (w *restartWait) noteCommitted(p position) {
@@ -34,7 +34,10 @@ func (w *restartWait) noteCommitted(p position) {
 
 // after reports whether a log that ends at p is more recent than one that ends at o.
 func (p position) after(o position) bool {
-	return p.term > o.term || p.term == o.term && p.index > o.index
+	if p.term != o.term {
+		return p.term > o.term
+	}
+	return p.index > o.index
 }
 
 // withholdsVote notes the end of a candidate's log, and reports whether m must be dropped because it would give this
@@ -60,7 +63,10 @@ func (c *Core) logEnd() position { return position{index: c.log.last(), term: c.
 
 // maySupport reports whether this node may vote for a candidate whose log ends at end.
 func (c *Core) maySupport(end position) bool {
-	return !c.restart.committed.after(end) && (c.restart.expired || c.isMostRecent(end))
+	if c.restart.committed.after(end) { // the candidate lacks a committed entry
+		return false
+	}
+	return c.restart.expired || c.isMostRecent(end)
 }
 
 // lacksCommitted reports whether no voter that has campaigned has the entry that another node has reported as committed.
@@ -93,7 +99,8 @@ func (c *Core) isMostRecent(end position) bool {
 	unknown := 0
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
-		if id == c.state.id || p != nil && p.id != id { // a node with a new raft ID has lost its state
+		lostState := p != nil && p.id != id // the voter's node has a new raft ID
+		if id == c.state.id || lostState {
 			continue
 		}
 		theirs, known := c.restart.ends[id]

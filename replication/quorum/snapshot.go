@@ -108,8 +108,9 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
 	c.leader.transfers = slices.DeleteFunc(c.leader.transfers, func(t *transfer) bool {
 		p, isMember := progress[t.to]
+		acknowledged := p.Match >= t.snapshot.index && p.State != tracker.StateSnapshot
 		switch {
-		case !isMember || p.Match >= t.snapshot.index && p.State != tracker.StateSnapshot:
+		case !isMember || acknowledged:
 			return true
 		case c.now-t.progressAt >= transferEndTicks || !c.peers.find(t.to).present(c.now):
 			c.raft.ReportSnapshot(uint64(t.to), raft.SnapshotFailure)
@@ -162,8 +163,8 @@ func (c *Core) install(accepted *pb.Snapshot) {
 		accepted.GetMetadata().GetIndex(), s.index)
 	c.cfg.Logger.Info("installing a metadata snapshot", "offset", s.offset, "epoch", s.term, "bytes", s.size)
 	// The log does not contain the snapshot's last entry, so whatever it has beyond that offset cannot be committed.
-	// That part goes first, or a crash could leave it behind the snapshot. The part before may count toward a commit,
-	// and goes only when the snapshot is durable.
+	// That part is truncated first, or after a crash it would seem to continue the snapshot. The part before may count
+	// toward a commit, and is removed only when the snapshot is durable.
 	c.issue(Write{kind: writeTruncate, offset: s.offset})
 	c.saveSnapshot(writeSnapshot, s)
 	c.members = s.members

@@ -39,6 +39,7 @@ func (s *storage) commitSnapshot(st state, data []byte) error {
 	return s.nameSnapshot(st)
 }
 
+// nameSnapshot writes the state file, which makes st.snapshot the current snapshot.
 func (s *storage) nameSnapshot(st state) error {
 	s.snapshot = st.snapshot
 	return s.writeFile(s.statePath(), st.encode())
@@ -92,7 +93,9 @@ func (s *storage) removeBefore(at position) error {
 // continueAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
 // log may be shorter, or end in a later epoch that was never committed. It is then restarted at the snapshot's offset.
 func (s *storage) continueAfter(at position) error {
-	if end := s.log.LogEndOffset(); end > at.offset || end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term {
+	end := s.log.LogEndOffset()
+	endsAtSnapshot := end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term
+	if end > at.offset || endsAtSnapshot {
 		return nil
 	}
 	return s.retry(func() error { return s.log.Restart(at.offset) })

@@ -167,7 +167,8 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 // dropCorruptTopicID removes a file with another topic ID than the fixed one. Opening the log writes it again.
 func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 	id, err := dirmeta.ReadTopicID(s.path)
-	if corrupt := errors.Is(err, dirmeta.ErrCorrupt) || err == nil && id != logTopicID; !corrupt {
+	wrongID := err == nil && id != logTopicID
+	if !errors.Is(err, dirmeta.ErrCorrupt) && !wrongID {
 		return nil
 	}
 	path := filepath.Join(s.path, dirmeta.PartitionFile)
@@ -177,7 +178,8 @@ func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 
 // load reads the snapshot that st names and the batches after it.
 func (s *storage) load(st state) (stored Stored, err error) {
-	stored.state, s.snapshot = st, st.snapshot
+	stored.state = st
+	s.snapshot = st.snapshot
 	if st.snapshot.offset > 0 {
 		path := s.snapshotPath(st.snapshot.position)
 		if stored.data, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
@@ -201,7 +203,8 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	}
 	next, end := st.snapshot.offset, s.log.LogEndOffset()
 	err = s.log.Batches(segment.BatchOptions{Offset: next, UpTo: end}, func(b batch.Batch) error {
-		stored.batches, next = append(stored.batches, slices.Clone(b)), b.NextOffset()
+		stored.batches = append(stored.batches, slices.Clone(b))
+		next = b.NextOffset()
 		return nil
 	})
 	if err == nil && next != end {
@@ -213,10 +216,12 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	return stored, nil
 }
 
-// write makes the held writes and then writes durable in order, or holds the rest of them. Consecutive batches share a flush.
+// write makes first the held writes and then the given ones durable, in order. If one finds no space and may be held, it
+// and all later ones are held. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...)
-	// With no new write, waiting would keep those that free space from being held.
+	// A mere retry of the held writes never waits for space. The wait would block later writes that lead to free space,
+	// such as a topic's deletion.
 	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
 	for ; len(rest) > 0; rest = rest[1:] {
 		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {
@@ -297,7 +302,11 @@ func (s *storage) retry(f func() error) error {
 	defer s.shortage.Store(nil)
 	for {
 		err := f()
-		if err == nil || s.log.Err() != nil || !errors.Is(err, segment.ErrBusy) && !segment.IsTransient(err) {
+		if err == nil || s.log.Err() != nil {
+			return err
+		}
+		retriable := errors.Is(err, segment.ErrBusy) || segment.IsTransient(err)
+		if !retriable {
 			return err
 		}
 		if vfs.IsNoSpace(err) {

@@ -105,20 +105,22 @@ func (c *Core) SetAddress(address string) {
 }
 
 // Suggest names the voters that another node knows after it has applied the log up to offset. This node says hello to
-// them until it has come as far. That is how a new node, or one that has missed the changes of all voters, finds the
-// quorum. Votes are still counted by the membership alone.
+// them until it has applied that offset too. That is how a new node, or one that has missed the changes of all voters,
+// finds the quorum. Votes are still counted by the membership alone.
 func (c *Core) Suggest(voters []Voter, offset int64) {
 	if offset < c.suggested.offset || len(voters) > maxMembers {
 		return
 	}
-	c.suggested, c.out.MembersChanged = suggestion{slices.Clone(voters), offset}, true
+	c.suggested = suggestion{slices.Clone(voters), offset}
+	c.out.MembersChanged = true
 	c.dropOldSuggestion()
 }
 
 func (c *Core) dropOldSuggestion() {
 	knowsVoters := c.members.recorded() || len(c.cfg.Voters) > 0
 	if c.suggested.voters != nil && knowsVoters && c.tasks.applied.offset >= c.suggested.offset {
-		c.suggested, c.out.MembersChanged = suggestion{}, true
+		c.suggested = suggestion{}
+		c.out.MembersChanged = true
 	}
 }
 
@@ -136,7 +138,9 @@ var (
 // AddVoter makes a running learner that has caught up a voter, if this node is the active leader. Errors and results are
 // as for Propose.
 func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
-	id, listed, v := c.members.memberOn(node), c.listedVoters(), c.describe(node)
+	id := c.members.memberOn(node)
+	listed := c.listedVoters()
+	v := c.describe(node)
 	switch {
 	case !c.acceptsProposals():
 		return 0, ErrNotLeader
@@ -156,7 +160,8 @@ func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 // starts to hand over and returns ErrNotLeader, so that the caller asks its successor. Errors and results are as for
 // Propose.
 func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
-	id, listed := c.members.memberOn(node), c.listedVoters()
+	id := c.members.memberOn(node)
+	listed := c.listedVoters()
 	switch {
 	case !c.acceptsProposals():
 		return 0, ErrNotLeader

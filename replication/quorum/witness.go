@@ -25,8 +25,9 @@ func (c *Core) storedMarks(id raftID) [2]runMark {
 	return c.witnessed[i].marks
 }
 
-// marksAgainst returns the stored marks with which to confront the sender of a frame. It is too late for them once the
-// sender acknowledges entries again: a leader was elected with its vote, and would lose its majority.
+// marksAgainst returns the stored marks of a frame's sender, which are sent back so that it can detect a rollback. It
+// returns none once the sender acknowledges entries again: a leader was elected with its vote, and would lose its
+// majority if the sender took a new raft ID.
 func (c *Core) marksAgainst(f frame) [2]runMark {
 	if f.mark.index > 0 {
 		return [2]runMark{}

@@ -81,7 +81,10 @@ func (q *writeQueue) idle() bool { return q.done == q.issued }
 
 // stalled reports whether storage has failed or has made no progress for a long time.
 func (c *Core) stalled() bool {
-	return c.writes.failure != nil || !c.writes.idle() && c.now-c.writes.progressAt >= electionsPerStall*c.cfg.electionTimeoutTicks()
+	if c.writes.failure != nil {
+		return true
+	}
+	return !c.writes.idle() && c.now-c.writes.progressAt >= electionsPerStall*c.cfg.electionTimeoutTicks()
 }
 
 // Stored reports that the next n writes are durable.
@@ -116,7 +119,8 @@ func (c *Core) issue(w Write) {
 func (c *Core) saveState() { c.issue(Write{kind: writeState, state: c.state}) }
 
 func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
-	c.state.snapshot, c.state.commit = s.snapshotMeta, max(c.state.commit, s.index)
+	c.state.snapshot = s.snapshotMeta
+	c.state.commit = max(c.state.commit, s.index)
 	c.issue(Write{kind: kind, state: c.state, data: s.data})
 }
 
@@ -126,7 +130,9 @@ func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
 // The library would send vote requests at once. A candidate could then be elected by the others, lead, crash before its
 // term is on disk, and be elected in the same term again. Holding them also keeps a node with stalled storage from winning.
 func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
-	if term, vote := Epoch(m.GetTerm()), raftID(m.GetVote()); term != 0 && (term != c.state.term || vote != c.state.vote) {
+	term, vote := Epoch(m.GetTerm()), raftID(m.GetVote())
+	differs := term != c.state.term || vote != c.state.vote
+	if term != 0 && differs { // term 0: the message carries no term and vote
 		c.state.term, c.state.vote = term, vote
 		c.saveState()
 	}
@@ -151,7 +157,7 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 	})
 }
 
-// releaseStored continues with everything whose writes are durable.
+// releaseStored hands the entries that have become durable to raft's storage, and sends the messages that waited for them.
 func (c *Core) releaseStored() {
 	for len(c.writes.waiting) > 0 && c.writes.waiting[0].seq <= c.writes.done {
 		w := c.writes.waiting[0]
