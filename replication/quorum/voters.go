@@ -132,6 +132,7 @@ var (
 	ErrNoAddress    = fmt.Errorf("%w: the node accepts no control connections", ErrRejected)
 	ErrBehind       = fmt.Errorf("%w: the node is down or has not caught up", ErrRejected)
 	ErrLastVoter    = fmt.Errorf("%w: the node is the only voter", ErrRejected)
+	ErrNewLeader    = fmt.Errorf("%w: the new leader has not yet heard from enough voters", ErrRejected)
 	ErrNoMajority   = fmt.Errorf("%w: too few of the voters would be reachable", ErrRejected)
 )
 
@@ -157,8 +158,8 @@ func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 }
 
 // RemoveVoter makes a voter a learner, if this node is the active leader. The node may be down. If it is the leader, it
-// starts to hand over and returns ErrNotLeader, so that the caller asks its successor. Errors and results are as for
-// Propose.
+// starts to hand over and returns ErrNotLeader, so that the caller asks its successor. After ErrNewLeader, the caller
+// should try again. Other errors and the results are as for Propose.
 func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	id := c.members.memberOn(node)
 	listed := c.listedVoters()
@@ -172,6 +173,10 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	case c.members.isOnlyVoter(id):
 		return 0, ErrLastVoter
 	case !c.hasMajorityWithout(id):
+		// Only a leader hears from all voters. A new one may have been elected before the slower voters have answered.
+		if c.now-c.leader.since < silenceTicks {
+			return 0, ErrNewLeader
+		}
 		return 0, ErrNoMajority
 	case id == c.state.id:
 		c.handOver("it is being removed from the voters")

@@ -22,7 +22,7 @@ func (c *cluster) ask(change func(*Core, NodeID) (ProposalID, error), node NodeI
 			leader.waiting[id] = 0
 		}
 		c.collect(leader)
-		return !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrChangePending)
+		return !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrChangePending) && !errors.Is(err, ErrNewLeader)
 	})
 	c.run(2 * heartbeatTicks)
 	return err
@@ -131,6 +131,24 @@ func TestChangesThatWouldLoseTheMajorityAreRefused(t *testing.T) {
 		}
 	}
 	c.wantVoters(3)
+}
+
+// Followers need not have heard from each other, so the leader's successor may not know yet that the third voter runs.
+func TestTheLeaderIsRemovedAlthoughAVoterIsSlowToAnswerItsSuccessor(t *testing.T) {
+	c := addressedCluster(t, 1, 3, 0)
+	leader := c.leader()
+	a, b := c.except(leader)[0].cfg.NodeID, c.except(leader)[1].cfg.NodeID
+	c.network.cut[[2]NodeID{a, b}], c.network.cut[[2]NodeID{b, a}] = true, true
+	c.run(silenceTicks)
+	healAt := c.now + silenceTicks/2
+	c.network.intercept = func(NodeID, frame) int {
+		if c.now >= healAt {
+			c.heal()
+		}
+		return 0
+	}
+	c.mustAsk((*Core).RemoveVoter, leader.cfg.NodeID)
+	c.wantVoters(a, b)
 }
 
 func TestAnAddedVoterThatIsWipedBecomesAVoterAgain(t *testing.T) {

@@ -81,7 +81,7 @@ func (c *Controller) checkVoterKey(clusterID *string, node int32, directory meta
 	return nil
 }
 
-// changeQuorum makes a change, and repeats it while an earlier one is pending or the node is catching up.
+// changeQuorum makes a change, and repeats it until the timeout while the quorum cannot make it yet.
 func (c *Controller) changeQuorum(done string, node int32, timeout time.Duration, change func(context.Context, quorum.NodeID) error) *apiError {
 	if !c.store.Members().Alone {
 		if err := c.decide("record the feature level", func(d *draft) error { d.recordLevel(); return nil }); err != nil {
@@ -91,7 +91,7 @@ func (c *Controller) changeQuorum(done string, node int32, timeout time.Duration
 	ctx, cancel := context.WithTimeout(c.ctx, voterChangeTimeout)
 	defer cancel()
 	err := change(ctx, quorum.NodeID(node))
-	for end := time.Now().Add(timeout - time.Second/2); time.Now().Before(end) && (errors.Is(err, quorum.ErrChangePending) || errors.Is(err, quorum.ErrBehind)); {
+	for end := time.Now().Add(timeout - time.Second/2); time.Now().Before(end) && maySucceedSoon(err); {
 		time.Sleep(voterRetryInterval)
 		err = change(ctx, quorum.NodeID(node))
 	}
@@ -102,6 +102,11 @@ func (c *Controller) changeQuorum(done string, node int32, timeout time.Duration
 	// The defaults depend on the number of voters. A failure has been logged, and the next controller settles them too.
 	_ = c.decide("settle the defaults", (*draft).completeDefaults)
 	return nil
+}
+
+// maySucceedSoon reports whether a change of the quorum was rejected for a reason that passes by itself.
+func maySucceedSoon(err error) bool {
+	return errors.Is(err, quorum.ErrChangePending) || errors.Is(err, quorum.ErrBehind) || errors.Is(err, quorum.ErrNewLeader)
 }
 
 func quorumError(node int32, err error) *apiError {
