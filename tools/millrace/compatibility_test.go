@@ -21,7 +21,7 @@ import (
 )
 
 // upcomingVersion is the version whose lists -update writes. Raise it after a release, so that the released lists never change.
-const upcomingVersion = "1.2"
+const upcomingVersion = "1.3"
 
 // docs/compatibility.md promises that these names stay.
 func TestNoNameOfAReleasedVersionHasDisappeared(t *testing.T) {

@@ -1,7 +1,7 @@
 ---
 namespace: millrace
 name: cluster
-version: 1.1.0
+version: 1.2.0
 description: Installs and upgrades a secured Millrace cluster
 readme: README.md
 authors: [The Millrace authors]
