@@ -23,7 +23,7 @@ type account struct {
 // requestMemory returns the account's part of Server.inputBytes.
 func (a *account) requestMemory() int64 { return a.input.Load() + a.held.Load() }
 
-// accounts finds the account of a user. Its lock is taken when a connection begins, logs in or closes.
+// accounts holds the account of each user. Its lock is taken when a connection begins, logs in or closes.
 type accounts struct {
 	mu     sync.Mutex
 	byUser map[fair.User]*account
@@ -65,7 +65,7 @@ func (s *accounts) prune() {
 	})
 }
 
-// largest returns the user who holds the most of some memory, and how many bytes that is.
+// largest returns the user with the largest value of held, such as its request memory, and that value.
 func (s *accounts) largest(held func(*account) int64) (u fair.User, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,10 +92,11 @@ func (l *loop) bindAccount(c *Conn) {
 
 // usage is how much of a budget is in use. Request and response memory are divided among users by the same rules:
 //
-//   - Below the budget, anybody may take more. A lone user can therefore use all of it.
-//   - As much again is a reserve. It serves the users who hold little, and work that has already begun.
-//   - No user may hold more than a fixed fraction of what the others leave of both. So the total is bounded, and some
-//     memory is always left for the next user.
+//   - While the total is below the budget, any user may take more. A lone user can therefore use the whole budget.
+//   - Above the budget there is a reserve of the same size. It serves the users who hold little, and work that has already
+//     begun.
+//   - No user may hold more than a fixed fraction (a share) of what the other users leave of the budget and the reserve.
+//     So the total is bounded, and some memory is always left for the next user.
 type usage struct {
 	budget, total int64
 }
@@ -115,10 +116,11 @@ type share int64
 const (
 	frameShare   share = 12 // for frames in progress and held input
 	controlShare share = 13 // for small control requests, which must pass while the same user's producers wait
-	outputShare  share = 14
+	outputShare  share = 14 // for unsent responses
 )
 
-// exceeds reports whether own bytes, which are part of the total, are more than a share.
+// exceeds reports whether a user who holds own bytes of the total has more than share s. For example, with a budget and
+// a reserve of 256 MiB each and 192 MiB held by other users, frameShare is 12/16 of 320 MiB.
 func (u usage) exceeds(own int64, s share) bool { return own > (u.free()+own)/16*int64(s) }
 
 func (s *Server) inputUsage() usage  { return usage{s.o.MaxInputBytes, s.inputBytes.Load()} }

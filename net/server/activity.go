@@ -17,7 +17,7 @@ const (
 )
 
 // activity is what a connection has done recently. It is loop only, so counting needs neither a lock nor a clock.
-// Its times count from opened.
+// Its durations are measured from the time opened.
 type activity struct {
 	opened            time.Time
 	windowStart       time.Duration // a multiple of RateWindow
@@ -41,7 +41,8 @@ func (a *activity) window(now time.Time) *counts {
 	if age-a.windowStart < RateWindow {
 		return &a.current
 	}
-	a.previous, a.current = a.current, counts{}
+	a.previous = a.current
+	a.current = counts{}
 	if age-a.windowStart >= 2*RateWindow {
 		a.previous = counts{}
 	}
@@ -68,7 +69,9 @@ func (a *activity) useTopic(now time.Time, name string, produced bool) {
 	entry := &a.topics[0]
 	for i := range a.topics {
 		t := &a.topics[i]
-		if t.name == "" || t.name == name && t.produced == produced {
+		unused := t.name == ""
+		sameUse := t.name == name && t.produced == produced
+		if unused || sameUse {
 			entry = t
 			break
 		}
@@ -98,18 +101,20 @@ type requestTopics struct {
 	n     int
 }
 
-// NoteTopic records that the request has stored records in a topic, if it is a Produce request, or else that its response
-// has records of the topic. The connection keeps name, which must not alias the frame. Only the owner of the request may
-// call NoteTopic. It does not allocate.
+// NoteTopic records a topic for ConnInfo. A Produce request notes the topics that it has written to, and any other request
+// the topics whose records are in its response. The connection keeps name, which must not alias the frame. Only the owner
+// of the request may call NoteTopic. It does not allocate.
 func (r *Request) NoteTopic(name string) {
 	t := &r.topics
-	if t.n < len(t.names) && (t.n == 0 || t.names[t.n-1] != name) {
+	repeatsLast := t.n > 0 && t.names[t.n-1] == name
+	if t.n < len(t.names) && !repeatsLast {
 		t.names[t.n] = name
 		t.n++
 	}
 }
 
-// countRequest is called when a request begins. It also records the client ID, for which a handler may never ask.
+// countRequest is called when a request begins. It also records the client ID for ConnInfo, in case the handler
+// does not call Request.ClientID.
 func (l *loop) countRequest(r *Request) {
 	c := r.Conn
 	c.activity.window(l.now).requests++

@@ -14,14 +14,14 @@ import (
 	"millrace/net/wait"
 )
 
-// Every connection from a listener counts against the limits of clients: in total, for its listener, for its address,
-// and in memory. The total and the memory are divided among users. A connection belongs to its address until it has a
-// principal.
+// Every connection from a listener counts against four limits for clients: the number of connections in total, on its
+// listener and from its address, and their memory. The total and the memory are divided among users. Until a connection
+// has a principal, its IP address counts as its user.
 //
-// Only the first request tells another node from a client. On a listener that serves nodes, a connection that is over a
-// limit is therefore not refused at once, but takes a place in the reserve. It keeps that place until its first request,
-// at most for LoginTimeout, and a newer connection displaces it when the reserve is full. A client is never served from
-// the reserve.
+// Other nodes must be able to connect when those limits are reached, but a node can be told from a client only by its first
+// request, the hello. On a listener that serves nodes, a connection that is over a limit is therefore not refused at once,
+// but takes a place in the reserve. It keeps that place until its first request, at most for LoginTimeout, and a newer
+// connection displaces it when the reserve is full. A client is never served from the reserve.
 
 // The reasons for a refusal. They name the limit for the log.
 var (
@@ -38,7 +38,8 @@ var errOverLimit = errors.New("connection is over a limit")
 const (
 	PlainConnBytes = 8 << 10
 	tlsConnBytes   = 48 << 10
-	// usualHandshakeBytes is the input of a handshake whose remains tlsConnBytes covers.
+	// usualHandshakeBytes is the most input of a TLS handshake that tlsConnBytes allows for. crypto/tls keeps memory from a
+	// larger handshake, so idleBytes adds to the estimate.
 	usualHandshakeBytes = 8 << 10
 )
 
@@ -63,7 +64,7 @@ type source struct {
 
 func (c *Conn) source() source { return source{c.listener, c.remote.Addr()} }
 
-// admission is a connection's part of the limits, whose mutex guards it.
+// admission is what one connection is charged in limits. It is guarded by limits.mu.
 type admission struct {
 	place place
 	// For clientPlace.
@@ -75,7 +76,7 @@ type admission struct {
 	refusal error // why it has no clientPlace
 }
 
-// limits counts connections.
+// limits counts connections and enforces the limits on them.
 type limits struct {
 	s     *Server
 	open  atomic.Int64  // in any place
@@ -85,14 +86,16 @@ type limits struct {
 	byAddress     map[netip.Addr]int
 	byListener    map[*Listener]int
 	count, memory fair.Limit
-	largest       fair.User // of count, at largestAt
+	largest       fair.User // the user with the most connections at the time largestAt
 	largestAt     time.Time
 	reserve       fair.Pending[source, *Conn]
 }
 
 func (m *limits) init(s *Server) {
-	m.s, m.empty = s, make(chan struct{}, 1)
-	m.byAddress, m.byListener = map[netip.Addr]int{}, map[*Listener]int{}
+	m.s = s
+	m.empty = make(chan struct{}, 1)
+	m.byAddress = map[netip.Addr]int{}
+	m.byListener = map[*Listener]int{}
 }
 
 // enter counts an accepted connection whose file descriptor is fd. It reports false if the connection must be closed.
@@ -114,8 +117,8 @@ func (m *limits) enter(c *Conn, fd int) bool {
 	return entered
 }
 
-// handshakeDone charges c to the user and for the memory that its TLS handshake has revealed. It reports false if c
-// must be closed.
+// handshakeDone updates the charge for c after its TLS handshake: a client certificate changes its user, and a large
+// handshake its memory. It reports false if c must be closed.
 func (m *limits) handshakeDone(c *Conn) bool {
 	m.mu.Lock()
 	err := m.recharge(c)
@@ -158,7 +161,7 @@ func (m *limits) leaveReserve(c *Conn) bool {
 	return err == nil && was != evictedPlace
 }
 
-// leave is called once for each connection that open counts, when it closes.
+// leave frees the place of a connection that closes. It is called once for each connection that is counted in m.open.
 func (m *limits) leave(c *Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +173,8 @@ func (m *limits) leave(c *Conn) {
 
 // takeClientPlace gives c a clientPlace, or returns the limit that prevents it. m.mu must be held.
 func (m *limits) takeClientPlace(c *Conn) error {
-	o, address := &m.s.o, c.remote.Addr()
+	o := &m.s.o
+	address := c.remote.Addr()
 	all, perIP := math.MaxInt, math.MaxInt
 	if o.Limits != nil {
 		all, perIP = o.Limits(address)
@@ -201,7 +205,11 @@ func (m *limits) takeClientPlace(c *Conn) error {
 
 // recharge brings the user and the memory of a clientPlace up to date. After an error c has no place. m.mu must be held.
 func (m *limits) recharge(c *Conn) error {
-	if a := &c.admission; a.place != clientPlace || a.user == c.User() && a.bytes == c.idleBytes() {
+	a := &c.admission
+	if a.place != clientPlace {
+		return nil
+	}
+	if upToDate := a.user == c.User() && a.bytes == c.idleBytes(); upToDate {
 		return nil
 	}
 	m.release(c)
@@ -247,7 +255,9 @@ func (m *limits) evict(c *Conn) {
 
 // release frees the place of c. m.mu must be held.
 func (m *limits) release(c *Conn) {
-	switch a, address := &c.admission, c.remote.Addr(); a.place {
+	a := &c.admission
+	address := c.remote.Addr()
+	switch a.place {
 	case clientPlace:
 		m.byListener[c.listener]--
 		m.byAddress[address]--
@@ -326,15 +336,16 @@ type party uint8
 const (
 	unknownParty party = iota // no input has arrived
 	clientParty
-	nodeParty // so it claims; the handler takes the connection over, or closes it
+	nodeParty // the client claims to be a node; the handler detaches the connection or closes it
 )
 
 // identify tells a node from a client by the first input of c. It returns an error if c must be closed. A node sends its
 // first request in one piece.
 func (l *loop) identify(c *Conn, first []byte) error {
 	o := &l.s.o
-	if o.ServesNodes != nil && len(first) >= prefixBytes+2 && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
-		int16(binary.BigEndian.Uint16(first[prefixBytes:])) == o.NodeAPIKey && o.ServesNodes(c.listener) {
+	isHello := len(first) >= prefixBytes+2 && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
+		int16(binary.BigEndian.Uint16(first[prefixBytes:])) == o.NodeAPIKey
+	if isHello && o.ServesNodes != nil && o.ServesNodes(c.listener) {
 		c.party = nodeParty
 		return nil
 	}
@@ -345,5 +356,6 @@ func (l *loop) identify(c *Conn, first []byte) error {
 	return nil
 }
 
-// awaitsHello reports whether the next frame is the first request of a node, which does not wait for the memory of clients.
+// awaitsHello reports whether the next frame is the first request of a node. That request begins even if clients have used
+// up the request memory.
 func (c *Conn) awaitsHello() bool { return c.party == nodeParty && c.inFlight == 0 }

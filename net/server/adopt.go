@@ -13,12 +13,12 @@ func ExternalListener(c ListenerConfig) *Listener {
 	return &Listener{Name: c.Name, AdvertisedHost: c.AdvertisedHost, AdvertisedPort: c.AdvertisedPort, tls: c.TLS, requiresLogin: c.RequiresLogin}
 }
 
-// Accepted is a client's connection that another component has accepted.
+// Accepted is a client's connection that another component, such as the controller listener, has accepted.
 type Accepted struct {
 	// Conn is a *net.TCPConn, or a *tls.Conn on a tlsconf.Socket that holds one. The TLS handshake is complete.
 	Conn           net.Conn
 	HandshakeBytes int    // received during the TLS handshake
-	FirstInput     []byte // what has been read from Conn
+	FirstInput     []byte // the bytes that the component has already read from Conn
 }
 
 var errWrongProtocol = errors.New("the client does not use the security protocol of the listener")

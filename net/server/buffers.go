@@ -70,7 +70,8 @@ var MaxFreeBufferBytes = 32 << 20
 
 var large largeBuffers
 
-// get returns a buffer of the class of n bytes. A larger one would not do, because its user is charged only for n.
+// get returns a buffer of the class of n bytes. It never returns one of a larger class, because the user is charged
+// only for n.
 func (l *largeBuffers) get(n int) *buffer {
 	_, size := sizeClass(n)
 	l.mu.Lock()

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// A loop tells apart maxClosedClients clients in a window. It then adds up further ones by user, and after as many users
-// again, in one entry.
+// maxClosedClients bounds the entries of a loop in one window. The first maxClosedClients clients get an entry each. Later
+// clients share one entry per user. Once there are twice that many entries, all further users share a single one.
 const maxClosedClients = 256
 
-// Others stands for the parts of a ClosedInfo that a loop had no room to tell apart.
+// Others is the ClientID and Host, and possibly the User, of a ClosedInfo that sums several clients; see maxClosedClients.
 const Others = "*"
 
 // ClosedInfo is the sum of some connections of one client that have closed in the last one or two RateWindows.
@@ -43,7 +43,7 @@ func (t *closedTraffic) advance(now time.Time) {
 	}
 }
 
-// add counts a connection that closes, with the traffic that its rates would have shown.
+// add counts a connection that closes, with its traffic in its current and previous window.
 func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 	t.advance(now)
 	if t.current == nil {
@@ -55,7 +55,8 @@ func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 	if t.lacksRoom(client, 2*maxClosedClients) {
 		client.user = Others
 	}
-	sum, last := t.current[client], a.window(now)
+	sum := t.current[client]
+	last := a.window(now)
 	sum.connections++
 	sum.requests += last.requests + a.previous.requests
 	sum.bytesIn += last.bytesIn + a.previous.bytesIn

@@ -167,11 +167,11 @@ func (p *readers) run() {
 func (p *readers) close() {
 	p.mu.Lock()
 	p.stop = true
-	later := p.prefetches
+	dropped := p.prefetches
 	p.prefetches = nil
 	p.mu.Unlock()
 	p.nonEmpty.Broadcast()
-	for _, job := range later {
+	for _, job := range dropped {
 		job.f.Release()
 	}
 	p.wg.Wait()
@@ -187,7 +187,8 @@ func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
 	if c.warm.part != p {
 		c.warm = warmRange{part: p, end: sent}
 	}
-	c.warm.reading, c.warm.next = true, sent+n
+	c.warm.reading = true
+	c.warm.next = sent + n
 	l.n.coldReads.Add(1)
 	c.head.Enter(PhaseDisk)
 	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})

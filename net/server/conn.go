@@ -19,7 +19,7 @@ import (
 type Conn struct {
 	// State is reserved for the handler. It may be accessed only on the connection's event loop.
 	State any
-	// TaskMeter, if not nil, is charged for the tasks from Post. It may be accessed only on the event loop too.
+	// TaskMeter, if not nil, is charged for the tasks from Post. Like State, it may be accessed only on the event loop.
 	TaskMeter TaskMeter
 
 	id       uint64
@@ -59,15 +59,15 @@ type Conn struct {
 	tls   *tlsSession   // nil on a plaintext connection
 	login *pendingLogin // nil unless the connection has yet to log in
 
-	firstInput []byte // of a plaintext connection, read before Adopt
+	firstInput []byte // input of a plaintext connection that was read before Adopt
 	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
 	head, tail       *Request
 	inFlight         int        // length of the queue
 	inBytes          int        // bytes charged for unanswered requests
 	queued           int        // bytes of unsent in-memory responses
 	unsent           int        // answered requests in the queue
-	backlog          int        // bytes charged for them; see chargeBacklog
-	mayWait          int        // unanswered requests other than Produce
+	backlog          int        // bytes charged for the unsent requests; see chargeBacklog
+	mayWait          int        // unanswered requests other than Produce, which may be long polls
 	accountOf        *Principal // the value of principal for which account was chosen
 	warm             warmRange
 	cold             *coldStreams // nil until the first page cache miss
@@ -91,7 +91,7 @@ type Conn struct {
 	detached         bool // another descriptor of the socket is in use, so the socket must not be shut down or read
 }
 
-// lastConnID is not part of a Server, because several servers may share a handler.
+// lastConnID is global, because several servers may share a handler, which needs unique IDs.
 var lastConnID atomic.Uint64
 
 func newConn(ln *Listener, remote netip.AddrPort) *Conn {
@@ -195,10 +195,12 @@ func (c *Conn) clientID(view []byte) string {
 // it returns, no wakeup is needed. frame points into r.frame or r.inline.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
-	r.account, r.connCharge = c.account.Load(), r.charge
+	r.account = c.account.Load()
+	r.connCharge = r.charge
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
-			r.Header, r.Body = wire.RequestHeader{APIKey: keySaslAuthenticate, APIVersion: UnframedVersion}, frame
+			r.Header = wire.RequestHeader{APIKey: keySaslAuthenticate, APIVersion: UnframedVersion}
+			r.Body = frame
 			return nil
 		}
 		r.Header, r.Body, err = wire.ParseRequestHeader(frame)
@@ -212,7 +214,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
 	if header := len(frame) - len(r.Body); header > max(len(r.Body), minRequestBytes) {
-		r.ReplaceBody(bytes.Clone(r.Body)) // the header is padded with tagged fields
+		r.ReplaceBody(bytes.Clone(r.Body)) // frees a frame that is mostly header, as with padding by tagged fields
 	}
 	if r.Header.APIKey != wire.KeyProduce {
 		c.mayWait++
@@ -332,7 +334,8 @@ func (l *loop) discard(r *Request) {
 	}
 }
 
-// drop releases an answered request of a closed connection. Its phases count, because the client may have given up on it.
+// drop releases an answered request of a closed connection. Its phases are still recorded, because the client may have
+// closed the connection after waiting too long for this request.
 func (l *loop) drop(r *Request) {
 	if r.timed() {
 		l.recordPhases(r)

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 )
 
-// Connect returns a connection to the server for a client in this process. The handler sees a client at the given address
-// on ln, which need not be one of the server's listeners, that has logged in as principal. Options.Limits and
-// Options.Admit do not apply, so the caller must bound these connections. Connect must not be called during or after
-// Shutdown.
+// Connect returns a connection to the server for a client in this process, such as the HTTP gateway. To the handler, the
+// client has connected to ln from the given address and has logged in as principal. ln need not be one of the server's
+// listeners. Options.Limits and Options.Admit do not apply, so the caller must bound these connections. Connect must not
+// be called during or after Shutdown.
 func (s *Server) Connect(ln *Listener, from netip.Addr, principal Principal) (net.Conn, error) {
 	ours, served, err := socketPair()
 	if err != nil {

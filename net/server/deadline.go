@@ -91,7 +91,8 @@ func (l *loop) overdue(c *Conn) error {
 			l.n.slowSenders.Add(1)
 			return errBlocksOthers
 		}
-		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(c.in.fill+c.in.shortener.Dropped(), o.MinByteRate) {
+		received := c.in.fill + c.in.shortener.Dropped()
+		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(received, o.MinByteRate) {
 			l.n.slowSenders.Add(1)
 			return errSlowSender
 		}
@@ -103,7 +104,8 @@ func (l *loop) overdue(c *Conn) error {
 }
 
 // checkPaused ends the context of a paused connection whose client has closed it. The connection stays open, because its
-// unread input may hold records that were sent with acks=0. It is closed if a request still waits at the next sweep.
+// unread input may hold records that were sent with acks=0. A later sweep closes it if a request other than Produce is
+// still unanswered.
 func (l *loop) checkPaused(c *Conn) error {
 	switch {
 	case c.ctx.Err() != nil && c.mayWait > 0:
@@ -130,7 +132,10 @@ func (l *loop) stalled(c *Conn) bool {
 	if !c.stall.slow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
 		return false
 	}
-	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
+	if l.now.Sub(c.stall.moved) > o.MaxIdle {
+		return true
+	}
+	return l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
 // tickLoops triggers a sweep on every loop that has connections at each tick, until stop is closed.

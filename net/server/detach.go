@@ -10,7 +10,8 @@ import (
 
 var errDetached = errors.New("handed over to another protocol")
 
-// Detach ends the request and takes its connection away from the server, for a protocol that is served by goroutines.
+// Detach ends the request and takes its connection away from the server. It is for the connections of other nodes, whose
+// protocols are served by goroutines.
 // The caller owns the result. Detach must be called from Handler.Begin. It fails, and closes the connection, if other
 // requests are in flight. Input that has arrived after r is lost, so the client must wait for an answer.
 // On a TLS listener the result is a *tls.Conn, whose NetConn is a *tlsconf.Socket.

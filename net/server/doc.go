@@ -29,22 +29,23 @@
 //		socket -> decrypt -> frames -> Handler -> queue -> gather -> encrypt -> socket
 //
 //	  - Handshake (handshake.go). crypto/tls cannot suspend a handshake, so each runs on a goroutine, with a deadline and a
-//	    charge to the budget of login.go. Few compute a key exchange at a time. The connection then moves to a loop.
+//	    charge to the budget of login.go. A semaphore limits the concurrent key exchanges. The connection then moves to
+//	    a loop.
 //	  - Session (tlssession.go). From there on the transport of the tls.Conn is a pair of memory buffers, so neither Read
 //	    nor Write blocks. A goroutine per connection would need its own framing, budgets and deadlines.
 //	  - Input (tlsinput.go). Everything read from the socket is decrypted at once, so that epoll remains the only source
 //	    of readiness.
-//	  - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB for a restricted socket. File ranges are
-//	    read from the page cache, and loaded by the same readers as for sendfile. Ciphertext that the socket does not accept
-//	    counts as memory of the socket.
+//	  - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB while socket memory is short.
+//	    File ranges are read from the page cache, and loaded by the same readers as for sendfile. Ciphertext that the socket
+//	    does not accept counts as memory of the socket.
 //
 // # Waking a loop
 //
 // Another goroutine hands work to a loop by pushing it on one of the loop's lists (inbox.go) and writing a byte to the
 // loop's wakeup socket, which gnet polls like any other connection. The loop then runs a pass over its lists. At most
 // one wakeup is pending per loop, and a goroutine that answers many requests wakes each loop once (package handoff).
-// When the tasks of connections take long, users take turns (backlog.go). Connections do so when their pipelined requests
-// take long to begin (input.go).
+// When the tasks of connections take long, users take turns (backlog.go). When the pipelined requests of a connection take
+// long to begin, the connections take turns (input.go).
 //
 // gnet's EventLoop.Execute is not used for this, because gnet empties that queue before it polls again. A connection
 // that requeues itself after each 1 MiB, or a steady stream of replies, would starve every socket.

@@ -87,8 +87,8 @@ func (l *loop) sweepDrained() {
 	}
 }
 
-// halfClose shuts down the write side of c, whose responses have all been sent, and resumes reading so that traffic
-// discards further input. An error means that c should be closed now. It is called repeatedly until then.
+// halfClose shuts down the write side of c, whose responses have all been sent, and resumes reading so that
+// loop.traffic discards further input. An error means that c should be closed now. It is called repeatedly until then.
 func (l *loop) halfClose(c *Conn) error {
 	if l.canClose(c) {
 		if c.refused {

@@ -33,7 +33,7 @@ func (s *Server) Durations() iter.Seq2[int16, wait.Histogram] {
 	}
 }
 
-// sumDurations adds up one histogram of each loop, which has its own so that loops do not share cache lines.
+// sumDurations adds up one histogram over all loops. Each loop has its own copy, so that loops do not share cache lines.
 // any is false if they are all empty.
 func (s *Server) sumDurations(of func(*loop) *wait.HistogramCounters) (sum wait.Histogram, any bool) {
 	sum.FirstBound = firstDurationBound

@@ -29,7 +29,9 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		if l == nil {
 			return nil, gnet.Close
 		}
-		c.g, c.fd, c.loop = g, g.Fd(), l
+		c.g = g
+		c.fd = g.Fd()
+		c.loop = l
 		l.now = time.Now()
 		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)

@@ -34,8 +34,8 @@ func (p *Part) size() int {
 	return len(p.Bytes)
 }
 
-// allocatedBytes returns the memory allocated just for this part. Slabs and files do not count: they belong to a log
-// and exist anyway.
+// allocatedBytes returns the memory allocated just for this part. A log's own buffers (slabs) and files do not
+// count, because they exist without the response too.
 func (p *Part) allocatedBytes() int {
 	if p.Fd != 0 {
 		return 0

@@ -13,10 +13,9 @@ import (
 )
 
 const (
-	// Estimates of a handshake's memory, apart from its input: while it waits for the client's hello, and what the key
-	// exchange adds. Most of it is the goroutine's stack.
-	waitingMemory     = 12 << 10
-	keyExchangeMemory = 28 << 10
+	// Estimates of a handshake's memory, apart from its input. Most of it is the goroutine's stack.
+	waitingMemory     = 12 << 10 // while it waits for the ClientHello
+	keyExchangeMemory = 28 << 10 // in addition, once the key exchange has begun
 )
 
 // tlsMemory estimates the memory of a tls.Conn that has received n bytes. It keeps records, messages and their parsed
@@ -41,7 +40,7 @@ type handshake struct {
 	s      *Server
 	ctx    context.Context
 	memory loginCharge
-	user   fair.User // of keyExchanges
+	user   fair.User // listener and address, which take turns for keyExchanges
 
 	received   int
 	first      []byte // the first bytes received
@@ -71,7 +70,7 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
 	defer time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) }).Stop()
-	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() })
+	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() }) // keepOpen returns false if nc is already being closed
 	defer keepOpen()
 	defer context.AfterFunc(c.ctx, func() { cancel(errOverLimit) })()
 
@@ -121,7 +120,8 @@ func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 	return nil
 }
 
-// serverConfig returns the configuration of a listener, with a wait for the processor after the client's hello.
+// serverConfig returns the TLS configuration of a listener. It makes each handshake wait in beginKeyExchange after the
+// ClientHello.
 func serverConfig(c *tlsconf.Context) *tls.Config {
 	config := c.Server()
 	current := config.GetConfigForClient
@@ -140,7 +140,8 @@ func (h *handshake) beginKeyExchange() error {
 	if h.s.handshakes.keyExchanges.Acquire(h.ctx, h.user, 1) != nil {
 		return context.Cause(h.ctx)
 	}
-	h.sawHello, h.exchanging = true, true
+	h.sawHello = true
+	h.exchanging = true
 	h.charge()
 	return nil
 }
@@ -181,7 +182,9 @@ func (h *handshake) Write(b []byte) (int, error) {
 func (h *handshake) report(c *Conn, err error) {
 	s := h.s
 	interrupted := h.ctx.Err() != nil
-	if errors.Is(err, errDrained) || errors.Is(err, errOverLimit) || h.received == 0 && !interrupted {
+	shutdownOrLimit := errors.Is(err, errDrained) || errors.Is(err, errOverLimit)
+	portCheck := h.received == 0 && !interrupted
+	if shutdownOrLimit || portCheck {
 		return
 	}
 	s.handshakes.failed.Add(1)

@@ -18,7 +18,7 @@ func (l *loop) wake(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
 // post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) { l.postFor(nil, t) }
 
-// postFor is post for a task that works for c, and so takes turns with those of other users.
+// postFor is post for a task that works for c. Unless c is nil, the task takes turns with those of other users.
 func (l *loop) postFor(c *Conn, t Task) {
 	l.mu.Lock()
 	l.posted = append(l.posted, postedTask{t, c})
@@ -69,7 +69,8 @@ func (l *loop) runPosted() {
 	l.runTasks(posted)
 	clear(posted)
 	l.mu.Lock()
-	l.sparePosted, l.backlogged = posted, !l.backlog.empty()
+	l.sparePosted = posted
+	l.backlogged = !l.backlog.empty()
 	l.mu.Unlock()
 }
 

@@ -52,7 +52,9 @@ func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
 	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
-		return l.shed(c, errShed) // only its length was admitted, and any number of connections can have sent one
+		// At most the length prefix has arrived, so the frame passed overBudget without being charged. Any number of the user's
+		// connections can be in that state, and together they would exceed its share.
+		return l.shed(c, errShed)
 	}
 	if c.party == unknownParty && len(data) > 0 {
 		if err := l.identify(c, data); err != nil {
@@ -63,8 +65,10 @@ func (l *loop) consume(c *Conn, data []byte) error {
 	for len(data) > 0 {
 		if in.between() {
 			l.bindAccount(c)
-			if !c.awaitsHello() && (l.overBudget(c, data) || turn.endsBefore(data)) {
-				return l.hold(c, data)
+			if !c.awaitsHello() {
+				if l.overBudget(c, data) || turn.endsBefore(data) {
+					return l.hold(c, data)
+				}
 			}
 			in.began = l.now
 		}
@@ -95,14 +99,15 @@ func (l *loop) consume(c *Conn, data []byte) error {
 // each of which reads its partitions on the loop.
 const beginTime = 250 * time.Microsecond
 
-// beginTurn measures one call of consume. It reads the clock only if that has several requests.
+// beginTurn measures how long one call of consume has been beginning requests. It reads the clock only from the second
+// request on, because most calls begin only one.
 type beginTurn struct {
 	requests int
 	began    time.Time
 }
 
-// endsBefore reports whether the frame that next starts must wait for the next pass. Produce requests need not, because they
-// take little time for their bytes.
+// endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. Only
+// small control requests wait. Produce requests take little time for their size.
 func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
@@ -121,13 +126,17 @@ func (in *input) wantsDirectRead() bool { return in.fill > 0 && in.need-in.fill 
 // after their responses are sent: a producer that missed them would resend records that are already in the log.
 // Otherwise refuse returns err, which may be nil.
 func (l *loop) refuse(c *Conn, err error) error {
-	if c.head == nil || !errors.Is(err, errFrame) && !errors.Is(err, errShed) {
+	if c.head == nil {
+		return err
+	}
+	if onlyNextFrame := errors.Is(err, errFrame) || errors.Is(err, errShed); !onlyNextFrame {
 		return err
 	}
 	c.in.discard(c)
 	r := newRequest(c, l.now)
 	r.state.Store(stateAnswered)
-	r.ready, r.failed, r.reason = true, true, err.Error()
+	r.ready = true
+	r.failed, r.reason = true, err.Error()
 	c.push(r)
 	c.unsent++
 	c.refused = true
@@ -148,7 +157,9 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 	case n > limit:
 		l.n.tooLarge.Add(1)
 	default:
-		in.need, in.fill, in.prefixN, in.shortener = n, 0, 0, nil
+		in.need, in.fill = n, 0
+		in.prefixN = 0
+		in.shortener = nil
 		if n > l.s.o.MaxFrameBytes { // checkControlSize refuses it unless it is a Produce
 			in.shortener = &wire.ProduceShortener{Limit: l.s.o.MaxFrameBytes}
 		}
@@ -198,7 +209,7 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 	in := &c.in
 	before := in.fill
 	in.fill += n
-	if before < 2 && in.fill >= 2 {
+	if apiKeyArrived := before < 2 && in.fill >= 2; apiKeyArrived {
 		if err := l.checkControlSize(c, in.frame.b[:in.fill]); err != nil {
 			return err
 		}
@@ -210,17 +221,20 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 			l.s.logBadFrame(c, in.frame.b[:min(in.fill, 16)], "Produce request beyond socket.request.max.bytes: "+err.Error())
 			return errFrame
 		}
-		in.need, in.fill = in.need-in.fill+len(kept), len(kept)
+		in.need -= in.fill - len(kept)
+		in.fill = len(kept)
 	}
 	if in.fill < in.need {
 		return nil
 	}
 	r := newRequest(c, l.now)
 	r.Shortened, in.shortener = in.shortener, nil
-	r.frame, r.charge = in.frame, max(in.charged, minRequestBytes)
+	r.frame = in.frame
+	r.charge = max(in.charged, minRequestBytes)
 	l.s.charge(c, r.charge-in.charged)
 	frame := in.frame.b[:in.need]
-	in.frame, in.charged, in.need, in.fill = nil, 0, 0, 0
+	in.frame, in.charged = nil, 0 // r has taken over the buffer and its charge
+	in.need, in.fill = 0, 0
 	return c.begin(r, frame)
 }
 
@@ -261,9 +275,12 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	if in.need <= smallControlBytes {
 		limit = controlShare
 	}
-	if (l.s.inputUsage().free() < int64(in.charged) || l.s.overShare(c, limit)) && (in.charged > 0 || want > firstBytes) {
-		// Frames in progress may use the reserve. Beyond its user's share, closing this connection protects the others.
-		// Pausing it would not do, because partial frames could then wait for each other.
+	// The old buffer exists beside the new one until it has been copied.
+	lacksMemory := l.s.inputUsage().free() < int64(in.charged) || l.s.overShare(c, limit)
+	smallFirstBuffer := in.charged == 0 && want <= firstBytes
+	if lacksMemory && !smallFirstBuffer {
+		// Frames in progress may use the reserve, up to their user's share. Beyond that, the connection is closed to protect
+		// other users. It is not paused, because partial frames could then wait for each other's memory forever.
 		l.s.charge(c, -more)
 		return l.shed(c, errShed)
 	}
@@ -322,7 +339,8 @@ func (l *loop) readSocket(c *Conn, into []byte) (int, error) {
 func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	in := &c.in
 	room := 1
-	if in.shortener != nil { // dropped bytes do not fill the buffer, so a small rest of it would serve all reads
+	if in.shortener != nil {
+		// Dropped bytes never fill the buffer. If only a few bytes of it were free, every read would stay that small.
 		room = directRead
 	}
 	if err := l.growFrame(c, in.fill+room); err != nil {
@@ -331,8 +349,8 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil
 }
 
-// hold pauses c, and adds data, at most one gnet read, to the input that waits until c is resumed. gnet reads before it
-// asks, so the only way to bound the input that a user's many connections hold is to refuse it.
+// hold pauses c, and adds data, at most one gnet read, to the input that waits until c is resumed. gnet has read the data
+// before any budget is checked, so the held input of a user with many connections can be bounded only by closing them.
 func (l *loop) hold(c *Conn, data []byte) error {
 	in := &c.in
 	all := getBuffer(in.restN + len(data))
@@ -341,7 +359,8 @@ func (l *loop) hold(c *Conn, data []byte) error {
 		copy(all.b, old.b[:n])
 		old.Release()
 	}
-	in.rest, in.restN = all, n+copy(all.b[n:], data)
+	in.rest = all
+	in.restN = n + copy(all.b[n:], data)
 	c.chargeHeld(1)
 	if in.restN > smallHeld && l.s.overShare(c, frameShare) {
 		return l.shed(c, errShed)

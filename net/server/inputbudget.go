@@ -35,14 +35,17 @@ func (r *Request) recharge(n int) {
 }
 
 // chargeUser adds n to a counter of a and to the total. If that frees enough memory, it wakes the loops that have
-// connections waiting for it. A user whose share has only grown is noticed at the next tick. Any goroutine may call it.
+// connections waiting for it. Other users whose share has grown are not checked here, and resume at the next
+// tick. Any goroutine may call it.
 func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	counter.Add(int64(n))
 	now := s.inputBytes.Add(int64(n))
 	if n > 0 {
 		return
 	}
-	if low := s.inputLow(); now < low && now-int64(n) >= low || a.waiters.Load() > 0 && s.readmits(a) {
+	low := s.inputLow()
+	fellBelowLow := now < low && now-int64(n) >= low
+	if fellBelowLow || s.hasResumableWaiters(a) {
 		for _, l := range s.loops {
 			if l.numMemoryWaiters.Load() > 0 {
 				l.notify()
@@ -57,6 +60,9 @@ func (s *Server) inputLow() int64 { return s.o.MaxInputBytes / 4 * 3 }
 // readmits reports whether the connections of a that wait for memory may resume. Their held input does not count, because
 // only resuming frees it.
 func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.input.Load()) }
+
+// hasResumableWaiters reports whether a has connections that wait for memory and may now resume.
+func (s *Server) hasResumableWaiters(a *account) bool { return a.waiters.Load() > 0 && s.readmits(a) }
 
 // userShort reports whether request memory is short and the user of c holds much of it. The connections of other users
 // are not closed to free memory.
@@ -87,7 +93,8 @@ func isSmallControl(next []byte) bool {
 	return len(next) >= prefixBytes+2 && binary.BigEndian.Uint32(next) <= smallControlBytes && !isProduce(next[prefixBytes:])
 }
 
-// isHandover reports whether next starts with a complete request of Options.NodeAPIKey.
+// isHandover reports whether next starts with a complete request of Options.NodeAPIKey, with which another node asks the
+// handler to detach the connection.
 func (s *Server) isHandover(next []byte) bool {
 	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.NodeAPIKey &&
 		int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
@@ -96,38 +103,50 @@ func (s *Server) isHandover(next []byte) bool {
 // overBudget reports whether c must pause before starting another frame. next is the received part of that frame.
 func (l *loop) overBudget(c *Conn, next []byte) bool {
 	s, o := l.s, &l.s.o
-	if l.draining || l.muted(c) || c.inFlight > 0 && c.restricted() || l.awaitsEarlierRequest(c, next) {
+	if l.draining || l.muted(c) || c.awaitsLoginReply() || l.awaitsEarlierRequest(c, next) {
 		return true
 	}
 	if c.inFlight >= o.MaxConnRequests || c.inBytes >= o.MaxConnBytes || c.queued >= o.MaxConnQueued || c.outputBlocked.Load() {
 		return true
 	}
-	if s.inputUsage().admits(c.account.Load().input.Load()) || isSmallControl(next) && !s.overShare(c, controlShare) || s.isHandover(next) {
+	if s.inputUsage().admits(c.account.Load().input.Load()) {
+		return false
+	}
+	mayUseReserve := isSmallControl(next) && !s.overShare(c, controlShare)
+	if mayUseReserve || s.isHandover(next) {
 		return false
 	}
 	l.waitForMemory(c)
 	return true
 }
 
-// awaitsEarlierRequest reports whether c must not yet read the frame that next starts. Any request but Produce may wait
-// as long as its client likes, and so would the requests behind it. There is therefore no pipelining behind such a request
-// for a very large frame, or for a user who holds half of the budget. Kafka treats all requests like that.
+// awaitsEarlierRequest reports whether the frame at the start of next must wait until the earlier requests of c, other than
+// Produce, are answered. Such a request, for example a Fetch, may wait as long as its client likes, and the requests behind
+// it would hold their memory meanwhile. So nothing is pipelined behind it if the frame is very large, or if the user holds
+// half of the budget. Kafka never begins a request before it has answered the previous one.
 func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 	if c.mayWait == 0 {
 		return false
 	}
 	const typicalProduceBytes = 1<<20 + 64<<10
 	veryLarge := len(next) >= prefixBytes && binary.BigEndian.Uint32(next) > typicalProduceBytes
-	return veryLarge || c.account.Load().input.Load() >= l.s.o.MaxInputBytes/2
+	return veryLarge || l.s.holdsHalfOfBudget(c.account.Load())
 }
+
+// holdsHalfOfBudget reports whether the requests of one user hold at least half of the input budget.
+func (s *Server) holdsHalfOfBudget(a *account) bool { return a.input.Load() >= s.o.MaxInputBytes/2 }
 
 // resumable reports whether the paused connection c may read again. Resuming at half of each budget keeps it from
 // pausing and resuming with every response.
 func (l *loop) resumable(c *Conn) bool {
+	if l.draining || c.waitingForMemory || c.refused || c.outputBlocked.Load() || l.muted(c) {
+		return false
+	}
+	if c.awaitsLoginReply() || l.awaitsEarlierRequest(c, c.in.held()) {
+		return false
+	}
 	o := &l.s.o
-	return !l.draining && !c.waitingForMemory && !c.refused && !c.outputBlocked.Load() && !l.muted(c) &&
-		(c.inFlight == 0 || !c.restricted()) && !l.awaitsEarlierRequest(c, c.in.held()) &&
-		c.inFlight <= o.MaxConnRequests/2 && c.inBytes <= o.MaxConnBytes/2 && c.queued <= o.MaxConnQueued/2
+	return c.inFlight <= o.MaxConnRequests/2 && c.inBytes <= o.MaxConnBytes/2 && c.queued <= o.MaxConnQueued/2
 }
 
 // waitForMemory records that c is waiting for its user's share of the input budget.
@@ -199,11 +218,14 @@ func (c *Conn) InputShort() bool {
 // maxWaitWhenShort is Kafka's default fetch.max.wait.ms.
 const maxWaitWhenShort = 500 * time.Millisecond
 
-// MaxWait returns how long a long poll may wait whose client allows d. That is less while the user's request memory
-// is short.
+// MaxWait returns how long a long poll may wait if its client asks for d. The result is d, but at most 500 ms while the
+// user's request memory is short.
 func (r *Request) MaxWait(d time.Duration) time.Duration {
 	s := r.Conn.loop.s
-	if d > maxWaitWhenShort && (r.account.input.Load() >= s.o.MaxInputBytes/2 || !s.readmits(r.account)) {
+	if d <= maxWaitWhenShort {
+		return d
+	}
+	if s.holdsHalfOfBudget(r.account) || !s.readmits(r.account) {
 		return maxWaitWhenShort
 	}
 	return d

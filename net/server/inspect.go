@@ -21,7 +21,7 @@ type ConnInfo struct {
 	Rates             Rates
 	Produced, Fetched []string      // the recent topics; see Request.NoteTopic
 	Throttled         bool          // the connection was muted within the last RateWindow
-	ThrottledFor      time.Duration // the sum of its mutes
+	ThrottledFor      time.Duration // the total time for which it has been muted
 }
 
 // Connections calls visit, on the caller's goroutine, for each connection that is open throughout the call, and possibly for
@@ -76,7 +76,7 @@ func onLoop[T any](ctx context.Context, l *loop, f func() T) (T, error) {
 	return wait.Result(ctx, func(done func(T, error)) { l.post(TaskFunc(func() { done(f(), nil) })) })
 }
 
-// copyConns returns a list that, unlike conns, keeps its order while connections close.
+// copyConns returns a copy of l.conns, whose own order changes when a connection closes.
 func (l *loop) copyConns() []*Conn { return slices.Clone(l.conns) }
 
 func (l *loop) describeOpen(conns []*Conn) []ConnInfo {

@@ -44,7 +44,8 @@ func listen(c ListenerConfig) (*Listener, error) {
 	}
 	bound := unmapped(ln.Addr().(*net.TCPAddr).AddrPort())
 	l := ExternalListener(c)
-	l.Addr, l.ln = bound, ln
+	l.Addr = bound
+	l.ln = ln
 	if c.TLS != nil {
 		l.tlsConfig = serverConfig(c.TLS)
 	}
@@ -139,7 +140,10 @@ func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 		return true
 	}
 	delay, ok := s.o.Admit(ln, from)
-	return ok && (delay <= 0 || wait.Sleep(s.stop, delay))
+	if !ok {
+		return false
+	}
+	return delay <= 0 || wait.Sleep(s.stop, delay)
 }
 
 // fileOf returns the connection's file descriptor. The kernel assigns the lowest free one, so the value is also a lower

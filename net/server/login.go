@@ -20,6 +20,9 @@ var (
 // restricted reports whether c has yet to log in.
 func (c *Conn) restricted() bool { return c.listener.requiresLogin && c.principal.Load() == nil }
 
+// awaitsLoginReply reports whether c has yet to log in, and already has the one request in flight that it is allowed.
+func (c *Conn) awaitsLoginReply() bool { return c.inFlight > 0 && c.restricted() }
+
 // pendingLogin is the state of a restricted connection. Loop only.
 type pendingLogin struct {
 	deadline time.Time
@@ -69,7 +72,7 @@ type loginBudget struct {
 // largeLogin is more memory than an ordinary handshake or login takes.
 const largeLogin = 128 << 10
 
-// loginCharge is one connection's share of a loginBudget, whose mutex guards it.
+// loginCharge is the memory that one connection is charged in a loginBudget. It is guarded by loginBudget.mu.
 type loginCharge struct {
 	evict   func() // closes the connection soon; must not block
 	bytes   int
@@ -112,7 +115,8 @@ func (b *loginBudget) listFor(bytes int) *fair.Pending[source, *loginCharge] {
 
 func (b *loginBudget) add(c *loginCharge, n int) {
 	if n > 0 {
-		c.bytes, c.element = n, b.listFor(n).Add(c.source, c)
+		c.bytes = n
+		c.element = b.listFor(n).Add(c.source, c)
 		b.used += int64(n)
 	}
 }

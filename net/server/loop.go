@@ -29,7 +29,7 @@ type loop struct {
 	ticked           atomic.Bool
 	hasConns         atomic.Bool               // conns is not empty
 	pinged           atomic.Bool               // Server.Ping awaits an answer
-	check            atomic.Pointer[loopCheck] // for which Server.StuckLoops waits
+	check            atomic.Pointer[loopCheck] // the task that Server.StuckLoops waits for, or nil
 	numMemoryWaiters atomic.Int64              // connections in memoryWaiters
 	stopped          atomic.Bool               // the loop has exited; see runAfterStop
 	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
@@ -63,7 +63,7 @@ func (l *loop) pass() {
 	l.now = time.Now()
 	l.passSent = 0
 	l.runPosted()
-	l.takeAnswers() // most come from the posted tasks
+	l.takeAnswers() // after runPosted, because most answers come from the posted tasks
 	ticked := l.ticked.Swap(false)
 	if ticked {
 		l.sweep()
@@ -183,7 +183,7 @@ func (l *loop) receive(c *Conn, data []byte) gnet.Action {
 func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 	c.consuming = true
 	switch {
-	case c.refused:
+	case c.refused: // the input is discarded
 	case c.tls != nil:
 		err = l.decrypt(c, data)
 	default:

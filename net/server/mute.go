@@ -13,7 +13,7 @@ var clockOrigin = time.Now()
 // requests stay in the socket meanwhile, so they take no memory from other clients.
 type mute struct {
 	until atomic.Int64 // nanoseconds since clockOrigin; 0 if the connection has not been muted
-	total atomic.Int64 // nanoseconds of all mutes, including what is left
+	total atomic.Int64 // nanoseconds of all mutes, including the rest of the current one
 	timer *time.Timer  // wakes the loop at until; loop only
 }
 
@@ -66,7 +66,7 @@ func (l *loop) muted(c *Conn) bool {
 	return true
 }
 
-// Unmute ends the mutes of all connections soon.
+// Unmute ends the mutes of all connections. It does not wait until the loops have done so.
 func (s *Server) Unmute() {
 	for _, l := range s.loops {
 		l.post(TaskFunc(func() {
@@ -85,8 +85,9 @@ func (s *Server) Unmute() {
 const maxReplyDelay = 5 * time.Second
 
 // ThrottleMs returns the throttle_time_ms of the response to r, which is what is left of the connection's mute. A client
-// that waits that long is therefore not delayed a second time. Before KIP-219 the field reported a wait that was over,
-// so if clientWaits is false the response is delayed. ThrottleMs must be called before the reply.
+// that waits that long is therefore not delayed a second time. clientWaits is false for request versions from before
+// KIP-219. Their clients do not wait but expect the broker to have waited, so the response is delayed. ThrottleMs must be
+// called before the reply.
 func (r *Request) ThrottleMs(clientWaits bool) int32 {
 	if r.Conn.mute.until.Load() == 0 {
 		return 0
@@ -103,7 +104,7 @@ func (r *Request) ThrottleMs(clientWaits bool) int32 {
 // DelayReply holds back the response to r for d, or for maxReplyDelay if that is less. It must be called before ThrottleMs.
 func (r *Request) DelayReply(d time.Duration) { r.delay = min(d, maxReplyDelay) }
 
-// Meter limits the rate of the records in the responses to a client. Any goroutine may call it.
+// Meter is a quota on the bytes of records in the responses to a client. Any goroutine may call it.
 type Meter interface {
 	// MaxBytes returns how many bytes of records a response should have at most now. 0 means that it must have none.
 	MaxBytes(now time.Time) int

@@ -56,7 +56,7 @@ type Options struct {
 	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
 	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
 	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
-	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; as much again is a reserve (account.go)
+	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; plus an equal reserve (account.go)
 	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB; has a reserve too
 	MaxSocketBytes  int64 // total bytes in the kernel's queues of the sockets, and of ciphertext that waits for them; default unlimited
 	MaxFile         int   // connections whose file descriptor is this or higher are refused; default unlimited
@@ -66,7 +66,7 @@ type Options struct {
 	Limits func(from netip.Addr) (all, perIP int)
 	// ListenerLimit returns the maximum number of connections on a listener. Nil means no limit.
 	ListenerLimit func(*Listener) int
-	MaxClients    int   // the connections for which there are file descriptors; default unlimited
+	MaxClients    int   // the number of connections that the open file limit allows; default unlimited
 	MaxConnMemory int64 // the memory of all connections, apart from requests and responses; default unlimited
 
 	// ServesNodes reports whether other nodes connect to a listener. Their first request has the key NodeAPIKey, and the

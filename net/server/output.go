@@ -36,7 +36,9 @@ type gather struct {
 
 func (g *gather) reset() {
 	clear(g.iov[:g.n])
-	g.n, g.bytes, g.more, g.used = 0, 0, false, 0
+	g.n, g.bytes = 0, 0
+	g.more = false
+	g.used = 0
 }
 
 // space returns the next n unused bytes of scratch.
@@ -174,7 +176,8 @@ func (l *loop) collect(c *Conn, left int) error {
 // collectRange copies a small file range from the page cache into the gather. ok is false if the gather must end before
 // this range.
 func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err error) {
-	g, p := &l.gather, &r.parts[i]
+	g := &l.gather
+	p := &r.parts[i]
 	n := p.Len - sent
 	if c.warm.reading && c.warm.part == p {
 		return false, nil // the part's file must not be released while a reader goroutine uses it
@@ -188,8 +191,10 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	if off := p.Off + int64(sent); warm || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
 		got, err = l.prober.readNow(p.Fd, into, off, warm)
 	}
+	notCached := err == unix.EAGAIN
+	partlyCached := err == nil && got > 0 && got < n && !warm
 	switch {
-	case err == unix.EAGAIN || err == nil && got > 0 && got < n && !warm:
+	case notCached || partlyCached:
 		if g.n == 0 {
 			l.readCold(c, r, i, sent, n)
 		}

@@ -10,8 +10,10 @@ import (
 // A request of a few bytes can produce a response of a megabyte, so unsent responses are bounded per connection and for
 // the process. Past the bound, handlers that run off the loop wait before building the next response
 // (AwaitOutputBudget), and connections whose clients do not read are closed (shouldShed). A client that reads its
-// responses has little queued and is never delayed. Each connection may always have one response, and handlers that reply
-// later do not wait, so a user with many connections is bounded by closing them (overOutputShare).
+// responses has little queued and is never delayed.
+//
+// Waiting alone does not bound a user with many connections: each connection may always have one response, and handlers
+// that reply later do not wait. The connections of a user that exceeds its share are therefore closed (overOutputShare).
 
 const (
 	// smallOutput is the size up to which a response is not charged. It is smaller than the Request itself, for
@@ -43,8 +45,8 @@ func (r *Request) chargeOutput() {
 	r.Conn.loop.s.outBytes.Add(int64(n))
 }
 
-// chargeBacklog charges the user and the process for the Requests whose responses a flush has left unsent. A response that
-// is sent at once therefore touches no shared counter.
+// chargeBacklog charges the user and the process for the Request structs whose responses are still unsent. It runs after a
+// flush, so that a response that is sent at once touches no shared counter.
 func (c *Conn) chargeBacklog() { c.setBacklog(c.unsent / backlogStep * backlogStep * minRequestBytes) }
 
 func (c *Conn) unchargeBacklog() { c.setBacklog(0) }
@@ -57,15 +59,20 @@ func (c *Conn) setBacklog(n int) {
 	}
 }
 
-// overOutputShare reports whether c has responses that cannot be sent now, although its user holds more than its share.
-// The response that is being sent does not count, so that one of any size is possible.
+// overOutputShare reports whether c has unsent responses while its user holds more than its share of the response memory.
+// The response that is being sent does not count, so that a single response may have any size.
 func (l *loop) overOutputShare(c *Conn) bool {
-	if c.unsent == 0 || c.backlog == 0 && c.outBytes.Load() == 0 {
+	if c.unsent == 0 {
 		return false
 	}
-	u, own := l.s.outputUsage(), c.account.Load().output.Load()
+	if nothingCharged := c.backlog == 0 && c.outBytes.Load() == 0; nothingCharged {
+		return false
+	}
+	u := l.s.outputUsage()
+	own := c.account.Load().output.Load()
 	if c.head.ready {
-		u.total, own = u.total-int64(c.head.output), own-int64(c.head.output)
+		u.total -= int64(c.head.output)
+		own -= int64(c.head.output)
 	}
 	return own > minFairShare && u.exceeds(own, outputShare)
 }
@@ -88,8 +95,11 @@ func (l *loop) unchargeOutput(r *Request) {
 // hasOutputBudget reports whether another response may be built for c, given a per-connection limit. A client that has
 // read all of its responses is always served, even if other clients have exhausted the process's budget.
 func (c *Conn) hasOutputBudget(limit int) bool {
-	n, s := c.outBytes.Load(), c.loop.s
-	return n == 0 || n < int64(limit) && s.outputUsage().admits(c.account.Load().output.Load())
+	unsentBytes := c.outBytes.Load()
+	if unsentBytes == 0 {
+		return true
+	}
+	return unsentBytes < int64(limit) && c.loop.s.outputUsage().admits(c.account.Load().output.Load())
 }
 
 // AwaitOutputBudget reports whether the next response may be built now. If not, t runs once on the loop when the budget
@@ -114,7 +124,7 @@ func (c *Conn) AwaitOutputBudget(t Task) bool {
 	c.outputWaiter = nil
 	c.outputBlocked.Store(false)
 	c.mu.Unlock()
-	c.loop.wake(c) // or it saw outputBlocked and paused c
+	c.loop.wake(c) // the loop may instead have seen outputBlocked, and paused c
 	return true
 }
 

@@ -13,7 +13,7 @@ import (
 type Phase uint8
 
 const (
-	PhaseQueue       Phase = iota // waiting behind earlier requests, or being worked on by a processor
+	PhaseQueue       Phase = iota // waiting behind earlier requests, or running on a CPU
 	PhaseDisk                     // waiting for this node's disk
 	PhaseReplication              // waiting for other replicas
 	PhaseSend                     // the response is next on its connection, and not yet all in the socket
@@ -46,8 +46,8 @@ func (r *Request) EnterAt(p Phase, age time.Duration) {
 
 func (r *Request) timed() bool { return uint16(r.Header.APIKey) < timedAPIs && !r.failed }
 
-// beginSend is called when r becomes the head of its connection's queue. An answered request has waited for the responses
-// before it until now, and their requests account for that time.
+// beginSend is called when r becomes the head of its connection's queue. If r is already answered, its send phase starts
+// now. The time that it waited for earlier responses is left out, because the earlier requests have recorded it.
 func (r *Request) beginSend(now time.Time) {
 	if r.ready && r.timed() {
 		r.timer.since = max(r.timer.since, now.Sub(r.Arrived))

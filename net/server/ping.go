@@ -21,8 +21,8 @@ type loopCheck struct {
 	done   chan struct{}
 }
 
-// StuckLoops returns the number of event loops that leave a task waiting for the given time, and blocks for at most
-// that long. Concurrent calls share one task for each loop. It must not be called on an event loop.
+// StuckLoops posts a task to each event loop, and returns the number of loops that have not run it within limit. It blocks
+// for at most that long. Concurrent calls share one task for each loop. It must not be called on an event loop.
 func (s *Server) StuckLoops(limit time.Duration) (n int) {
 	var checks []*loopCheck
 	for _, l := range s.loops {

@@ -12,7 +12,9 @@ func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 // its pool. The part is charged for the unused capacity of b too. A whole response that is much smaller than b is copied
 // instead, and b is returned to its pool at once.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
-	if from == 0 && len(b.B) > 0 && cap(b.B) > max(2*len(b.B), firstBytes) { // an earlier response has made b large
+	wholeResponse := from == 0 && len(b.B) > 0
+	mostlyUnused := cap(b.B) > max(2*len(b.B), firstBytes) // an earlier response has made b large
+	if wholeResponse && mostlyUnused {
 		defer bytebufferpool.Put(b)
 		small := getBuffer(len(b.B))
 		return Part{Bytes: small.b[:copy(small.b, b.B)], Ref: small}

@@ -22,7 +22,11 @@ var pageSize = int64(os.Getpagesize())
 // first and last page may be cached only from reading a batch header. It also reads the last byte, because the count
 // includes pages that are still being read.
 func (p *prober) resident(fd int, off int64, n int) bool {
-	return (p.has(fd, off, n) || p.noCachestat && p.readable(fd, off)) && p.readable(fd, off+int64(n)-1)
+	cached := p.has(fd, off, n)
+	if !cached && p.noCachestat {
+		cached = p.readable(fd, off)
+	}
+	return cached && p.readable(fd, off+int64(n)-1)
 }
 
 // has reports whether every page of a range is cached or being read. It returns false if cachestat is unavailable.
@@ -43,8 +47,8 @@ func (p *prober) has(fd int, off int64, n int) bool {
 }
 
 // readable reports whether the byte at off can be read without blocking. The end of the file counts as readable, and
-// sendfile then reports it. On a file system without RWF_NOWAIT, such as tmpfs, nothing does, so its ranges go through
-// the reader goroutines.
+// sendfile then reports it. On a file system without RWF_NOWAIT, such as tmpfs, no byte counts as readable, so all
+// ranges go through the reader goroutines.
 func (p *prober) readable(fd int, off int64) bool {
 	_, err := p.readNow(fd, p.byte1[:], off, false)
 	return err == nil

@@ -70,7 +70,9 @@ func (l *loop) readParts(c *Conn, r *Request, i int) {
 	for k := max(s.parts, i+1); k < min(len(r.parts), i+1+aheadParts); k++ {
 		p := &r.parts[k]
 		n := min(p.Len, int(blockAfter(p.Off)-p.Off))
-		if f := p.file(); f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n) && !l.s.readers.of(f).prefetch(f, p.Off, n) {
+		f := p.file()
+		needsLoading := f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n)
+		if needsLoading && !l.s.readers.of(f).prefetch(f, p.Off, n) {
 			return
 		}
 		s.parts = k + 1

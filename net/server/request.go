@@ -44,7 +44,7 @@ type Request struct {
 
 	timer phaseTimer // used by the handler until the reply, and then by the loop
 
-	topics requestTopics // likewise
+	topics requestTopics // written by the handler until the reply, and then read by the loop
 
 	// Loop only, except that the replying goroutine writes parts, output, delay, failed, last and reason, and that frame
 	// and charge belong to the handler until the reply.
@@ -59,10 +59,10 @@ type Request struct {
 	part       int           // the part being sent
 	sent       int           // bytes of that part already sent
 	delay      time.Duration // how long the response is held back; see ThrottleMs
-	ready      bool
-	failed     bool
-	last       bool // becomes failed once its parts are sent
-	reason     string
+	ready      bool          // the loop has accepted the reply
+	failed     bool          // the connection closes when this request reaches the head of the queue
+	last       bool          // set by ReplyAndClose: the request becomes failed once its parts are sent
+	reason     string        // why the connection closes
 	inline     [inlineFrame]byte
 }
 
@@ -146,7 +146,7 @@ func (r *Request) ReplaceBody(body []byte) {
 	r.Body = body
 }
 
-// ClientID returns the ID field of Client. It allocates only if the connection's previous request had another.
+// ClientID returns the ID field of Client. It allocates only if the ID differs from that of the previous request.
 func (r *Request) ClientID() string { return r.Conn.clientID(r.Header.ClientID) }
 
 // Client returns the sender of the request.
@@ -202,12 +202,24 @@ func (r *Request) recycle() {
 	if cap(parts) > keepParts {
 		parts = nil
 	}
-	r.Header, r.Body, r.Conn, r.State = wire.RequestHeader{}, nil, nil, nil
-	r.next, r.frame, r.parts = nil, nil, parts
-	r.account, r.connCharge, r.Shortened = nil, 0, nil
-	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
-	r.ready, r.failed, r.last, r.reason = false, false, false, ""
-	r.Meter, r.delay, r.timer = nil, 0, phaseTimer{}
+	// The fields are reset one by one, because assigning a whole Request would also clear the bytes of inline.
+	r.Header, r.Body = wire.RequestHeader{}, nil
+	r.Conn = nil
+	r.State = nil
+	r.Meter = nil
+	r.Shortened = nil
+	r.timer = phaseTimer{}
+	r.next = nil
+	r.frame = nil
+	r.account = nil
+	r.charge, r.connCharge = 0, 0
+	r.queued, r.output = 0, 0
+	r.parts = parts
+	r.part, r.sent = 0, 0
+	r.delay = 0
+	r.ready = false
+	r.failed, r.last = false, false
+	r.reason = ""
 	r.state.Store(stateFree)
 	requests.Put(r)
 }

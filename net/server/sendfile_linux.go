@@ -70,7 +70,8 @@ func (l *loop) loadBlock(c *Conn) {
 }
 
 // errShortFile reports a file that ends within a response's range. The response's size has already been sent, so the
-// connection must be closed. The file is told, or the client's next attempt would end in the same way.
+// connection must be closed. It calls File.Unreadable, because the client's next fetch would otherwise fail in the
+// same way.
 func errShortFile(p *Part, sent int) error {
 	p.reportDiskError(errDisk)
 	return fmt.Errorf("file ends at %d, within a response range of %d bytes at %d", p.Off+int64(sent), p.Len, p.Off)

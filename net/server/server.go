@@ -47,8 +47,8 @@ type Server struct {
 	acceptLog, refuseLog, badFrameLog, shedLog onceAMinute
 
 	stop      chan struct{}  // closed when shutdown begins
-	acceptors sync.WaitGroup // and TLS handshakes
-	wg        sync.WaitGroup // the ticker
+	acceptors sync.WaitGroup // the goroutines that accept, and those of TLS handshakes
+	wg        sync.WaitGroup // the goroutine of tickLoops
 	down      sync.Mutex     // serializes Shutdown
 
 	closeGrace time.Duration // set before the loops drain

@@ -9,12 +9,12 @@ import (
 
 // Shortage describes a lack of request memory.
 type Shortage struct {
-	// Waiting is how long some connection has been waiting for request memory, or 0. A user at its share causes that.
+	// Waiting is how long some connection has been waiting for request memory, or 0. One user at its share is enough.
 	Waiting time.Duration
 	// Exhausted is how long even the reserve has been used up, or 0. It takes several users to cause that.
 	Exhausted time.Duration
-	User      fair.User // who holds the most; set only during a shortage
-	UserBytes int64
+	User      fair.User // the user who holds the most request memory; set only during a shortage
+	UserBytes int64     // the request memory of that user
 }
 
 // shortageTimes records when the states of a Shortage began. A time is zero while its state does not hold.
@@ -31,6 +31,7 @@ func (s *shortageTimes) observe(now time.Time, u usage, waiters int64) {
 	s.exhausted = holdsSince(s.exhausted, now, u.free() < u.budget/32)
 }
 
+// holdsSince returns the time since which a state has held, or zero if it does not hold now. since is the previous result.
 func holdsSince(since, now time.Time, holds bool) time.Time {
 	switch {
 	case !holds:

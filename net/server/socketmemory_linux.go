@@ -33,16 +33,17 @@ type socketMemory struct {
 	restricted bool     // TCP_NOTSENT_LOWAT is set
 }
 
-// socketWatch is a loop's part in keeping Options.MaxSocketBytes. Loop only.
+// socketWatch is the state with which one loop enforces Options.MaxSocketBytes. Loop only.
 type socketWatch struct {
-	sent  int64 // since all sockets were measured
-	due   bool  // the next pass measures
-	short bool  // sockets are restricted before they are written to
+	sent  int64 // bytes sent since the loop last measured all of its sockets
+	due   bool  // the next pass measures them
+	short bool  // socket memory is short, so each socket gets TCP_NOTSENT_LOWAT before its next write
 }
 
 // noteSent records that n bytes have been written to the socket of c.
 func (l *loop) noteSent(c *Conn, n int) {
-	limit, w := l.s.o.MaxSocketBytes, &l.sockets
+	limit := l.s.o.MaxSocketBytes
+	w := &l.sockets
 	if limit == 0 {
 		return
 	}
@@ -54,7 +55,8 @@ func (l *loop) noteSent(c *Conn, n int) {
 	}
 }
 
-// restrictIfShort applies the loop's state to the socket of c. It is called before each write.
+// restrictIfShort sets TCP_NOTSENT_LOWAT on the socket of c while socket memory is short, and resets it afterwards. It is
+// called before each write.
 func (l *loop) restrictIfShort(c *Conn) {
 	if c.socket.restricted == l.sockets.short {
 		return
@@ -87,7 +89,9 @@ func (l *loop) chargeSocket(c *Conn, bytes int64) {
 		m.account.socket.Add(-m.bytes)
 	}
 	l.s.socketBytes.Add(bytes - m.bytes)
-	m.bytes, m.account, m.sent = bytes, c.account.Load(), 0
+	m.bytes = bytes
+	m.account = c.account.Load()
+	m.sent = 0
 	if m.account != nil {
 		m.account.socket.Add(bytes)
 	}
@@ -95,7 +99,8 @@ func (l *loop) chargeSocket(c *Conn, bytes int64) {
 
 // sweepSocket measures the socket of c if its queues can change although nothing is written to it.
 func (l *loop) sweepSocket(c *Conn) {
-	if l.s.o.MaxSocketBytes > 0 && (c.paused || c.socket.bytes > 0) {
+	mayChange := c.paused || c.socket.bytes > 0
+	if l.s.o.MaxSocketBytes > 0 && mayChange {
 		l.measureSocket(c)
 	}
 }
@@ -116,7 +121,8 @@ func (l *loop) limitSockets() {
 		}
 	}
 	total := s.socketBytes.Load()
-	w.short = total > limit/2 || w.short && total > limit/4
+	staysShort := w.short && total > limit/4
+	w.short = total > limit/2 || staysShort
 	if total > limit && !l.draining {
 		l.shedSockets()
 	}

@@ -17,7 +17,9 @@ func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 		if err := l.decryptBuffered(c); err != nil {
 			return err
 		}
-		if len(ciphertext) < readBuffer || turn >= readTurn || !c.in.wantsDirectRead() || c.detached || t.ended {
+		socketDrained := len(ciphertext) < readBuffer
+		sessionOver := c.detached || t.ended
+		if socketDrained || turn >= readTurn || !c.in.wantsDirectRead() || sessionOver {
 			return nil
 		}
 		ciphertext = l.tlsScratch().cipherIn[:]
@@ -33,7 +35,8 @@ func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 func (l *loop) decryptBuffered(c *Conn) (err error) {
 	t := c.tls
 	for more := true; more && err == nil && !c.detached; {
-		into, direct := l.tlsScratch().plainIn[:], c.in.wantsDirectRead()
+		into := l.tlsScratch().plainIn[:]
+		direct := c.in.wantsDirectRead()
 		if direct {
 			if into, err = l.frameSpace(c); err != nil {
 				return err
@@ -53,7 +56,7 @@ func (l *loop) decryptBuffered(c *Conn) (err error) {
 	return err
 }
 
-// read fills b as far as the received records reach.
+// read decrypts the TLS records received so far into b, until b is full or no complete record is left.
 func (t *tlsSession) read(b []byte) (n int, err error) {
 	n = copy(b, t.unread)
 	t.unread = t.unread[n:]

@@ -59,7 +59,8 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 		}
 		return nil
 	}
-	into, off := g.space(n), p.Off+int64(sent)
+	into := g.space(n)
+	off := p.Off + int64(sent)
 	got, err := l.prober.readNow(p.Fd, into, off, true)
 	switch {
 	case err != nil:
@@ -90,7 +91,8 @@ func (r *Request) unsentExceeds(n int) bool {
 func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
 	m.out = append(scratch.cipherOut[:0], m.out...) // the answer to a key update comes first
-	m.sealing, m.control = true, 0
+	m.sealing = true
+	m.control = 0
 	defer func() { m.sealing = false }()
 	t.sealed = g.bytes
 	scratch.plainOut.Reset(t.conn)

@@ -14,13 +14,14 @@ import (
 const (
 	// recordHandshake is the first byte of a TLS record that holds handshake messages.
 	recordHandshake = 0x16
-	// Responses are encrypted in pieces, one for each system call. What the socket does not accept stays in memory, so a
-	// restricted socket gets the smaller size.
+	// Responses are encrypted in pieces, one for each system call. What the socket does not accept stays in memory, so the
+	// pieces are smaller while socket memory is short; see restrictIfShort.
 	restrictedSealBytes = 2 * tlsconf.RecordBytes
 	maxSealBytes        = scratchSize
 	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
 	maxControlOutput = 4 << 10
-	// maxWithoutData is more than the largest record. crypto/tls would keep 256 KiB of an unfinished handshake message.
+	// maxWithoutData bounds the ciphertext that a client may send without yielding plaintext. It is more than the largest
+	// record. Without it, crypto/tls would keep up to 256 KiB of an unfinished handshake message.
 	maxWithoutData = tlsconf.RecordBytes + 4<<10
 )
 

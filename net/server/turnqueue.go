@@ -28,7 +28,8 @@ func (q *turnQueue[T]) pop() T {
 	if len(items) == 0 {
 		delete(q.items, u)
 	} else {
-		q.items[u], q.turns = items, append(q.turns, u)
+		q.items[u] = items
+		q.turns = append(q.turns, u)
 	}
 	return item
 }
