@@ -41,8 +41,8 @@ const (
 	// snapshotBytes is how much is appended to a log between producer snapshots. Recovery scans that much for
 	// producers. A smaller value would make 10,000 logs write a file each in every checkpoint.
 	snapshotBytes = 1 << 20
-	// snapshotShare raises that interval to a multiple of the snapshot's size. A log with 100,000 producers would
-	// otherwise write several MiB of snapshot for each MiB of records.
+	// At least snapshotShare times the size of a snapshot is appended between two snapshots. A log with 100,000 producers
+	// would otherwise write several MiB of snapshot for each MiB of records.
 	snapshotShare = 16
 )
 
@@ -157,8 +157,11 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 		return nil, true // the journal holds nothing of the log
 	}
 	end := l.end.Load()
-	if l.recovery.needsSync || l.segments.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
-		return nil, true
+	if l.recovery.needsSync {
+		return nil, true // the recovery point must not move yet; see recovery_sync.go
+	}
+	if l.segments.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
+		return nil, true // nothing is new since the last checkpoint
 	}
 	c = &checkpoint{log: l, offset: end}
 	if unnamed := l.segments.first(func(s *segment) bool { return !s.named }); unnamed != nil {
@@ -305,7 +308,7 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
-		indexed := s.idle()
+		indexed := s.idle() // whether the index file has an entry for the largest timestamp
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
 			indexed = ok && ts == s.maxTimestamp && !x.times.InMemory() // without an index file, recovery reads it all
@@ -383,8 +386,8 @@ func (c *checkpoint) end() {
 	}
 }
 
-// abandon forgets c unless it has ended. A log with a checkpoint in progress cannot become idle, which retention needs on a
-// full disk.
+// abandon forgets c unless it has ended. Otherwise the log could not become idle, and on a full disk retention needs it
+// to.
 func (c *checkpoint) abandon() {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
@@ -393,8 +396,9 @@ func (c *checkpoint) abandon() {
 	}
 }
 
-// queueSnapshot has the file worker durably write the producers, for the segment that begins at base. That may use the reserve,
-// because the deletion that frees a full disk makes the snapshot the only record of its producers. Log.mu must be held.
+// queueSnapshot has the file worker durably write a producer snapshot for the segment that begins at base. The write may use
+// the disk space reserve: once retention has deleted the older segments to free a full disk, the snapshot is the only record
+// of their producers. Log.mu must be held.
 func (l *Log) queueSnapshot(base int64) {
 	path, snapshot := l.files.snapshotPath(base), l.producers.AppendSnapshot(nil)
 	l.dir.fileWorker.Submit(func() {

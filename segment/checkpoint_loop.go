@@ -59,7 +59,8 @@ func (r *checkpointer) run() {
 		waiting := r.waiting
 		r.waiting = nil
 		r.mu.Unlock()
-		due, awaited := r.due.Swap(false), len(waiting) > 0
+		due := r.due.Swap(false)
+		awaited := len(waiting) > 0
 		if !due && !awaited && !r.needed() {
 			continue
 		}

@@ -79,7 +79,7 @@ func (c *compactionState) load(d *Dir) (err error) {
 // far.
 func (r *logRecovery) legalGapsBelow(last int64) int64 {
 	c := &r.dir.compaction
-	if _, ours := c.horizons.Get(r.topic, r.partition); ours {
+	if _, recompacted := c.horizons.Get(r.topic, r.partition); recompacted {
 		return 0
 	}
 	if c.afterKafka && r.cfg.Compact {
@@ -126,7 +126,8 @@ func (d *Dir) removeCheckpointEntries(topic string, partition int32) {
 	}
 }
 
-// copyEntries gives l, which is a copy of the log other, the entries that other has in from.
+// copyEntries serves a move between log dirs. It gives the copy l the entries of the original log, other. from is the
+// compaction state of the original's log dir.
 func (c *compactionState) copyEntries(l *Log, from *compactionState, other *Log) {
 	dirty, ok := from.firstDirty.Get(other.topic, other.partition)
 	if !ok {
@@ -172,7 +173,7 @@ func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
 	}
 }
 
-// write makes all changes before it durable.
+// write makes all earlier changes to both files durable.
 func (c *compactionState) write() error {
 	return errors.Join(c.firstDirty.Write(), c.horizons.Write())
 }
@@ -201,7 +202,8 @@ func (p *Compaction) Begin(firstDirty int64) error {
 	return c.write()
 }
 
-// MayBeCompactedFrom reports whether compaction may have removed a record below offset in favour of one at or above it.
+// MayBeCompactedFrom reports whether compaction may have removed a record below offset because a record at or above offset
+// has the same key. A truncation to offset would then lose both.
 func (l *Log) MayBeCompactedFrom(offset int64) bool {
 	if !l.WasCompacted() {
 		return false
@@ -209,7 +211,8 @@ func (l *Log) MayBeCompactedFrom(offset int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg := l.segments.active()
-	return offset < l.end.Load() && (seg == nil || offset < seg.baseOffset)
+	beforeActiveSegment := seg == nil || offset < seg.baseOffset
+	return offset < l.end.Load() && beforeActiveSegment
 }
 
 // WasCompacted reports whether compaction may have removed records from the log, whatever its cleanup policy is now.

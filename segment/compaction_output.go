@@ -29,8 +29,8 @@ const cleanedStep = 16 << 20
 const (
 	// cleanedPieceBytes is the size of the largest write to a compacted segment.
 	cleanedPieceBytes = 1 << 20
-	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. A commit's flush includes what others have
-	// written to the disk's cache, and with buffered I/O it may wait for their dirty pages.
+	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. Small steps keep commits fast: a commit's
+	// flush includes what compaction has written to the disk's cache, and with buffered I/O it may wait for those dirty pages.
 	cleanedSyncBytes = 8 << 20
 )
 
@@ -143,7 +143,8 @@ func (c *Cleaned) AppendAborted(t AbortedTxn) error {
 func (c *Cleaned) write(b []byte) error {
 	for len(b) > 0 {
 		n := copy(c.buf[c.fill:], b)
-		c.fill, b = c.fill+n, b[n:]
+		c.fill += n
+		b = b[n:]
 		if c.fill == len(c.buf) {
 			if err := c.flush(c.fill); err != nil {
 				return err

@@ -163,7 +163,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 			return err
 		}
 		if b == nil || b.LastOffset() >= s.NextOffset {
-			l.dir.scrubber.suspect(l, seg) // the scrubber tells readers and the operator
+			l.dir.scrubber.suspect(l, seg) // the scrubber logs the corrupt range and marks it for readers
 			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, least)
 		}
 		pos, least = pos+int64(b.Size()), b.NextOffset()
@@ -175,9 +175,9 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 		}
 	}
 	l.mu.Lock()
-	legal := l.compaction.gapsBelow
+	gapsBelow := l.compaction.gapsBelow
 	l.mu.Unlock()
-	if least != s.NextOffset && s.NextOffset > legal {
+	if least != s.NextOffset && s.NextOffset > gapsBelow {
 		return fmt.Errorf("%w: the segment ends before offset %d, but the next one begins at %d", ErrCorrupt, least, s.NextOffset)
 	}
 	return nil

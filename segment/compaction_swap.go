@@ -225,14 +225,19 @@ func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, res
 func (w *swap) removeSnapshots(keep string) {
 	offsets, _ := w.log.files.snapshotOffsets()
 	for i, at := range offsets {
-		path, state := w.log.files.snapshotPath(at), producer.New(0)
+		path := w.log.files.snapshotPath(at)
+		state := producer.New(0)
 		if at >= w.seg.nextOffset || path == keep {
 			continue
 		}
 		mayBeOnlyRecord := i == len(offsets)-1 && at <= w.seg.baseOffset
-		if !mayBeOnlyRecord || state.ReadSnapshot(path) == nil && state.OpenTxns() > 0 {
-			_ = w.log.dir.disk.Remove(path)
+		if mayBeOnlyRecord {
+			hasOpenTxn := state.ReadSnapshot(path) == nil && state.OpenTxns() > 0
+			if !hasOpenTxn {
+				continue
+			}
 		}
+		_ = w.log.dir.disk.Remove(path)
 	}
 }
 
@@ -255,7 +260,8 @@ func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		err := try(func() error { return disk.Rename(path+suffix+swapSuffix, path+suffix) })
-		if err != nil && !(suffix != logSuffix && errors.Is(err, fs.ErrNotExist)) {
+		indexMissing := suffix != logSuffix && errors.Is(err, fs.ErrNotExist)
+		if err != nil && !indexMissing {
 			return err
 		}
 	}
@@ -266,7 +272,8 @@ func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 // itself be interrupted safely.
 func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
 	have := namesIn(entries)
-	changed, disk := false, r.dir.disk
+	disk := r.dir.disk
+	changed := false
 	for _, e := range entries {
 		name := e.Name()
 		stem, suffix := splitName(name)
@@ -281,12 +288,12 @@ func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
 		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
-		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]:
+		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]: // the swap was not committed, or the segment is gone
 			if err := disk.Remove(filepath.Join(r.path, name)); err != nil {
 				return err
 			}
 			changed = true
-		default:
+		default: // the crash came in step 3, after the rename of the .log file
 			if err := disk.Rename(filepath.Join(r.path, name), path+kind); err != nil {
 				return err
 			}

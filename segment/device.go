@@ -12,12 +12,13 @@ import (
 // Device is what the log dirs on one file system share.
 type Device struct {
 	scheduler iosched.Scheduler
-	// reads loads records into the page cache for consumers and uploads, and replicaReads for followers and copies between log dirs.
+	// These two queues load records into the page cache: reads for consumers and the uploads of tiering, and replicaReads for
+	// followers and moves between log dirs.
 	reads, replicaReads *iosched.Queue
 	scrubs, deletions   *iosched.Queue
 
 	space space.FileSystem
-	dirs  int64
+	dirs  int64 // number of log dirs on the file system; set by Devices
 }
 
 func newDevice() *Device {
@@ -33,7 +34,8 @@ func (d *Device) NewQueue() *iosched.Queue { return d.scheduler.NewQueue() }
 // Devices returns the value of DirOptions.Device for each of the absolute paths of a node's log dirs. A log dir that does not exist yet
 // is on the file system of its nearest parent that does.
 func Devices(paths []string) []*Device {
-	devices, byNumber := make([]*Device, len(paths)), map[uint64]*Device{}
+	devices := make([]*Device, len(paths))
+	byNumber := map[uint64]*Device{}
 	for i, path := range paths {
 		var st unix.Stat_t
 		for unix.Stat(path, &st) != nil && path != filepath.Dir(path) {

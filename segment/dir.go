@@ -84,9 +84,9 @@ type Dir struct {
 	segmentCount   segmentCount
 	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
 	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
-	// checkpoints wait for it, so a job must never wait for either of them, as a read of a log does.
+	// checkpoints wait for the worker, so a job must never wait for either of them. A read of a log may, so no job reads one.
 	fileWorker *workQueue
-	// locator runs appendLimiter.locateStart, which reads a log.
+	// locator runs appendLimiter.locateStart for queues with queue.max.bytes. That reads a log, so fileWorker cannot do it.
 	locator *workQueue
 	syncing sync.Mutex // held by syncAll
 
@@ -117,7 +117,8 @@ type Dir struct {
 
 	mu   sync.Mutex
 	logs map[topicPartition]*Log // nil while the log is being opened
-	// deletedInJournal has, for each deleted log that the journal still holds data of, the generation of that file.
+	// deletedInJournal lists the deleted logs that still have data in the journal. The value is the generation of the last
+	// journal file with such data.
 	deletedInJournal map[topicPartition]uint64
 	closed           atomic.Bool // Close has begun, so nothing is opened or appended any more; set under mu
 }
@@ -247,7 +248,7 @@ func (d *Dir) loadState() (err error) {
 	return nil
 }
 
-// loadCheckpoint reads a checkpoint file. One that is corrupt is reported with the message, and is no error.
+// loadCheckpoint reads a checkpoint file. If the file is corrupt, it logs message through report and returns no error.
 func (d *Dir) loadCheckpoint(name string, report func(string, ...any), message string) (*checkpointfile.File, error) {
 	f, err := checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, name))
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
@@ -309,7 +310,8 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	l := newLog(files, o, &r.recoveredLog)
 	d.logs[tp] = l
 	d.replayed.forget(l.name) // the log may be truncated from now on
-	if (l.recovery.needsSync || d.replayed.persisted.Load()) && d.unsyncedLogs.add(l) {
+	mustSync := l.recovery.needsSync || d.replayed.persisted.Load()
+	if mustSync && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()
 		err = d.syncRecovered([]*Log{l})
 		d.mu.Lock()

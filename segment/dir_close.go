@@ -31,9 +31,11 @@ func (d *Dir) Close() error {
 		l.beginClose()
 	}
 	for _, l := range logs {
-		// All logs of an offline log dir fail with the same error.
-		if err := l.write.drain(); err != nil && (len(errs) == 0 || d.Err() == nil) {
-			errs = append(errs, err)
+		if err := l.write.drain(); err != nil {
+			repeated := len(errs) > 0 && d.Err() != nil // all logs of an offline log dir fail with the same error
+			if !repeated {
+				errs = append(errs, err)
+			}
 		}
 	}
 	d.ends.stop()
@@ -41,7 +43,7 @@ func (d *Dir) Close() error {
 	d.preallocator.stop()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
-		d.saveDamage() // before new recovery points replace those that showed it
+		d.saveDamage() // first, because new recovery points replace the old ones that revealed the damage
 		d.replaceStaleEpochFiles(logs)
 		for _, l := range logs {
 			l.noteHighWatermark()

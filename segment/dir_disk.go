@@ -61,7 +61,7 @@ func (d *Dir) syncfs() error {
 // full, it frees space from the reserves and calls f again.
 func (d *Dir) RetryWithReserve(f func() error) error { return d.space.Retry(space.Metadata, f(), f) }
 
-// CanSpare reports whether n bytes may be used for a file that the node can do without.
+// CanSpare reports whether n bytes may be used for an optional file, such as the key index of a queue.
 func (d *Dir) CanSpare(n int64) bool { return d.space.CanSpare(n) }
 
 // PauseGrowth sets whether all logs but the metadata log are refused further space, as on a full disk. It does not block.

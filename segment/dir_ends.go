@@ -10,8 +10,8 @@ import (
 	"millrace/segment/endfile"
 )
 
-// A log that has lost its newest records is valid in itself, and its recovery point is several seconds old. So the log dir
-// also stores each log's durable offset, a moment after each commit. Commits do not wait for that.
+// A log that has lost its newest records still looks valid, and its recovery point is too old by several seconds to reveal the
+// loss. So the log dir also stores each log's durable offset, a moment after each commit. Commits do not wait for that.
 
 const (
 	// endsFile exists from the first commit until a clean shutdown. See package endfile.
@@ -33,9 +33,11 @@ type durableEnds struct {
 	changed []*Log // those with Log.endChanged set
 }
 
-// load reads the file, unless the last shutdown was clean. The file is then older than the run of another version.
+// load reads the file. After a clean shutdown it removes the file first: Close leaves none, so the file is stale, and Kafka or
+// an older Millrace has used the log dir since.
 func (e *durableEnds) load(d *Dir) (err error) {
-	e.dir, e.worker = d, newWorker()
+	e.dir = d
+	e.worker = newWorker()
 	if d.clean {
 		if err := e.remove(); err != nil {
 			return err
@@ -49,7 +51,7 @@ func (e *durableEnds) remove() error {
 	return ignoreMissing(e.dir.disk.Remove(filepath.Join(e.dir.opts.Path, endsFile)))
 }
 
-// markChanged is told that the durable offset of a log has advanced. It does not block.
+// markChanged queues a log whose durable offset has advanced. It does not block.
 func (e *durableEnds) markChanged(l *Log) {
 	if l.endChanged.Load() || l.endChanged.Swap(true) {
 		return
@@ -72,7 +74,8 @@ func (e *durableEnds) run() {
 			l.noteDurableEnd()
 		}
 		clear(logs)
-		// A lower offset must not reach the disk before the damage that the old one has revealed.
+		// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the damage is written
+		// before a lower offset replaces the entry.
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
 			_ = e.Update() // housekeeping tries again, and reports a failure
 		}

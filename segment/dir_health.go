@@ -72,8 +72,10 @@ func checkPath(path string, fd int) error {
 		return nil
 	}
 	err := unix.Stat(path, &named)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) ||
-		err == nil && (named.Dev != open.Dev || named.Ino != open.Ino) {
+	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR)
+	sameFile := named.Dev == open.Dev && named.Ino == open.Ino
+	replaced := err == nil && !sameFile
+	if gone || replaced {
 		return &os.PathError{Op: "check", Path: path, Err: errRemoved}
 	}
 	return nil
@@ -99,8 +101,8 @@ func (d *Dir) checkFilesExist() {
 	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
 		return
 	}
-	// The next start takes what is missing below a recovery point for lost, and does not assign those offsets again.
-	// This comes first because the owner may end the process.
+	// The next start treats missing records below a recovery point as lost, and does not assign their offsets again.
+	// This comes before notifyFailed, because OnOffline may end the process.
 	for _, l := range unlinked {
 		l.mu.Lock()
 		l.advanceRecoveryPoint(l.end.Load())
@@ -114,10 +116,12 @@ func (d *Dir) checkFilesExist() {
 // deleted rather than renamed. It skips a log that was not appended to since the last check.
 func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
-	seg, end := l.segments.active(), l.end.Load()
+	seg := l.segments.active()
+	end := l.end.Load()
 	var out *file
 	if seg != nil && seg.named && end != l.directory.checkedTo {
-		out, l.directory.checkedTo = seg.retainOut(), end
+		out = seg.retainOut()
+		l.directory.checkedTo = end
 	}
 	l.mu.Unlock()
 	if out == nil {
@@ -232,8 +236,11 @@ func (s *stallDetector) run(d *Dir) {
 		s.reviewPauses(d)
 		ended, writes := s.ended.Load(), d.stats.Writes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.InFlight.Load()
-		// Not every job needs the disk, so jobs that end say nothing about writes that do not.
-		progress := writes != lastWrites || writing == 0 && (running == 0 || ended != lastEnded)
+		writeCompleted := writes != lastWrites
+		jobsAdvance := running == 0 || ended != lastEnded
+		// Not every job needs the disk, so jobs count as progress only while no write is in flight.
+		onlyJobsAdvance := writing == 0 && jobsAdvance
+		progress := writeCompleted || onlyJobsAdvance
 		lastWrites, lastEnded = writes, ended
 		if progress {
 			if s.stalled.Swap(false) {

@@ -144,6 +144,7 @@ func (h *housekeeping) applyRetention(logs []*Log) {
 	}
 }
 
+// due reports whether the interval every has passed since *last. If so, it sets *last to now.
 func due(last *time.Time, now time.Time, every time.Duration) bool {
 	if now.Sub(*last) < every {
 		return false
@@ -152,8 +153,8 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 	return true
 }
 
-// maintain rolls, expires producers of, or closes one log as is due. It reports whether the log has data for a
-// checkpoint.
+// maintain does the periodic work of one log: it rolls an old segment, expires producers if expire is set, and closes the
+// files of an idle log. It reports whether the log has data for a checkpoint.
 func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -52,7 +52,8 @@ func (w *memoryWaiters) wakeIfAvailable(full func() bool) {
 	if w.since.IsZero() || full() {
 		return
 	}
-	w.since, w.timedOut = time.Time{}, false
+	w.since = time.Time{}
+	w.timedOut = false
 	w.available.Signal()
 }
 

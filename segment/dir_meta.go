@@ -31,7 +31,8 @@ const DamagedMetaAdvice = "if the file is damaged and other nodes have copies of
 func (d *Dir) checkMeta() error {
 	path := filepath.Join(d.opts.Path, metaFile)
 	props, err := dirmeta.ReadProperties(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(props) == 0 {
+	empty := err == nil && len(props) == 0
+	if errors.Is(err, fs.ErrNotExist) || empty {
 		return d.writeMeta(path)
 	}
 	if err != nil {
@@ -51,7 +52,8 @@ func (d *Dir) checkMeta() error {
 // CheckIdentity returns the error with which OpenDir would refuse the meta.properties of a log dir. It writes nothing.
 func CheckIdentity(dir, clusterID string, nodeID int32) error {
 	props, err := dirmeta.ReadProperties(filepath.Join(dir, metaFile))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(props) == 0 {
+	empty := err == nil && len(props) == 0
+	if errors.Is(err, fs.ErrNotExist) || empty {
 		return nil
 	}
 	if err == nil {
@@ -94,7 +96,8 @@ func (d *Dir) MissingID() bool { return d.missingID }
 
 // SetID stores the directory.id of a log dir that had none. Call it before other goroutines use the log dir.
 func (d *Dir) SetID(id string) error {
-	d.id, d.missingID = id, false
+	d.id = id
+	d.missingID = false
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 

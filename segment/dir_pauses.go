@@ -37,7 +37,8 @@ func (m *pauseMeter) completed(begun, now time.Time, stallTimeout time.Duration)
 
 // sample must be called stallSamples times per timeout. It reports whether it has changed slow.
 func (m *pauseMeter) sample(stallTimeout time.Duration) (changed bool) {
-	m.samples[m.next], m.next = time.Duration(m.paused.Swap(0)), (m.next+1)%len(m.samples)
+	m.samples[m.next] = time.Duration(m.paused.Swap(0))
+	m.next = (m.next + 1) % len(m.samples)
 	var sum time.Duration
 	for _, paused := range m.samples {
 		sum += paused
@@ -46,5 +47,6 @@ func (m *pauseMeter) sample(stallTimeout time.Duration) (changed bool) {
 	if m.slow.Load() {
 		limit = stallTimeout * slowUntil / 100
 	}
-	return m.slow.Swap(sum >= limit) != (sum >= limit)
+	slow := sum >= limit
+	return m.slow.Swap(slow) != slow
 }

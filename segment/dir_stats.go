@@ -15,12 +15,12 @@ type DirStats struct {
 	IdleCloses       atomic.Int64 // times that an idle log closed its files
 	AppendedBatches  atomic.Int64
 	AppendedBytes    atomic.Int64
-	CompactableBytes atomic.Int64 // those of them that went to compacted logs
+	CompactableBytes atomic.Int64 // the part of AppendedBytes that went to compacted logs
 	SegmentsCreated  atomic.Int64
 	SegmentRolls     atomic.Int64
 	SegmentsDeleted  atomic.Int64
 	NoSpace          atomic.Int64 // allocations refused by a full disk
-	OverLimit        atomic.Int64 // batches refused because of an AppendLimit
+	OverLimit        atomic.Int64 // batches refused because of an AppendLimit (queue.max.bytes)
 	Stalls           atomic.Int64 // times that the log dir became stalled
 	SlabReadBytes    atomic.Int64 // read from memory
 	FileReadBytes    atomic.Int64 // returned as file ranges

@@ -89,15 +89,22 @@
 //
 // # Hooks
 //
-// The log does not know the features that are built on it. They use a hold on retention ([Log.RaiseHold]), files of their
-// own in the partition directory ([Log.SideFiles]), an [AppendLimit], and hidden batches ([Log.TookHidden]).
+// The log does not import the features that are built on it. They use these hooks:
+//
+//   - [Log.RaiseHold]: queues with delays keep retention from deleting messages that still wait.
+//   - [Log.TookHidden]: queues with delays append records that consumers must not see.
+//   - [Log.SideFiles]: queues keep their delay index and their key indexes in the partition directory.
+//   - [AppendLimit]: a queue refuses appends at queue.max.bytes.
+//   - [Log.LimitRetention]: tiering keeps retention from deleting segments that are not uploaded yet.
+//   - [Refusal]: mirrored topics and read-only topics refuse producers.
 //
 // # Durability
 //
 // The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
 // on disk. With Async it counts as written when it has been appended (earlyAcks). With Replicated, package replication
 // decides whether to acknowledge a record before it is on disk. All logs are written in the same way, and DurableOffset always
-// means on disk. Markers, the broker's own batches and dead letters count only on disk with every Durability ([Log.NeedsFlush]).
+// means on disk. Transaction markers, the broker's own batches and dead letters
+// count only on disk with every Durability ([Log.NeedsFlush]).
 //
 // # Replication
 //
@@ -112,8 +119,8 @@
 // Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
 // the log's data, which concurrent calls share. The file OFFSET.restart makes a Restart atomic.
 //
-// The owner of a log sets its high watermark, which bounds retention and compaction. The log dir writes the high
-// watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.
+// The owner of a log, usually package replication, sets its high watermark, which bounds retention and compaction. The log dir
+// writes the high watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.
 //
 // # Transactions
 //

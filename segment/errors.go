@@ -9,7 +9,7 @@ import (
 // Errors that a caller acts on. All others are failures of the machine, and name the operation, file and position.
 var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrWouldBlock means that TryAppend, or Read with block == false, would have to wait for the disk.
+	// ErrWouldBlock means that TryAppend, or Read without ReadOptions.Block, would have to wait for the disk.
 	ErrWouldBlock = errors.New("operation would block on disk I/O")
 	ErrDirOffline = errors.New("log dir offline")
 	// ErrForeignDir means that the log dir belongs to another node or cluster, or has an unknown version.

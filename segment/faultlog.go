@@ -12,7 +12,7 @@ import (
 	"millrace/net/fair"
 )
 
-// One fault of a disk must not fill the log. A full disk fails the same operation for every partition, again and again.
+// One disk fault must not flood the broker's log output. A full disk fails the same operation for every partition, again and again.
 
 // faultRate applies to the lines with the same message and fault.
 var faultRate = fair.LogRate{Interval: time.Minute, Keys: 1, LinesPerKey: 1}

@@ -31,7 +31,7 @@ type Log struct {
 	truncations atomic.Int64
 	failed      atomic.Bool  // OnFailed was called
 	replicated  atomic.Bool  // see SetReplicated
-	flushEnd    atomic.Int64 // the offset after the last batch since the log was opened for which countsOnlyOnDisk is true; set before end
+	flushEnd    atomic.Int64 // one past the last batch that countsOnlyOnDisk, or 0 if none was appended yet; set before end
 	plainFrom   atomic.Int64 // see PlainFrom; set before end
 	tookHidden  atomic.Bool  // see TookHidden
 	endChanged  atomic.Bool  // the log is queued in Dir.ends
@@ -78,7 +78,8 @@ func (l *Log) LogEndOffset() int64 { return l.end.Load() }
 // DurableOffset returns one past the last offset that is known to be on disk, whatever the durability of the topic.
 func (l *Log) DurableOffset() int64 { return l.durable.Load() }
 
-// NeedsFlush reports whether a batch that counts only on disk may lie at or above the durable offset. It does not block.
+// NeedsFlush reports whether the log may hold a batch that is not on disk yet, but must be before it is acknowledged, such as a
+// transaction marker (see countsOnlyOnDisk). It does not block.
 func (l *Log) NeedsFlush() bool { return min(l.flushEnd.Load(), l.end.Load()) > l.durable.Load() }
 
 // Size returns the total size of all segments in bytes.
@@ -115,8 +116,8 @@ func (l *Log) Producers() []ProducerInfo {
 	return l.producers.Producers()
 }
 
-// ProducersBelow returns what a log that begins at offset must know of the producers, for Restart. offset must not be above the
-// last stable offset.
+// ProducersBelow returns a snapshot of the producer state below offset, which RestartWith gives to a log that is to begin there.
+// offset must not be above the last stable offset.
 func (l *Log) ProducersBelow(offset int64) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,7 +144,11 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
 	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
 	l.retention = retention{log: l, limit: math.MaxInt64}
-	l.write.log, l.roller.log, l.aborts.log, l.limit.log, l.integrity.log = l, l, l, l, l
+	l.write.log = l
+	l.roller.log = l
+	l.aborts.log = l
+	l.limit.log = l
+	l.integrity.log = l
 	l.aborts.end.Store(abortsUnknown)
 	l.roller.drawJitter(&l.cfg)
 	return l

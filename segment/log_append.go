@@ -63,7 +63,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
-	if l.cfg.Refusal.RefusesAll() {
+	if l.cfg.Refusal.RefusesAll() { // a mirrored topic
 		return info, next, l.cfg.Refusal.Err
 	}
 	dup, err := l.checkProducer(b, rules)
@@ -76,13 +76,14 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 			AppendTimeMs: dup.TimestampMs, Duplicate: true,
 		}, next, nil
 	}
-	if l.cfg.Refusal.Err != nil && !b.IsControl() {
+	if l.cfg.Refusal.Err != nil && !b.IsControl() { // a read-only topic, whose open transactions may still end
 		return info, next, l.cfg.Refusal.Err
 	}
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err
 	}
-	// The broker's own batch has no producer that could react to a refusal, and may be what lets the log start offset advance.
+	// The broker's own batches, such as copies of delayed messages, are exempt from segment.bytes and the AppendLimit. No producer
+	// could react to a refusal, and the log start offset may be unable to advance without them.
 	fromBroker := b.ProducerID() == batch.BrokerProducerID
 	if len(b) > int(l.cfg.SegmentBytes) && !fromBroker {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
@@ -140,7 +141,9 @@ func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
 // appendsBlocked reports whether appends must wait for a truncation, a file operation or an index rebuild.
 func (l *Log) appendsBlocked() bool {
 	seg := l.segments.active()
-	return (l.truncating() || l.fileOp.running || seg != nil && seg.rebuildingIndex) && !l.lifecycle.closed()
+	rebuildingIndex := seg != nil && seg.rebuildingIndex
+	filesInUse := l.truncating() || l.fileOp.running || rebuildingIndex
+	return filesInUse && !l.lifecycle.closed()
 }
 
 // checkAppendable returns why the log takes no batch now, or nil. The caller holds Log.mu from this check until the
@@ -187,7 +190,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 	seg.size += int64(len(b))
 	l.limit.appended += int64(len(b))
-	seg.nextOffset, seg.lastEpoch = last+1, leaderEpoch
+	seg.nextOffset = last + 1
+	seg.lastEpoch = leaderEpoch
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
@@ -231,13 +235,15 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC)
 	}
 	size := int64(len(b))
-	seg, needs := l.segments.active(), appendNeeds{batchBytes: size, priority: priority}
+	seg := l.segments.active()
+	needs := appendNeeds{batchBytes: size, priority: priority}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)
 	}
-	// A log whose records are all deleted accepts any epoch, but recovery takes one that falls within a segment for a
-	// torn write.
-	if l.roller.mustRoll(seg, size, last, b.MaxTimestamp(), now) || seg.size > 0 && leaderEpoch < seg.lastEpoch {
+	// A log whose records are all deleted accepts any leader epoch. A lower epoch needs a new segment, because recovery
+	// treats an epoch that decreases within a segment as a torn write.
+	epochDecreases := seg.size > 0 && leaderEpoch < seg.lastEpoch
+	if l.roller.mustRoll(seg, size, last, b.MaxTimestamp(), now) || epochDecreases {
 		if priority < space.Marker && l.roller.mustAwaitSealing() {
 			return nil, ErrBusy
 		}
@@ -255,12 +261,13 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	return seg, nil
 }
 
-// TookHidden reports whether a batch with hidden records has been appended since the log was opened. It is true before
-// such a batch can be read, and does not block.
+// TookHidden reports whether a batch with hidden records, such as the delayed messages of a queue, has been appended since the
+// log was opened. It is true before such a batch can be read, and does not block.
 func (l *Log) TookHidden() bool { return l.tookHidden.Load() }
 
-// PlainFrom returns an offset from which on the log has no batch.ResetMarker and no empty batch. It covers every batch that has been
-// read, and does not block. It outlasts a clean shutdown; after a crash it is the end of the recovered log.
+// PlainFrom returns an offset at and above which the log has no empty batch and no batch.ResetMarker (which follows mirrored
+// batches), so that a fetch need not look for them there. The offset is raised before such a batch can be read. It survives a
+// clean shutdown; after a crash it is the end of the recovered log. PlainFrom does not block.
 func (l *Log) PlainFrom() int64 { return max(l.plainFrom.Load(), l.start.Load()) }
 
 // checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.

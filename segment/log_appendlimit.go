@@ -7,14 +7,15 @@ import (
 
 // AppendLimit makes a log refuse appends while CountedBytes is at least Bytes. A retry succeeds once the log start offset
 // has advanced, or SetCountedPrefix has lowered the size. Followers, markers and the broker's own batches are not limited.
+// Queues use it for queue.max.bytes.
 type AppendLimit struct {
 	Bytes int64  // 0 or less: no limit
 	Name  string // of the limit, for the error message
 	Err   error  // wrapped by the error of a refused append
 }
 
-// CountedPrefix says that only Bytes of the batches before a position count towards the AppendLimit. The log's owner measures
-// it, because the log does not know which records are finished.
+// CountedPrefix says that only Bytes of the batches before a position count towards the AppendLimit. The queue feature measures
+// it, because the log does not know which records have been consumed.
 type CountedPrefix struct {
 	Before Position
 	Bytes  int64
@@ -43,7 +44,8 @@ type appendLimiter struct {
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
 func (l *Log) PositionOf(offset int64) (Position, error) {
 	l.mu.Lock()
-	end, atEnd := Position{l.limit.appended, l.truncations.Load()}, offset >= l.end.Load()
+	end := Position{l.limit.appended, l.truncations.Load()}
+	atEnd := offset >= l.end.Load()
 	l.mu.Unlock()
 	if atEnd {
 		return end, nil
@@ -108,7 +110,9 @@ func (a *appendLimiter) liveBytes() (n int64) {
 	}
 	live := l.segments[l.segments.index(start):]
 	n = live.size()
-	switch first, known := live[0], &a.position; {
+	first := live[0]
+	known := &a.position
+	switch {
 	case start <= first.baseOffset:
 		return n
 	case start >= first.nextOffset:
@@ -138,10 +142,11 @@ func (a *appendLimiter) locateStart() {
 }
 
 // check refuses a batch once the limit is reached. The batch's own size does not count, so a large batch is
-// not starved by small ones. A marker is never refused, because consumers wait for it. Log.mu must be held.
-func (a *appendLimiter) check(marker bool) error {
+// not starved by small ones. exempt is set for a marker, which consumers wait for, and for the broker's own batches.
+// Log.mu must be held.
+func (a *appendLimiter) check(exempt bool) error {
 	limit := &a.log.cfg.AppendLimit
-	if limit.Bytes <= 0 || marker {
+	if limit.Bytes <= 0 || exempt {
 		return nil
 	}
 	if n := a.countedBytes(); n >= limit.Bytes {

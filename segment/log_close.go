@@ -72,7 +72,9 @@ func (l *Log) closeCleanly() error {
 	}
 	end := l.end.Load()
 	path := l.files.snapshotPath(end)
-	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.checkpoint.snapshotPath != path {
+	_, statErr := os.Stat(path)
+	mayBeStale := l.producers.Len() > 0 && l.checkpoint.snapshotPath != path
+	if statErr != nil || mayBeStale {
 		// Without space, the next start takes the producers from the clean-shutdown manifest or from the batches.
 		if err := l.files.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !vfs.IsNoSpace(err) {
 			return fmt.Errorf("write producer snapshot: %w", err)

@@ -35,7 +35,7 @@ type committer struct {
 	commit    opState
 	path      commitPath // of the commit in flight
 	writeback opState
-	groupEnd  mark         // where the commit ends that is in a commit group
+	groupEnd  mark         // the end of the log's commit in a commit group
 	write     segmentWrite // in flight; only the writer uses it
 
 	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
@@ -50,7 +50,7 @@ type committer struct {
 type segmentWrite struct {
 	path commitPath
 	out  *file // retained until the write has ended
-	from int64 // the segment's position written when the write began
+	from int64 // segment.written when the write began
 	upTo mark  // where the write ends; for a write-back, offset may belong to a boundary before pos
 }
 
@@ -74,7 +74,8 @@ func (c *committer) inFlight() bool { return c.commit == opInFlight || c.writeba
 
 // writingSegment reports whether a write to a segment file is in flight. There is at most one per log.
 func (c *committer) writingSegment() bool {
-	return c.writeback == opInFlight || c.commit == opInFlight && c.path == viaSegment
+	directCommit := c.commit == opInFlight && c.path == viaSegment
+	return c.writeback == opInFlight || directCommit
 }
 
 // cancel ends op, the queued commit or write-back, because there is nothing to write.
@@ -83,7 +84,7 @@ func (c *committer) cancel(op *opState) {
 	c.log.changed.Broadcast()
 }
 
-// resume is told that an operation has ended. It queues the work that remains, and wakes those who wait for the log.
+// resume is called when a commit or write-back has ended. It queues the remaining work, and wakes the waiters on Log.changed.
 func (c *committer) resume(pressure int) (needsWriteback bool) {
 	if c.log.durable.Load() < c.log.end.Load() {
 		c.enqueue()
@@ -129,7 +130,8 @@ func (c *committer) submit() {
 // queues the log again.
 func (c *committer) directPath(seg *segment) commitPath {
 	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
-		// seg may be sealed as soon as it is written, and nothing before a sealed segment is examined again.
+		// Earlier segments must be written back first. seg may be sealed as soon as it is written, and the search for
+		// unwritten bytes stops at the last sealed segment (see segmentList.first).
 		earlierSegment := oldest != seg
 		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
 		if earlierSegment || tooLarge {
@@ -165,7 +167,7 @@ func (c *committer) addToGroup(group *journal.Group, room int64) bool {
 	return true
 }
 
-// beginWrite makes w a write of the bytes from the segment's position written up to upTo. It returns false if the file is not open.
+// beginWrite makes w a write of the bytes between segment.written and upTo. It returns false if the file is not open.
 func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool {
 	out := upTo.seg.retainOut()
 	if out == nil {
@@ -262,9 +264,9 @@ func (c *committer) completed(w segmentWrite) (durable int64) {
 // wrote records that the segment's file is written up to m, and releases the slabs below.
 func (c *committer) wrote(m mark) {
 	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
-	if g := &m.seg.writebackTarget; g.pos > 0 && g.pos <= m.pos {
-		m.seg.writtenOffset = max(m.offset, g.offset)
-		*g = mark{}
+	if target := &m.seg.writebackTarget; target.pos > 0 && target.pos <= m.pos {
+		m.seg.writtenOffset = max(m.offset, target.offset)
+		*target = mark{}
 	}
 	c.log.tail.park()
 	if c.log.dir.pool.HighUsage() {
@@ -304,7 +306,8 @@ func (c *committer) drain() error {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.lifecycle.closed() && (l.durable.Load() < l.end.Load() || l.segments.firstUnwritten() != nil) {
+	hasUnwritten := func() bool { return l.durable.Load() < l.end.Load() || l.segments.firstUnwritten() != nil }
+	for !l.lifecycle.closed() && hasUnwritten() {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
@@ -339,7 +342,8 @@ func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
 // countAppend counts a batch that ends at offset end. As in Kafka, the batch that reaches flush.messages waits for the disk.
 func (a *earlyAcks) countAppend(b batch.Batch, end int64, c *LogConfig) {
 	a.records += max(int64(b.Count()), 1)
-	if c.countsOnlyOnDisk(b) || c.FlushMessages > 0 && a.records >= c.FlushMessages {
+	reachesFlushMessages := c.FlushMessages > 0 && a.records >= c.FlushMessages
+	if c.countsOnlyOnDisk(b) || reachesFlushMessages {
 		*a = earlyAcks{heldUntil: end}
 	}
 }

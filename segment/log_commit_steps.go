@@ -133,7 +133,8 @@ func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable boo
 	c.commit.set(opIdle)
 	if durable {
 		c.committedTo(upTo)
-		c.journalGeneration, upTo.seg.journaled = generation, generation
+		c.journalGeneration = generation
+		upTo.seg.journaled = generation
 	}
 	needsWriteback = c.resume(pass.Pressure)
 	c.log.mu.Unlock()
@@ -175,12 +176,13 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 	if seg == nil || !seg.named {
 		return noCommit
 	}
-	mode, bytes := d.opts.Commit, seg.size-seg.durablePos
-	if mode == commitJournal || mode == commitAuto && bytes < directBytes {
+	bytes := seg.size - seg.durablePos
+	smallInAutoMode := d.opts.Commit == commitAuto && bytes < directBytes
+	if d.opts.Commit == commitJournal || smallInAutoMode {
 		if bytes+journal.Overhead(l.name) <= min(journalRoom, commit.MaxGroupBytes) {
 			return viaJournal
 		}
-		// Until these have made room, the log writes to its segment.
+		// Until the preallocator or a checkpoint has made room in the journal, the log writes to its segment.
 		d.preallocator.wake()
 		d.checkpointer.wake()
 	}

@@ -29,11 +29,14 @@ type integrity struct {
 	mayBeCorrupt atomic.Bool  // set whenever Log.Corrupt would return true
 }
 
-// Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or a
-// lost segment, or a corrupt part of the commit journal may have held its records, or the log ended below its recovery
-// point, its stored end offset or, with Flush durability, its checkpointed high watermark. The log stays damaged, across
-// restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is called. Damaged takes no
-// lock. For what reads and the scrubber find, see Corrupt.
+// Damaged reports whether the log may lack records that were once on disk. That is the case if recovery has found
+//
+//   - a corrupt range or a lost segment,
+//   - a corrupt part of the commit journal that may have held records of the log, or
+//   - that the log ends below its recovery point, its stored end offset or, with Flush durability, its checkpointed high watermark.
+//
+// The log stays damaged, across restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is
+// called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
 func (l *Log) Damaged() bool { return l.integrity.damagedAt.Load() != notDamaged }
 
 // FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
@@ -43,8 +46,9 @@ func (l *Log) FirstDamagedOffset() (int64, bool) {
 	return offset, offset != notDamaged
 }
 
-// LostProducers reports whether a log that has just been opened has lost the deleted batches or the snapshot from which it would know
-// its producers. Its offsets do not show that. Without Flush durability it reports false, because any power loss may have that effect.
+// LostProducers reports whether a log that has just been opened may have lost producer state: the snapshot is missing, or so are
+// the deleted batches from which the state would be rebuilt. The log's offsets do not show such a loss. Without Flush durability
+// LostProducers reports false, because any power loss may have that effect.
 func (l *Log) LostProducers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,8 +81,8 @@ func (l *Log) ClearDamage() error {
 	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
 }
 
-// endDamageFrom is told that the log was truncated to end. It reports whether that has removed all damage. Log.mu must
-// be held.
+// endDamageFrom forgets the damage that a truncation to end has removed, and reports whether that has made the log
+// undamaged. Log.mu must be held.
 func (g *integrity) endDamageFrom(end int64) bool {
 	l := g.log
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {

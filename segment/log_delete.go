@@ -29,15 +29,15 @@ func DeleteLogs(logs []*Log) []error { return BeginDelete(logs)() }
 // wait in them. The caller must then call finish, which does the rest.
 func BeginDelete(logs []*Log) (finish func() []error) {
 	errs := make([]error, len(logs))
-	of := map[*Dir][]*deletion{}
+	byDir := map[*Dir][]*deletion{}
 	for i, l := range logs {
 		if errs[i] = l.beginDelete(); errs[i] == nil {
-			of[l.dir] = append(of[l.dir], &deletion{log: l, err: &errs[i]})
+			byDir[l.dir] = append(byDir[l.dir], &deletion{log: l, err: &errs[i]})
 		}
 	}
 	return func() []error {
 		var wg sync.WaitGroup
-		for d, list := range of {
+		for d, list := range byDir {
 			wg.Go(func() { d.delete(list) })
 		}
 		wg.Wait()
@@ -68,9 +68,10 @@ func (d *Dir) delete(list []*deletion) {
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
 	}
 	d.noteDeletedInJournal(list)
-	// A log without a directory has left nothing on disk, unless it continues the offsets of a lost directory.
 	list = slices.DeleteFunc(list, func(x *deletion) bool {
-		return *x.err != nil || x.renamedTo == "" && x.log.LogStartOffset() == 0
+		// A log without a directory has left nothing on disk, unless it continues the offsets of a lost directory.
+		nothingOnDisk := x.renamedTo == "" && x.log.LogStartOffset() == 0
+		return *x.err != nil || nothingOnDisk
 	})
 	if len(list) == 0 {
 		return
@@ -146,7 +147,8 @@ func (x *deletion) releaseAndRename() (renamedTo string, err error) {
 		s.closeOut()
 		s.handle.Close()
 	}
-	prepared, absent := l.roller.takePrepared(), l.directory.absent()
+	prepared := l.roller.takePrepared()
+	absent := l.directory.absent()
 	l.mu.Unlock()
 	for _, s := range segments {
 		s.forgetIndexes()

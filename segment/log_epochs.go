@@ -42,8 +42,9 @@ type epochFileStatus struct {
 
 	// The file lags behind the cache. It needs the epochs of all records below the recovery point, because recovery
 	// finds the later ones in the batches. An epoch without records need never be written.
-	newest          epoch.Entry // the last entry that the file has, or will have once it is no longer stale
-	required, saved int         // count the changes of newest, and those of them that the file has
+	newest   epoch.Entry // the last entry that the file has, or will have once it is no longer stale
+	required int         // counts the changes of newest
+	saved    int         // the value of required when the file's content was taken
 }
 
 // require notes that a record was appended while last was the newest entry of the cache.
@@ -59,7 +60,8 @@ func (f *epochFileStatus) stale() bool { return f.saved != f.required }
 
 // removed notes that the file was durably removed.
 func (f *epochFileStatus) removed() {
-	f.newest, f.saved = epoch.None, f.required
+	f.newest = epoch.None
+	f.saved = f.required
 	f.set(epochsDurable)
 }
 
@@ -172,8 +174,8 @@ func (l *Log) dropEpochsWithoutRecords() {
 	}
 }
 
-// dropEpochsBelow removes the epochs of the records below offset, which no crash may bring back. That does not make the
-// file stale. Log.mu must be held.
+// dropEpochsBelow removes the epochs of the records below offset, whose deletion must already be durable. That does not
+// make the file stale. Log.mu must be held.
 func (l *Log) dropEpochsBelow(offset int64) {
 	current := l.epochs.Last() == l.epochFile.newest
 	l.epochs.TruncateFromStart(offset)
@@ -187,7 +189,8 @@ func (f *epochFile) write() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.mu.Lock()
-	path, content := l.files.epochPath(), f.content()
+	path := l.files.epochPath()
+	content := f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
 	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush.
 	next := epochsDurable
@@ -209,7 +212,8 @@ func (f *epochFile) write() error {
 		return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
 	})
 	if err != nil {
-		next, err = epochsWriteFailed, fmt.Errorf("write leader epochs: %w", err)
+		next = epochsWriteFailed
+		err = fmt.Errorf("write leader epochs: %w", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -322,7 +326,8 @@ func (s stagedEpochs) finish(flushed bool) {
 	l.epochFile.mu.Lock()
 	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
-	closed, current := l.lifecycle.closed(), l.epochFile.version == s.version && !l.truncating()
+	closed := l.lifecycle.closed()
+	current := l.epochFile.version == s.version && !l.truncating()
 	l.mu.Unlock()
 	if closed {
 		return // the path may belong to a re-created partition

@@ -35,8 +35,8 @@ type appendNeeds struct {
 	below      int64          // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 
-// request records what an append lacks, and returns the error for that append. A batch takes nothing away
-// from one of a higher priority, since producers keep failing on a full disk.
+// request records what an append lacks, and returns the error for that append. It never replaces the needs of a batch with
+// a higher priority. Otherwise producers, which keep retrying on a full disk, would starve a transaction marker.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
 	s.err = nil
@@ -113,7 +113,7 @@ func (l *Log) AwaitAppends() {
 // prepareAppend takes the next step towards appending a batch. It is a file operation.
 func (l *Log) prepareAppend(needs appendNeeds) error {
 	priority := max(l.cfg.SpacePriority, needs.priority)
-	if l.Damaged() { // new records may hide what showed the damage
+	if l.Damaged() { // store the damage first: after new appends, recovery may no longer detect it
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}
 	switch seg := l.segments.active(); {

@@ -309,11 +309,12 @@ func listOffsets(dir, suffix string) (offsets []int64, err error) {
 	return offsetsIn(entries, suffix), err
 }
 
-// offsetsIn is listOffsets for a listing. That is sorted by name, and the names are padded with zeros.
+// offsetsIn is listOffsets for entries from os.ReadDir. They are sorted by name, which is by offset because of the leading zeros.
 func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 	for _, e := range entries {
 		stem, s := splitName(e.Name())
-		if at, err := strconv.ParseInt(stem, 10, 64); s == suffix && err == nil && at >= 0 && stem == baseName(at) {
+		at, err := strconv.ParseInt(stem, 10, 64)
+		if s == suffix && err == nil && at >= 0 && stem == baseName(at) {
 			offsets = append(offsets, at)
 		}
 	}
@@ -335,8 +336,10 @@ func splitName(name string) (stem, suffix string) {
 	return name, ""
 }
 
-// SideFiles returns the partition directory, for files that their owner can compute again from the log. The log does not
-// flush them, copy them in a move to another log dir, or change them in a truncation or by retention. So the owner must
+// SideFiles returns the partition directory, for files that their owner can compute again from the log. Queues keep the
+// index of delayed messages and the key index there.
+//
+// The log does not flush side files, copy them to another log dir, or change them in a truncation or by retention. So the owner must
 // check their content and remove obsolete ones (see also LogConfig.UnusedSideFiles). It should ask Dir.CanSpare before it
 // writes. All operations fail once the log is closing, because the directory may then belong to another log.
 func (l *Log) SideFiles() vfs.Dir {

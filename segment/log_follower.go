@@ -38,7 +38,8 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	for {
 		rest, err := l.appendChecked(batches, true)
 		if len(rest) < len(batches) {
-			batches, deadline = rest, time.Time{}
+			batches = rest
+			deadline = time.Time{} // the timeout applies to each batch anew
 		}
 		switch {
 		case errors.Is(err, errSegmentsOverlap):
@@ -96,8 +97,8 @@ func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
 	return rest, err
 }
 
-// TryAppendAtOffsets is TryAppendAsFollower for a leader. It may use no more memory and disk space than a producer, and
-// returns ErrBusy and ErrWouldBlock like TryAppend.
+// TryAppendAtOffsets is TryAppendAsFollower for the leader of a mirrored partition, which keeps the offsets of the source
+// cluster. It may use no more memory and disk space than a producer, and returns ErrBusy and ErrWouldBlock like TryAppend.
 func (l *Log) TryAppendAtOffsets(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return batches, err
@@ -111,17 +112,23 @@ func (l *Log) TryAppendAtOffsets(batches []byte) (rest []byte, err error) {
 // checkBatches checks that batches is one or more whole batches with valid CRCs, whose offsets rise and whose leader
 // epochs do not fall.
 func (l *Log) checkBatches(batches []byte) error {
-	least, epoch := int64(0), int32(math.MinInt32)
+	minOffset, minEpoch := int64(0), int32(math.MinInt32)
 	for {
 		b := batch.Batch(batches)
-		if len(b) < headerSize || b.Size() < headerSize || b.Size() > len(b) || b.Magic() != 2 || b.LastOffsetDelta() < 0 ||
-			b.BaseOffset() < least || b.NextOffset() <= b.BaseOffset() || b.LeaderEpoch() < epoch {
+		whole := len(b) >= headerSize && b.Size() >= headerSize && b.Size() <= len(b)
+		if !whole || b.Magic() != 2 || b.LastOffsetDelta() < 0 {
+			return ErrInvalidBatch
+		}
+		inOrder := b.BaseOffset() >= minOffset && b.NextOffset() > b.BaseOffset() && b.LeaderEpoch() >= minEpoch
+		if !inOrder {
 			return ErrInvalidBatch
 		}
 		if b = b[:b.Size()]; !b.ValidCRC() {
 			return fmt.Errorf("append to %s: %w: batch at offset %d", l.path, batch.ErrCorrupt, b.BaseOffset())
 		}
-		if batches, least, epoch = batches[len(b):], b.NextOffset(), b.LeaderEpoch(); len(batches) == 0 {
+		minOffset, minEpoch = b.NextOffset(), b.LeaderEpoch()
+		batches = batches[len(b):]
+		if len(batches) == 0 {
 			return nil
 		}
 	}
@@ -130,7 +137,9 @@ func (l *Log) checkBatches(batches []byte) error {
 // appendChecked appends batches that have passed checkBatches until one fails, and returns those that remain. It wakes
 // the writer only at the end, so that they share a commit.
 func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err error) {
-	wake, acknowledged, size := false, int64(-1), len(batches)
+	size := len(batches)
+	wake := false
+	acknowledged := int64(-1)
 	for len(batches) > 0 && err == nil {
 		l.mu.Lock()
 		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
@@ -194,7 +203,8 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if err := l.roller.checkLeap(last, following); err != nil {
 		return next, err
 	}
-	now, priority := l.dir.nowMs(), l.leaderPriority(b, TxnRules{})
+	now := l.dir.nowMs()
+	priority := l.leaderPriority(b, TxnRules{})
 	if following {
 		priority = l.followerPriority(b)
 	}
@@ -226,7 +236,9 @@ func (l *Log) checkContinues(base, last int64) error {
 		return nil
 	case last < end || l.start.Load() < end:
 		return fmt.Errorf("append to %s at offset %d, end is %d: %w", l.path, base, end, ErrOffsetOutOfRange)
-	case len(l.segments) > 0 && (l.segments.active() == nil || l.segments.last().nextOffset > base):
+	case len(l.segments) == 0:
+		return nil
+	case l.segments.active() == nil || l.segments.last().nextOffset > base:
 		return errSegmentsOverlap
 	}
 	return nil

@@ -90,7 +90,8 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 func (l *Log) Seal(current *Log) error {
 	current.mu.Lock()
 	start, end := current.start.Load(), current.end.Load()
-	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.Format()
+	producers := current.producers.AppendSnapshot(nil)
+	epochs := current.epochs.Format()
 	current.mu.Unlock()
 	l.dir.compaction.copyEntries(l, &current.dir.compaction, current)
 	l.dir.highWatermarks.Set(l.topic, l.partition, min(current.CheckpointedHighWatermark(), end))
@@ -127,7 +128,8 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 		return err
 	}
 	// If the current log is empty, the copy takes its end offset from the log start offset, and must have no segments.
-	if got := l.end.Load(); got != end && (start != end || len(l.segments) > 0) {
+	bothEmpty := start == end && len(l.segments) == 0
+	if got := l.end.Load(); got != end && !bothEmpty {
 		return fmt.Errorf("the future log ends at offset %d, but the current log at %d", got, end)
 	}
 	disk := l.dir.disk
@@ -172,7 +174,8 @@ func (d *Dir) Promote(name, topic string, partition int32) error {
 }
 
 func (d *Dir) promote(name, topic string, partition int32) error {
-	path, from := d.logPath(topicPartition{topic, partition}), filepath.Join(d.opts.Path, name)
+	path := d.logPath(topicPartition{topic, partition})
+	from := filepath.Join(d.opts.Path, name)
 	if _, err := os.Lstat(from); errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Lstat(path); err == nil { // an earlier call has done the rename
 			return d.forgetFuture(name, partition)

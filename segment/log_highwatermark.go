@@ -58,7 +58,8 @@ func (l *Log) noteHighWatermark() {
 // saveOffsets writes the checkpoint files that logs change in memory only, if they have changed. The high watermarks are
 // included only if withHighWatermarks is set.
 func (d *Dir) saveOffsets(withHighWatermarks bool) error {
-	// A lower high watermark must not reach the disk before the damage that the old one has revealed.
+	// Write the damage first. Recovery detects lost records by a stored high watermark above the log end offset, and that
+	// evidence is gone once a lower high watermark is on disk.
 	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil {
 		return err
 	}

@@ -8,7 +8,8 @@ import (
 
 // A hold keeps retention from deleting records that its owner still needs. LogConfig.Holds names the holds of a log. Each
 // begins at the log start offset whenever the log is opened or truncated, and its owner raises it from there.
-// AdvanceStartOffset is not limited; its callers use Held or LimitToHolds.
+// Queues use a hold to keep delayed messages until they are delivered. Holds do not limit AdvanceStartOffset; its callers use
+// Held or LimitToHolds.
 
 type raisedHold struct {
 	offset      int64 // records from here on are kept
@@ -32,8 +33,8 @@ func (r *retention) held(name string) int64 {
 	return lowest
 }
 
-// Held returns the offset from which the named hold keeps records, or any hold if name is empty, and the offset below which
-// the log would delete them otherwise.
+// Held returns two offsets. held is the offset from which the named hold keeps records; an empty name stands for all holds.
+// wanted is the offset below which retention or a caller of LimitToHolds would delete records if there were no holds.
 func (l *Log) Held(name string) (held, wanted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,12 +63,15 @@ func (l *Log) LimitToHolds(offset int64) int64 {
 	return min(offset, l.retention.held(""))
 }
 
-// LimitRetention keeps retention from deleting the records from offset on, and math.MaxInt64 ends that. Unlike a hold, the limit
-// outlasts a truncation and does not concern the callers of AdvanceStartOffset. It is not stored. LimitRetention does not block.
+// LimitRetention keeps retention from deleting the records from offset on. math.MaxInt64 removes the limit. Replication uses it
+// for the records that a lagging follower needs, and for those that tiering has not copied to the remote store yet. Unlike a
+// hold, the limit survives a truncation, and Held and LimitToHolds ignore it. It is not stored. LimitRetention does not block.
 func (l *Log) LimitRetention(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if offset > l.retention.limit || offset < l.retention.limit && l.cfg.AwaitsLimit {
+	raised := offset > l.retention.limit
+	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit // nothing was deleted before it; see keepFrom
+	if raised || mayBeFirstLimit {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.retention.limit = offset
@@ -75,7 +79,7 @@ func (l *Log) LimitRetention(offset int64) {
 
 // keepFrom returns the offset from which retention must keep the records. Log.mu must be held.
 func (r *retention) keepFrom() int64 {
-	if r.log.cfg.AwaitsLimit && r.limit == math.MaxInt64 {
+	if r.log.cfg.AwaitsLimit && r.limit == math.MaxInt64 { // tiering has not set its limit yet
 		return 0
 	}
 	return r.limit

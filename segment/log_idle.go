@@ -64,7 +64,8 @@ func (o *openLogs) admits(l *Log) bool {
 
 // filesShort reports whether logs should give up file descriptors although they are within their limit. The shares of
 // logs and connections add up to more than the process may open, and its last descriptors are for other nodes, the
-// metadata log and files that are open briefly. A new descriptor has the lowest free number.
+// metadata log and files that are open briefly. filesShort opens a descriptor as a probe: the kernel gives it the lowest
+// free number, so at least that many are in use.
 func (o *openLogs) filesShort() bool {
 	if o.highFile == 0 || o.count.Load() <= minOpenLogs {
 		return false
@@ -136,7 +137,10 @@ func MaxFilesPerReader(dirs int) int {
 // checkOpenLimit returns ErrBusy if the log may not open its active segment because too many logs are open, and asks
 // housekeeping to close some. Log.mu must be held.
 func (l *Log) checkOpenLimit() error {
-	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) && !l.dir.openLogs.filesShort() {
+	if l.cfg.SpacePriority.UsesReserve() { // the broker cannot work without this log
+		return nil
+	}
+	if l.dir.openLogs.admits(l) && !l.dir.openLogs.filesShort() {
 		return nil
 	}
 	l.dir.housekeeping.wake()
@@ -153,7 +157,8 @@ func (l *Log) markOpen() {
 
 // evictIdle closes the least recently appended logs if too many are open.
 func (d *Dir) evictIdle() {
-	logs, limit := d.openLogs.list(), d.openLogs.limit
+	logs := d.openLogs.list()
+	limit := d.openLogs.limit
 	if d.openLogs.outOfFiles.Swap(false) || d.openLogs.filesShort() {
 		limit = min(limit, len(logs)) // connections hold the remaining descriptors
 		d.files.CloseUnused()
@@ -190,8 +195,8 @@ func (d *Dir) evictIdle() {
 func (l *Log) busy(seg *segment) bool {
 	working := l.fileOp.running || l.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
 		!seg.named || seg.extending || seg.growing
-	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil ||
-		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
+	previousUnsealed := len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
+	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil || previousUnsealed
 	return !l.canMaintain() || working || unsynced
 }
 
@@ -212,7 +217,9 @@ func (l *Log) closeIdle() bool {
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
 func (l *Log) deactivate(seg *segment) error {
 	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
-	x, fd, size, prepared := seg.indexes.Load(), seg.out.Fd, seg.size, l.roller.takePrepared()
+	x := seg.indexes.Load()
+	fd, size := seg.out.Fd, seg.size
+	prepared := l.roller.takePrepared()
 	_ = x.addLargestTimestamp(seg) // a full index merely lacks its last entry
 	sealed := false
 	err := l.withoutLock(func() error {
@@ -291,13 +298,14 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 		partial []byte
 		x       *indexes
 	)
-	size, bytes := seg.size, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
+	size := seg.size
+	indexBytes := indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
 	err := l.withoutLock(func() (err error) {
 		if out, partial, err = l.files.openForWriting(seg.path+logSuffix, size); err != nil {
 			return err
 		}
 		err = l.files.allocateAs(priority, func() (err error) {
-			x, err = openIndexesForAppend(seg.path, seg.baseOffset, bytes)
+			x, err = openIndexesForAppend(seg.path, seg.baseOffset, indexBytes)
 			return err
 		})
 		if err != nil {
@@ -315,9 +323,10 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 		return err
 	}
 	old := seg.indexes.Load()
-	seg.takeIndexes(x, bytes)
+	seg.takeIndexes(x, indexBytes)
 	old.release()
-	seg.out, l.tail.partial = out, partial
+	seg.out = out
+	l.tail.partial = partial
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
 		seg.reopenedAt = size
 	}

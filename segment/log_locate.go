@@ -25,7 +25,7 @@ func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.last + 
 const headerSize = batch.HeaderSize
 
 // parseHeader parses the batch header h, which was found at pos in a segment of the given size. It reports whether the
-// header is plausible and its offsets are at least least. It does not check the CRC.
+// header is plausible and its base offset is not below least. It does not check the CRC.
 func (s *segment) parseHeader(h []byte, pos, least, size int64) (batchLocation, bool) {
 	b := batch.Batch(h)
 	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
@@ -39,7 +39,7 @@ type headerWindow struct{ b [16 << 10]byte }
 var headerWindows = sync.Pool{New: func() any { return new(headerWindow) }}
 
 // locate finds the batch that contains offset, or the first one after it. offset must be below the log end offset. If
-// block is false, locate returns ErrWouldBlock instead of waiting for the disk.
+// r.block is false, locate returns ErrWouldBlock instead of waiting for the disk.
 func (r reader) locate(offset int64) (batchLocation, error) {
 	l := r.log
 	l.mu.Lock()
@@ -65,14 +65,16 @@ func (r reader) locate(offset int64) (batchLocation, error) {
 		return p, err
 	}
 	l.mu.Lock()
-	next, size, legal := l.segments.after(seg), seg.size, l.compaction.gapsBelow
+	next := l.segments.after(seg)
+	size := seg.size
+	gapsBelow := l.compaction.gapsBelow
 	l.mu.Unlock()
 	switch {
 	case seg.replaced.Load():
 		return batchLocation{}, errReplaced
 	case next == nil:
 		return batchLocation{}, ErrOffsetOutOfRange
-	case next.baseOffset <= legal:
+	case next.baseOffset <= gapsBelow: // Kafka's compaction may have left this gap
 		return r.locate(next.baseOffset)
 	}
 	// Segments have no gaps between them, so this one was truncated at a batch boundary, or the next one is missing.
@@ -122,7 +124,8 @@ func (r reader) headerInTail(m mark) (batchLocation, bool) {
 // locateIn finds the first batch of seg whose last offset is at or above offset.
 func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error) {
 	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true}
-	walk, reached := fromStart, func(p batchLocation) bool { return p.last >= offset }
+	walk := fromStart
+	reached := func(p batchLocation) bool { return p.last >= offset }
 	x, err := r.log.indexesOf(seg, r.block)
 	if err != nil {
 		return batchLocation{}, false, err
@@ -133,7 +136,8 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 			return batchLocation{}, false, ErrWouldBlock
 		}
 		if at > 0 {
-			walk.pos, walk.least, walk.checked = int64(at), entry, false
+			walk.pos, walk.least = int64(at), entry
+			walk.checked = false
 		}
 	}
 	p, found, err := r.walkHeaders(walk, reached)
@@ -173,7 +177,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			if walk.wanted < bad.ToOffset {
 				return batchLocation{}, false, l.integrity.corrupt(seg, bad)
 			}
-			pos, least, checked = bad.To, bad.ToOffset, true // an index entry may point into the range
+			pos, least = bad.To, bad.ToOffset
+			checked = true // pos no longer comes from an index entry, which may have pointed into the range
 		}
 		var h []byte
 		l.mu.Lock()
@@ -186,26 +191,30 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			l.mu.Unlock()
 			return batchLocation{}, false, nil
 		}
-		var until int64
-		more, written := 0, seg.written
+		var until int64 // the file is read up to this position at most
+		fromSlab := 0   // bytes at the end of the header that were copied from a slab
+		written := seg.written
 		if n := l.tail.copyOut(seg, pos, w.b[:headerSize]); n == headerSize {
-			h, have = w.b[:headerSize], 0
+			h = w.b[:headerSize]
+			have = 0 // the copy has overwritten the window
 		} else {
 			// The header begins in a slab that was evicted. The file has the part that was in that slab; any rest is in
 			// the next slab.
 			until = max(written, min(pos+headerSize, size))
 			if pos < written && written < until {
-				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
+				until = written
+				fromSlab = l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
 			}
 		}
 		l.mu.Unlock()
-		if h == nil && (pos < from || pos+headerSize > from+int64(have)) {
+		inWindow := from <= pos && pos+headerSize <= from+int64(have)
+		if h == nil && !inWindow {
 			n, err := r.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written)
 			if err != nil {
 				return batchLocation{}, false, err
 			}
 			if n == int(until-pos) && n < headerSize {
-				n += more
+				n += fromSlab
 			}
 			from, have = pos, n
 			if n < headerSize {
@@ -236,8 +245,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 	}
 }
 
-// readHeaders reads up to len(b) bytes at pos from the segment's file, whose first written bytes are final. It reads at
-// least one byte unless the file ends.
+// readHeaders reads up to len(b) bytes at pos from the segment's file. The file no longer changes below the position written.
+// readHeaders reads at least one byte unless the file ends.
 func (r reader) readHeaders(seg *segment, b []byte, pos, written int64) (int, error) {
 	f, err := r.openToRead(seg)
 	if err != nil {

@@ -36,7 +36,8 @@ func (r *markQueue) add(m mark) {
 func (r *markQueue) upTo(seg *segment, pos int64) mark {
 	best := mark{}
 	for _, m := range r.Items() {
-		if m.seg != seg || best.seg != nil && m.pos > pos {
+		foundBest := best.seg != nil && m.pos > pos
+		if m.seg != seg || foundBest {
 			break
 		}
 		best = m

@@ -24,7 +24,10 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	endsSegment := len(l.segments) > 0 && l.segments.at(b.LastOffset()).nextOffset == b.NextOffset()
 	l.mu.Unlock()
 	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
-		return r.ProducerID == b.ProducerID() && (r.NeedsDataBatch(b) || b.IsControl())
+		if r.ProducerID != b.ProducerID() {
+			return false
+		}
+		return r.NeedsDataBatch(b) || b.IsControl()
 	})
 }
 
@@ -48,7 +51,9 @@ func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
 		r.log.mu.Lock()
 		budget -= seg.size - pos
-		end, sealed, next := seg.nextOffset, seg.sealed(), r.log.segments.after(seg)
+		end := seg.nextOffset
+		sealed := seg.sealed()
+		next := r.log.segments.after(seg)
 		if seg.endUnverified {
 			next = nil // collect stops here too
 		}

@@ -10,30 +10,33 @@ import (
 // maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
 const maxReservedHiddenBytes = 256 << 10
 
-// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small hidden
-// batch of the broker, which may have to be appended before a hold can be raised and space be freed.
+// hasMarkerPriority reports whether b has the priority space.Marker. Transaction markers have it, and so do the broker's small
+// hidden batches in a queue. One of those may have to be appended before a hold can be raised and retention can free space.
 func hasMarkerPriority(b batch.Batch) bool {
-	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
+	smallHiddenFromBroker := b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
+	return b.IsControl() || smallHiddenFromBroker
 }
 
 // leaderPriority returns the priority with which a leader appends b. Log.mu must be held.
 func (l *Log) leaderPriority(b batch.Batch, rules TxnRules) space.Priority {
+	deadLetters := l.cfg.DeadLetters && rules.FromBroker
 	switch {
 	case hasMarkerPriority(b):
 		return space.Marker
-	case b.ProducerID() == batch.BrokerProducerID || l.cfg.DeadLetters && rules.FromBroker:
+	case b.ProducerID() == batch.BrokerProducerID || deadLetters:
 		return space.Broker
 	}
 	return space.Data
 }
 
-// followerPriority returns the priority with which a follower appends b. A batch does not show whether it has dead letters
-// or comes from a producer, but the leader has applied the stricter limit to the latter. Log.mu must be held.
+// followerPriority returns the priority with which a follower appends b. A follower cannot tell dead letters from a producer's
+// records, so it treats every batch of a dead-letter topic as dead letters. The leader has already applied the stricter limit
+// to producers. Log.mu must be held.
 func (l *Log) followerPriority(b batch.Batch) space.Priority {
 	return max(l.leaderPriority(b, TxnRules{FromBroker: true}), space.Replica)
 }
 
-// usesHeadroom reports whether the log gets batches of priority space.Broker.
+// usesHeadroom reports whether the log gets batches of priority space.Broker: copies of delayed messages, or dead letters.
 func (c *LogConfig) usesHeadroom() bool { return c.CopiesRecords || c.DeadLetters }
 
 // errFollowersFull is the error for TxnRules.FollowersFull.

@@ -23,7 +23,8 @@ const (
 	ForVerifier
 	// ForReplica returns only whole batches, at least one, up to the log end offset. It ignores UpTo, MinOne and Committed.
 	// The batches end with their segment or before a corrupt range, so more is available whenever NextOffset is below the
-	// log end offset. Padding is left out as IsOnlyPadding demands.
+	// log end offset. Padding is left out if IsOnlyPadding reports true for it, unless it is the last batch
+	// of the log.
 	ForReplica
 )
 
@@ -150,8 +151,12 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	}
 	found := len(dst)
 	dst, err = r.collect(dst, at, limit, budget)
-	if err != nil && int64(BytesIn(dst[found:])) >= at.size && (vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
-		err = nil // a later file cannot be opened, so return what was found so far
+	if err != nil {
+		hasFirstBatch := int64(BytesIn(dst[found:])) >= at.size
+		cannotOpenFile := vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)
+		if hasFirstBatch && cannotOpenFile {
+			err = nil // only a later file has failed, so return what was found so far
+		}
 	}
 	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
 		err = r.verifyRanges(dst[found:], offset, at, verifyCRCsOnce)
@@ -211,12 +216,14 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			l.mu.Unlock()
 			return dst, errReplaced
 		}
-		end, last := seg.size, seg == limit.seg
+		end := seg.size
+		last := seg == limit.seg // the read ends in this segment
 		if last {
 			end = min(end, limit.pos)
 		}
 		if bad, ok := seg.badAt(pos); ok {
-			end, last = min(end, bad.From), true
+			end = min(end, bad.From)
+			last = true
 		}
 		if seg.suspect.Load() {
 			if !seg.scrubRequested.Swap(true) { // only once, because the scrub may fail
@@ -226,7 +233,8 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 				l.mu.Unlock()
 				return dst, nil // the next read verifies the first batch of this segment
 			}
-			end, last = min(end, at.pos+at.size), true
+			end = min(end, at.pos+at.size)
+			last = true
 		}
 		last = last || seg.endUnverified // the next read checks for a gap after this segment
 		if pos >= end {
@@ -239,20 +247,22 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			continue
 		}
 		n := min(budget, end-pos)
-		part, until := Range{}, seg.written
+		var part Range
+		until := seg.written // where a range of the file would have to end
 		if pos < seg.reopenedAt && l.replicated.Load() {
 			until = seg.reopenedAt // only file ranges are verified
-		} else if pos >= seg.written || r.mode != ForVerifier && !l.tail.pool.HeldByReaders() {
+		} else if pos >= seg.written || r.prefersMemory() {
 			part, until = l.tail.read(seg, pos, n)
 		}
-		ok := part.Mem != nil
-		if ok {
-			dst, n = append(dst, part), int64(part.Len)
+		inMemory := part.Mem != nil
+		if inMemory {
+			dst = append(dst, part)
+			n = int64(part.Len)
 			l.dir.stats.SlabReadBytes.Add(n)
 		}
 		written := seg.written
 		l.mu.Unlock()
-		if !ok {
+		if !inMemory {
 			n = min(n, until-pos)
 			f, err := r.openToRead(seg)
 			if err != nil {
@@ -269,13 +279,20 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 	return dst, nil
 }
 
+// prefersMemory reports whether bytes that are in both a slab and the file should come from the slab.
+func (r reader) prefersMemory() bool {
+	return r.mode != ForVerifier && !r.log.tail.pool.HeldByReaders()
+}
+
 // HasMoreAfter reports whether a read at offset may have stopped early although more data lies below upTo. A read stops
 // at the end of a segment, and after one batch in a segment that is suspected of corruption.
 func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := l.segments.index(offset)
-	return i < len(l.segments) && l.segments[i].suspect.Load() || i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
+	suspect := i < len(l.segments) && l.segments[i].suspect.Load()
+	hasLaterSegment := i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
+	return suspect || hasLaterSegment
 }
 
 // UnderPressure reports whether readers hold resources that others need: slab memory, open files or, on a full disk,
@@ -284,7 +301,7 @@ func (d *Dir) UnderPressure() bool {
 	return d.pool.HeldByReaders() || d.pool.CacheHeldByReaders() || d.files.Contended() || d.space.Full()
 }
 
-// openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is
+// openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if r.block is
 // set.
 func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 	f := seg.handle.Get()
@@ -297,7 +314,7 @@ func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 			return nil, err
 		}
 	}
-	if f.TakeUnreadable() { // the client whose response failed has retried
+	if f.TakeUnreadable() { // an earlier read of this file has failed
 		r.log.dir.scrubber.suspect(r.log, seg)
 	}
 	return f, nil
@@ -411,14 +428,15 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	if o.Slot == nil {
 		return l.copyBatches(o, f)
 	}
-	next, held := o.Offset, false
+	next = o.Offset
+	held := false
 	err = o.Slot.Hold(BytesIn(buf.ranges), func() (err error) {
 		held = true
 		next, err = l.copyBatches(o, f)
 		return err
 	})
 	if !held {
-		Trim(buf.ranges, 0, 0)
+		Trim(buf.ranges, 0, 0) // releases all ranges
 	}
 	if cap(buf.Bytes) > 2*readChunk {
 		buf.Bytes = nil
@@ -456,7 +474,8 @@ func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, e
 			break
 		}
 		one = one[:size:size]
-		if one.LastOffset() < next || !first && one.BaseOffset() < next || !one.ValidCRC() {
+		overlapsPrevious := !first && one.BaseOffset() < next
+		if one.LastOffset() < next || overlapsPrevious || !one.ValidCRC() {
 			return next, fmt.Errorf("%w: invalid batch with base offset %d where offset %d was expected", ErrCorrupt, one.BaseOffset(), next)
 		}
 		first = false

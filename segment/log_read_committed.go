@@ -17,14 +17,14 @@ func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn
 			return dst, o.Aborted, err
 		}
 		all, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[found:])), o.UpTo)
-		// Segments that have left the log since the read have taken their aborted transactions along.
+		// If compaction or a truncation has removed segments since the read, their aborted transactions may be missing from all.
 		changed := r.log.aborts.replacements.Load() != replacements || r.log.truncations.Load() != truncations
 		if err = r.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
 			return dst, all, nil
 		}
 		dst = releaseFrom(dst, found)
 		if e, ok := errors.AsType[*undecidedError](err); ok && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo {
-			o.UpTo = e.txn.FirstOffset
+			o.UpTo = e.txn.FirstOffset // read again, up to the transaction whose outcome is unknown
 		} else if !changed {
 			return dst, o.Aborted, err
 		}

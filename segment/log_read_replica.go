@@ -83,41 +83,45 @@ func (r reader) isOnlyPaddingAt(at batchLocation) (bool, error) {
 	return err == nil && n == headerSize && r.log.IsOnlyPadding(batch.Batch(h[:])), err
 }
 
-// lastBoundary returns the end of the last batch from first on that ends at or before position most of their segment,
-// or else the end of first. It stops before a corrupt range and before padding.
-func (r reader) lastBoundary(first batchLocation, most int64) (mark, error) {
+// lastBoundary returns the last batch boundary at or before maxPos in the segment of first, but at least the end of first.
+// It stops before a corrupt range and before padding.
+func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	l := r.log
 	seg, limit := first.seg, first.end()
 	l.mu.Lock()
-	whole, sealed := mark{seg, seg.size, seg.nextOffset}, seg.sealed()
-	if whole.pos <= most && seg == l.segments.active() && !l.truncating() {
+	whole := mark{seg, seg.size, seg.nextOffset}
+	sealed := seg.sealed()
+	if whole.pos <= maxPos && seg == l.segments.active() && !l.truncating() {
 		l.write.points.add(whole) // the follower's next read begins here, and the high watermark will stop here
 	}
 	l.mu.Unlock()
-	most = min(most, whole.pos)
+	maxPos = min(maxPos, whole.pos)
 	if bad, ok := seg.badAt(first.pos); ok {
-		most = min(most, bad.From)
+		maxPos = min(maxPos, bad.From)
 	}
 	switch {
-	case most <= limit.pos:
+	case maxPos <= limit.pos:
 		return limit, nil
-	case most == whole.pos && !sealed: // the usual case: the reader is near the end of the log
+	case maxPos == whole.pos && !sealed: // the usual case: the reader is near the end of the log
 		return whole, nil
 	}
 	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
 	accept := func(p batchLocation) (done bool) {
-		if p.pos+p.size > most || sealed && p.size == headerSize && p.pos+p.size == whole.pos {
+		isPadding := sealed && p.size == headerSize && p.pos+p.size == whole.pos
+		if p.pos+p.size > maxPos || isPadding {
 			return true
 		}
 		limit = p.end()
-		return limit.pos == most
+		return limit.pos == maxPos
 	}
-	indexed, err := r.skipAhead(walk, most)
+	indexed, err := r.skipAhead(walk, maxPos)
 	if err != nil {
 		return limit, err
 	}
 	_, _, err = r.walkHeaders(indexed, accept)
-	if !indexed.checked && limit.pos <= indexed.pos && (err == nil || errors.Is(err, errBadIndex)) {
+	stuckAtIndexEntry := !indexed.checked && limit.pos <= indexed.pos
+	readFailed := err != nil && !errors.Is(err, errBadIndex)
+	if stuckAtIndexEntry && !readFailed {
 		_, _, err = r.walkHeaders(walk, accept) // the index is wrong; a lookup by offset rebuilds it
 	}
 	if errors.Is(err, ErrCorrupt) {
@@ -126,23 +130,25 @@ func (r reader) lastBoundary(first batchLocation, most int64) (mark, error) {
 	return limit, err
 }
 
-// skipAhead moves a walk forward to an index entry whose batch ends before position most, if there is one.
-func (r reader) skipAhead(w headerWalk, most int64) (headerWalk, error) {
+// skipAhead moves a walk forward to an index entry whose batch ends before maxPos, if there is one.
+func (r reader) skipAhead(w headerWalk, maxPos int64) (headerWalk, error) {
 	x, err := r.log.indexesOf(w.seg, r.block)
 	if err != nil || x == nil {
 		return w, err
 	}
-	// The batch of the last entry before most may reach beyond it. That of the entry before cannot.
+	// Go back two entries: the batch of the last entry before maxPos may end after maxPos, but that of the previous entry cannot.
 	entry := int64(0)
 	for range 2 {
-		offset, pos, ok := x.offsets.TryLookupPosition(uint32(most-1), r.block)
+		offset, pos, ok := x.offsets.TryLookupPosition(uint32(maxPos-1), r.block)
 		if !ok {
 			return w, ErrWouldBlock
 		}
-		if entry, most = offset, int64(pos); most <= w.pos {
+		entry, maxPos = offset, int64(pos)
+		if maxPos <= w.pos {
 			return w, nil
 		}
 	}
-	w.pos, w.least, w.checked = most, entry, false
+	w.pos, w.least = maxPos, entry
+	w.checked = false
 	return w, nil
 }

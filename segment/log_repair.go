@@ -51,8 +51,9 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	return ranges
 }
 
-// noteFailedRead makes the corruption that a read has met known, if the log can be repaired. b is exact only if it is
-// empty, which stands for a lost file. Otherwise the segment is suspect until a scrub. Log.mu must be held.
+// noteFailedRead records the corruption that a read has found, if the log has other replicas to be repaired from. An empty b
+// stands for a lost file, and is recorded as it is. Any other b is only an estimate, so the segment becomes suspect until a
+// scrub has found the exact ranges. Log.mu must be held.
 func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	known := slices.ContainsFunc(seg.badRanges(), func(k badRange) bool { return k.From == b.From })
 	if known || seg.dropped || seg.openFailure.Load() != nil || !g.log.replicated.Load() {
@@ -213,7 +214,8 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
-	return &corruptError{b, seg.path + logSuffix, b.From == b.To || slices.Contains(seg.badRanges(), b)}
+	exact := b.From == b.To || slices.Contains(seg.badRanges(), b)
+	return &corruptError{b, seg.path + logSuffix, exact}
 }
 
 // corruptError is ErrCorrupt for a range of a segment file.

@@ -103,7 +103,8 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.setProducers(producers)
 	l.aborts.end.Store(abortsUnknown)
 	l.write.earlyAcks = earlyAcks{}
-	l.checkpoint, l.recovery = checkpointState{recoveryPoint: offset}, recoveryState{}
+	l.checkpoint = checkpointState{recoveryPoint: offset}
+	l.recovery = recoveryState{}
 	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0
 	l.trim.deletedTo = offset
 	d.openLogs.remove(l)

@@ -50,7 +50,8 @@ const maxDropBatch = 4
 // due only if roll is set.
 func (r *retention) dropDue(now int64, roll bool) (int, error) {
 	l := r.log
-	ages, scope := r.statFileAges(), l.dir.opts.RetentionScope(l)
+	ages := r.statFileAges()
+	scope := l.dir.opts.RetentionScope(l)
 	n, belowStart, err := l.deleteOldest(now, func() (retentionPlan, error) { return r.plan(ages, scope, roll) })
 	if n == 0 || err != nil {
 		return 0, err
@@ -86,7 +87,8 @@ func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, 
 	if plan.roll {
 		return 0, 0, l.roller.rollExpired(l.segments[0], now)
 	}
-	n, belowStart = plan.drop, l.segments.countBelow(l.start.Load())
+	n = plan.drop
+	belowStart = l.segments.countBelow(l.start.Load())
 	if n > 0 && n == len(l.segments) {
 		// Block appends: the next one would create a segment, which may get the name of the last one.
 		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
@@ -112,8 +114,12 @@ func (r *retention) holdsOnlyDeleted() bool {
 		return false
 	}
 	s := l.segments[0]
-	return !s.sealed() && !s.rolled() && !s.rebuildingIndex && s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load()) &&
-		(s.size >= minRollBytes || l.dir.space.Released())
+	canRoll := !s.sealed() && !s.rolled() && !s.rebuildingIndex
+	allDeleted := s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load())
+	if !canRoll || !allDeleted {
+		return false
+	}
+	return s.size >= minRollBytes || l.dir.space.Released() // on a full disk, any size is worth it
 }
 
 // loadOldTimestamps loads the largest timestamps of the segments that retention by time will examine. It may read
@@ -121,7 +127,8 @@ func (r *retention) holdsOnlyDeleted() bool {
 func (r *retention) loadOldTimestamps() error {
 	l := r.log
 	l.mu.Lock()
-	segments, cfg := append([]*segment(nil), l.segments...), l.cfg
+	segments := append([]*segment(nil), l.segments...)
+	cfg := l.cfg
 	l.mu.Unlock()
 	if !cfg.DeleteByRetention || cfg.RetentionMs < 0 {
 		return nil
@@ -183,7 +190,8 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 	}
 	for ; n < min(len(segments), maxDropBatch); n++ {
 		s := segments[n]
-		if s.nextOffset > r.bound || s.size == 0 && !s.sealed() {
+		emptyAndUnsealed := s.size == 0 && !s.sealed()
+		if s.nextOffset > r.bound || emptyAndUnsealed {
 			break
 		}
 		bySize := excess >= s.size && excess > 0
@@ -210,7 +218,9 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 // expiredEnd returns how far retention would go in segments without holds, given the bytes in excess of retention.bytes.
 func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int64) {
 	for _, s := range segments {
-		if old, _ := r.isExpired(s); !old && (excess < s.size || excess <= 0) { // an error only ends the search
+		byAge, _ := r.isExpired(s) // an error only ends the search
+		bySize := excess >= s.size && excess > 0
+		if !byAge && !bySize {
 			break
 		}
 		end = s.nextOffset
@@ -282,11 +292,12 @@ type fileAge struct {
 func (r *retention) statFileAges() fileAges {
 	l := r.log
 	var versions []segmentVersion
-	var needed []int
+	var needed []int // indexes of the segments whose timestamps do not give their age
 	l.mu.Lock()
 	if l.cfg.DeleteByRetention && l.cfg.RetentionMs >= 0 {
 		for i, s := range l.segments[:min(len(l.segments), maxDropBatch)] {
-			if _, ok := r.timestampAge(s); !ok && s.timesKnown && (s.size > 0 || s.sealed()) {
+			deletable := s.size > 0 || s.sealed()
+			if _, ok := r.timestampAge(s); !ok && s.timesKnown && deletable {
 				needed = append(needed, i)
 			}
 		}
@@ -306,7 +317,10 @@ func (r *retention) statFileAges() fileAges {
 // statFileAge returns the age of the file of segments[0]. If its modification time is in the future, this machine's
 // clock was wrong, and the first later sealed segment with a plausible time stands in for it.
 func (r *retention) statFileAge(segments []segmentVersion) (age fileAge) {
-	for i := 0; i < len(segments) && (i == 0 || segments[i].sealed); i++ {
+	for i := range segments {
+		if i > 0 && !segments[i].sealed {
+			break
+		}
 		fi, err := os.Stat(segments[i].seg.path + logSuffix)
 		if err != nil {
 			return fileAge{err: err}

@@ -82,7 +82,8 @@ func (r *roller) mustRoll(seg *segment, size, last, maxTimestamp, now int64) boo
 	if seg.size+size > int64(r.log.cfg.SegmentBytes) || last-seg.baseOffset > math.MaxInt32 {
 		return true
 	}
-	return (ageMs > r.maxAgeMs(&r.log.cfg) || seg.indexFull(&r.log.cfg)) && r.mayRollEarly(seg, now)
+	dueEarly := ageMs > r.maxAgeMs(&r.log.cfg) || seg.indexFull(&r.log.cfg)
+	return dueEarly && r.mayRollEarly(seg, now)
 }
 
 // allocateTo returns the size to which a file of the given size should grow next, so that it holds need bytes.
@@ -113,7 +114,8 @@ func (r *roller) extend(seg *segment, need int64, priority space.Priority) error
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	from, to, fd := seg.allocated, allocateTo(seg.allocated, need, &r.log.cfg), seg.out.Fd
+	from, to := seg.allocated, allocateTo(seg.allocated, need, &r.log.cfg)
+	fd := seg.out.Fd
 	err := r.log.withoutLock(func() (err error) {
 		to, err = r.log.dir.space.Allocate(fd, from, to, need, priority)
 		return err
@@ -169,10 +171,11 @@ func (r *roller) prepareNextFile(priority space.Priority) error {
 	if r.prepared != nil {
 		return nil
 	}
-	cfg, path := l.cfg, l.files.temporaryPath()
+	cfg := l.cfg
 	cfg.SpacePriority = priority
+	path := l.files.temporaryPath()
 	if len(l.segments) == 0 && l.end.Load() == 0 {
-		path = filepath.Join(l.path, baseName(0)+logSuffix) // no earlier segment can continue in its place
+		path = filepath.Join(l.path, baseName(0)+logSuffix) // the log's first segment needs no temporary name
 	}
 	var p *preparedFile
 	err := l.withoutLock(func() (err error) {
@@ -183,8 +186,8 @@ func (r *roller) prepareNextFile(priority space.Priority) error {
 	return err
 }
 
-// createFirstActive gives a log without an active segment one, which begins the given number of offsets below the log
-// end offset. It is a file operation.
+// createFirstActive creates an active segment for a log that has none. Its base offset is the log end offset minus below.
+// It is a file operation.
 func (r *roller) createFirstActive(priority space.Priority, below int64) error {
 	l := r.log
 	if err := l.checkOpenLimit(); err != nil {
@@ -226,7 +229,8 @@ func (r *roller) startSegment(base, now int64) {
 // addSegment appends a new, empty segment to the log. Its file is at path.
 func (r *roller) addSegment(seg *segment, path string, now int64) {
 	l := r.log
-	seg.timesKnown, seg.createdMs = true, now
+	seg.timesKnown = true
+	seg.createdMs = now
 	l.segments = append(l.segments, seg)
 	r.drawJitter(&l.cfg)
 	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: path})
@@ -280,7 +284,8 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 		}
 		// The file has its final name, so the roll is completed even if the log has begun to close.
 		old.indexes.Swap(nil).release() // they are already truncated to size
-		old.out, next.state = newFile(out, l.dir.files), segmentIdle
+		old.out = newFile(out, l.dir.files)
+		next.state = segmentIdle
 		r.addSegment(next, next.path+logSuffix, now)
 		r.endSegment(old)
 		return nil
@@ -291,7 +296,9 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 func (r *roller) endSegment(old *segment) {
 	l := r.log
 	old.setState(segmentRolled)
-	old.aborts.cached = len(old.aborts.txns) == 0 // readers need not wait for the snapshot that confirms it
+	// Remember that the segment has no aborted transactions. Otherwise readers would need the producer snapshot at its end
+	// to confirm that, and it is not written yet.
+	old.aborts.cached = len(old.aborts.txns) == 0
 	l.checkpoint.bytesSinceSnapshot = 0
 	l.queueSnapshot(l.end.Load())
 	l.tail.park()
@@ -310,7 +317,8 @@ func (l *Log) createDirectory() error {
 		l.epochFile.mu.Lock()
 		defer l.epochFile.mu.Unlock()
 		l.mu.Lock()
-		epochs, hasEpochs := l.epochFile.content(), l.epochs.Latest() >= 0
+		epochs := l.epochFile.content()
+		hasEpochs := l.epochs.Latest() >= 0
 		l.mu.Unlock()
 		err := l.files.allocateAs(priority, func() error {
 			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {

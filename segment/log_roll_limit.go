@@ -24,7 +24,7 @@ const (
 
 // segmentCount estimates the number of segments in a log dir. It includes those deleted since the last recount.
 type segmentCount struct {
-	beyondCreated atomic.Int64 // the count, less DirStats.SegmentsCreated
+	beyondCreated atomic.Int64 // the count minus DirStats.SegmentsCreated
 }
 
 func (c *segmentCount) load(d *Dir) int64 {
@@ -45,7 +45,8 @@ func (c *segmentCount) recount(d *Dir, logs []*Log) {
 // mayRollEarly reports whether the active segment may roll because of its age or its index. Log.mu must be held.
 func (r *roller) mayRollEarly(seg *segment, now int64) bool {
 	l := r.log
-	limit, n := l.dir.opts.MaxSegments, int64(len(l.segments))
+	limit := l.dir.opts.MaxSegments
+	n := int64(len(l.segments))
 	switch {
 	case limit == 0 || seg.size >= smallSegmentBytes:
 		return true
@@ -65,16 +66,24 @@ func (r *roller) mustAwaitSealing() bool {
 		n > 1 && l.segments[n-2].state == segmentSealing && l.dir.fileWorker.Len() >= maxSealBacklog
 }
 
-// ErrTooManySegments refuses a batch of another log whose offsets would begin yet another small segment.
+// ErrTooManySegments refuses a mirrored batch whose offsets are so far ahead that it would begin yet another small segment.
 var ErrTooManySegments = errors.New("the offsets leap ahead so often that the log dir has too many segments for the node's memory")
 
-// checkLeap returns an error if a batch that ends at last may not be appended now. A segment spans 2^31 offsets, so a few bytes of
-// another log can force a roll, which cannot be postponed. Log.mu must be held.
+// checkLeap returns an error if a copied batch that ends at last may not be appended now. A segment spans at most 2^31 offsets,
+// so one small batch after a large gap in the offsets forces a roll, which cannot be postponed. following is false for the
+// leader of a mirrored partition. Log.mu must be held.
 func (r *roller) checkLeap(last int64, following bool) error {
 	l := r.log
-	limit, n := l.dir.opts.MaxSegments, len(l.segments)
+	limit := l.dir.opts.MaxSegments
+	n := len(l.segments)
+	if limit == 0 || n < crowdedSegments {
+		return nil
+	}
+	seg := l.segments[n-1]
+	forcesRoll := last-seg.baseOffset > math.MaxInt32
 	switch {
-	case limit == 0 || n < crowdedSegments || last-l.segments[n-1].baseOffset <= math.MaxInt32 || l.segments[n-1].size >= smallSegmentBytes:
+	case !forcesRoll || seg.size >= smallSegmentBytes:
+		return nil
 	case !following && l.dir.segmentCount.load(l.dir) >= limit/2:
 		return ErrTooManySegments
 	case l.segments[n-crowdedSegments].state != segmentSealed: // it still has its preallocated space

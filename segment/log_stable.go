@@ -72,8 +72,8 @@ func (l *Log) OpenTxns() int {
 	return l.producers.OpenTxns()
 }
 
-// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open. The
-// transactions of another cluster do not count.
+// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open. It also
+// returns false for a mirrored partition, whose transactions belong to the source cluster.
 func (l *Log) IdleTxnSinceMs() (int64, bool) {
 	if l.FirstUnstableOffset() == math.MaxInt64 {
 		return 0, false

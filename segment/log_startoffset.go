@@ -86,7 +86,7 @@ func (l *Log) SyncStartOffset() (int64, error) {
 	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
-// startAdvanced forgets the damage below the log start offset, whose old value is before. Log.mu must be held.
+// startAdvanced forgets the damage below the log start offset. before is the previous log start offset. Log.mu must be held.
 func (l *Log) startAdvanced(before int64) {
 	l.checkOffsets()
 	if start := l.start.Load(); start > before && l.integrity.damagedAt.Load() < start && !l.lifecycle.closed() {
@@ -94,9 +94,9 @@ func (l *Log) startAdvanced(before int64) {
 	}
 }
 
-// canDropFirst reports whether a restart would know the log's next offset without the first n segments. It would from
-// the file name of segment n. On a full disk that file may wait long for its name; the recovery point then serves
-// instead, and is made durable here. Log.mu must be held, and may be released meanwhile.
+// canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Usually the
+// file name of segment n gives that offset. On a full disk the file may keep its temporary name for long. The recovery point
+// then gives the offset instead, and is made durable here. Log.mu must be held, and may be released meanwhile.
 func (l *Log) canDropFirst(n int) (ok bool) {
 	if l.segments[n].named {
 		return true

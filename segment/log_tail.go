@@ -64,7 +64,8 @@ const consumerTimeout = time.Minute
 // log that gets a few bytes now and then would fill the cache with empty space.
 func (t *tail) cacheable(need int) bool {
 	hasReaders := !t.following || t.consumed.Age() < consumerTimeout
-	return hasReaders && (!t.sparse || need >= slab.Small.Bytes()/4)
+	staysMostlyEmpty := t.sparse && need < slab.Small.Bytes()/4
+	return hasReaders && !staysMostlyEmpty
 }
 
 // room returns the free bytes in the current slab.
@@ -89,10 +90,11 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 			return true
 		}
 		t.sparse = false
-		switch filled := time.Since(t.openedAt); {
-		case t.class > slab.Small && (filled > 8*fastFill || !t.pool.LowUsage()):
+		fillTime := time.Since(t.openedAt)
+		switch {
+		case t.class > slab.Small && t.needsSmallerSlabs(fillTime):
 			t.class--
-		case t.class < slab.Large && filled < fastFill && t.pool.LowUsage():
+		case t.class < slab.Large && fillTime < fastFill && t.pool.LowUsage():
 			t.class++
 		}
 	} else {
@@ -119,6 +121,11 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 		}
 	}
 	return true
+}
+
+// needsSmallerSlabs reports whether the current slab has filled slowly, or the pool has little memory to spare.
+func (t *tail) needsSmallerSlabs(fillTime time.Duration) bool {
+	return fillTime > 8*fastFill || !t.pool.LowUsage()
 }
 
 // maxSlabsPerBatch limits the slabs of one batch, because each needs an iovec in a write that also covers other
@@ -194,7 +201,8 @@ func (t *tail) prune() {
 		}
 		return ts.seg.dropped || !ts.slab.Readable(ts.gen)
 	})
-	t.slabs, t.owned = slices.Delete(t.slabs, len(kept), t.owned), len(kept)
+	t.slabs = slices.Delete(t.slabs, len(kept), t.owned)
+	t.owned = len(kept)
 	if len(t.slabs) < cap(t.slabs)/8 || len(t.slabs) == 0 {
 		t.slabs = append([]tailSlab(nil), t.slabs...)
 	}
@@ -221,10 +229,13 @@ func (t *tail) park() {
 // uncommitted yields the uncommitted bytes of seg in order. The log owns their slabs, so they need no further reference.
 func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		// They are at the end. A binary search would read entries that are not in the CPU cache.
-		pos, i := seg.durablePos, len(t.slabs)-1
-		for i >= t.owned && (t.slabs[i].seg != seg || t.slabs[i].pos > pos) {
-			i--
+		// Search backwards, because their slabs are at the end. A binary search would read entries that are not in the CPU cache.
+		pos := seg.durablePos
+		i := len(t.slabs) - 1
+		for ; i >= t.owned; i-- {
+			if t.slabs[i].seg == seg && t.slabs[i].pos <= pos {
+				break
+			}
 		}
 		for ; pos < seg.size; i++ {
 			if i < t.owned || t.slabs[i].seg != seg {
@@ -242,7 +253,9 @@ func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 // firstFull returns the unwritten bytes in the oldest owned slab, if that slab is full and belongs to seg. Otherwise it
 // returns math.MaxInt64.
 func (t *tail) firstFull(seg *segment) int64 {
-	if t.owned == len(t.slabs) || t.current && t.owned == len(t.slabs)-1 || t.slabs[t.owned].seg != seg {
+	ownsNone := t.owned == len(t.slabs)
+	ownsOnlyCurrent := t.current && t.owned == len(t.slabs)-1
+	if ownsNone || ownsOnlyCurrent || t.slabs[t.owned].seg != seg {
 		return math.MaxInt64
 	}
 	return t.slabs[t.owned].end() - seg.written
@@ -261,7 +274,8 @@ func (t *tail) releaseIdle(idle time.Duration) {
 	if part := last.end() % t.align; part != 0 {
 		t.partial = append([]byte(nil), last.mem[last.used-int(part):last.used]...)
 	}
-	t.class, t.sparse = slab.Small, last.used < len(last.mem)/4
+	t.class = slab.Small
+	t.sparse = last.used < len(last.mem)/4
 	t.current = false
 	t.park()
 }
@@ -285,7 +299,10 @@ func (t *tail) drop() {
 		}
 	}
 	clear(t.slabs)
-	t.slabs, t.owned, t.current, t.partial = t.slabs[:0], 0, false, nil
+	t.slabs = t.slabs[:0]
+	t.owned = 0
+	t.current = false
+	t.partial = nil
 }
 
 // holding returns the slab for position pos of seg, which may have been recycled, or nil. next is the index after it.
@@ -327,7 +344,10 @@ func (t *tail) read(seg *segment, pos, n int64) (r Range, until int64) {
 func (t *tail) search(seg *segment, pos int64) int {
 	after := sort.Search(len(t.slabs), func(i int) bool {
 		ts := &t.slabs[i]
-		return ts.seg.baseOffset >= seg.baseOffset && (ts.seg != seg || ts.pos > pos)
+		if ts.seg == seg {
+			return ts.pos > pos
+		}
+		return ts.seg.baseOffset >= seg.baseOffset
 	})
 	return after - 1
 }

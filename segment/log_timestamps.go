@@ -12,7 +12,7 @@ import (
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
 
-// TimeSearch searches a log by time on behalf of the owner of a slot.
+// TimeSearch searches a log by time. It holds the caller's Slot while it decompresses a batch or has a large read in memory.
 type TimeSearch struct {
 	*Log
 	Slot batch.Slot
@@ -38,7 +38,7 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		return none, err
 	}
 	for _, s := range segments {
-		if s.maxTimestamp < ts || s.next <= l.start.Load() { // the segment is about to be deleted
+		if s.maxTimestamp < ts || s.next <= l.start.Load() { // too old, or about to be deleted
 			continue
 		}
 		from := s.seg.baseOffset
@@ -102,20 +102,23 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 	for {
 		best := -1
 		for i, s := range segments {
-			if s.maxTimestamp >= 0 && (best < 0 || s.maxTimestamp > segments[best].maxTimestamp) {
+			largestSoFar := best < 0 || s.maxTimestamp > segments[best].maxTimestamp
+			if s.maxTimestamp >= 0 && largestSoFar {
 				best = i
 			}
 		}
 		if best < 0 {
 			return none, nil, nil
 		}
-		s, start := &segments[best], l.start.Load()
+		s := &segments[best]
+		start := l.start.Load()
 		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.next, s.maxTimestamp)
 		if err != nil || found.Offset >= 0 || s.seg.baseOffset >= start || s.recomputed {
 			return found, s.seg, err
 		}
 		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without it.
-		s.searchFrom, s.recomputed = start, true
+		s.searchFrom = start
+		s.recomputed = true
 		if s.maxTimestamp, err = l.maxTimestampFrom(start, s.next); err != nil {
 			return none, nil, err
 		}
@@ -194,9 +197,12 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 		out = append(out, segmentTime{s, s.nextOffset, ts, max(at, s.baseOffset), false})
 		unknown := !s.timesKnown && s.nextOffset > l.start.Load()
 		l.mu.Unlock()
-		// The segment may have the answer. It is left out only if its records are lost for good.
-		if failure := s.openFailure.Load(); unknown && failure != nil && (l.replicated.Load() || !failure.lost()) {
-			return nil, failure.err
+		// A segment that cannot be opened may have the answer. It is left out only if its records are lost for good.
+		if failure := s.openFailure.Load(); unknown && failure != nil {
+			lostForGood := !l.replicated.Load() && failure.lost()
+			if !lostForGood {
+				return nil, failure.err
+			}
 		}
 	}
 	return out, nil
@@ -229,7 +235,7 @@ func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset
 	}
 	err := l.forEachRecord(b, func(r *batch.Record) error {
 		timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
-		if b.HasHidden() && offset == b.LastOffset() {
+		if b.HasHidden() && offset == b.LastOffset() { // a batch of a queue, such as one with delayed messages
 			timestamp = max(timestamp, b.MaxTimestamp()) // the leader's time, which may be above that of every record
 		}
 		if timestamp < ts || offset < start {
@@ -309,10 +315,13 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if b == nil || b.LastOffset() >= at && b.MaxTimestamp() != ts {
+		if b == nil {
 			return false, nil
 		}
-		if b.LastOffset() >= at {
+		if b.LastOffset() >= at { // the batch that the entry points to
+			if b.MaxTimestamp() != ts {
+				return false, nil
+			}
 			larger, err := seg.hasLargerTimestamp(scan, x, pos, ts)
 			return !larger, err
 		}

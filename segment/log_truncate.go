@@ -23,15 +23,16 @@ import (
 // intact and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	repaired, err := l.truncateLocking(offset)
-	l.integrity.checkFilesAfter(err) // so that the next attempt does without a file that cannot be opened
+	l.integrity.checkFilesAfter(err) // records files that cannot be opened, so that the next attempt does not need them
 	if repaired {
-		// After a failure a crash could bring the damage back, which costs only another truncation.
+		// If this write fails, the log may count as damaged again after a crash, which costs only another truncation.
 		l.dir.saveDamage()
 	}
 	return err
 }
 
-// truncateLocking is Truncate, except that it does not write that the log is no longer damaged.
+// truncateLocking is the part of Truncate that takes Log.mu. repaired reports that the log is no longer damaged, which the
+// caller must write to damageFile.
 func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,7 +79,8 @@ func (l *Log) awaitDrained(removes func() bool) error {
 	}
 }
 
-// Truncations returns a number that changes whenever an offset may come to name another record. It does not block.
+// Truncations returns a counter that rises whenever Truncate or Restart begins to remove records, whose offsets may then be
+// reused. It does not block.
 func (l *Log) Truncations() int64 { return l.truncations.Load() }
 
 // whileCutting calls cut when all records are on disk in the segment files, the journal holds none of them, and nothing
@@ -141,8 +143,8 @@ func (t *truncation) run(offset int64) error {
 
 // awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
-	for l.fileOp.running || l.swapping || l.checkpoint.writingSnapshot ||
-		l.write.inFlight() && !l.dir.writer.Dead() {
+	writerBusy := func() bool { return l.write.inFlight() && !l.dir.writer.Dead() }
+	for l.fileOp.running || l.swapping || l.checkpoint.writingSnapshot || writerBusy() {
 		l.changed.Wait()
 	}
 }
@@ -186,14 +188,17 @@ func (t *truncation) prepare(offset int64) error {
 	l := t.log
 	l.mu.Lock()
 	i := l.segments.index(offset)
-	t.last, t.removed = l.segments[i], slices.Clone(l.segments[i+1:])
+	t.last = l.segments[i]
+	t.removed = slices.Clone(l.segments[i+1:])
 	l.mu.Unlock()
 	if err := t.readFiles(offset); err != nil {
 		return err
 	}
 	bad, corrupt := t.last.badAt(0)
 	damagedAt, damaged := l.FirstDamagedOffset()
-	t.repairs = damaged && damagedAt >= t.next && (!corrupt || bad.From >= t.pos)
+	removesDamage := damaged && damagedAt >= t.next
+	keepsCorruptRange := corrupt && bad.From < t.pos
+	t.repairs = removesDamage && !keepsCorruptRange
 	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
 	return t.lowerRecoveryPoint(t.next)
 }
@@ -310,7 +315,8 @@ func (l *Log) detachSegments(n int, kept *segment) {
 		if s.out != nil {
 			files = append(files, s.out)
 		}
-		s.out, s.dropped = nil, true
+		s.out = nil
+		s.dropped = true
 	}
 	if kept != nil {
 		first++
@@ -355,8 +361,10 @@ func (t *truncation) changeFiles() error {
 	if t.repairs {
 		t.last.removeCorruptMarker(disk)
 	}
-	// An empty segment cannot roll away from its readers, so it gets a new file.
-	if t.beingRead && t.pos == 0 || t.last.openFailure.Load() != nil {
+	// A file that readers hold must get no new records (see beingRead). Usually the log rolls to avoid that. An empty segment
+	// cannot roll, so it gets a new file, as does a segment whose file cannot be opened.
+	emptiedWhileRead := t.beingRead && t.pos == 0
+	if emptiedWhileRead || t.last.openFailure.Load() != nil {
 		removeDirectory(disk, t.last.path+logSuffix)
 		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
 	}
@@ -381,7 +389,9 @@ func (t *truncation) recover() (*logRecovery, error) {
 	l.mu.Lock()
 	r := newRecovery(l.files, l.cfg)
 	r.gapsBelow = l.compaction.gapsBelow
-	r.start, r.segments, r.epochs = l.start.Load(), slices.Clone(l.segments), epoch.NewCache(slices.Clone(l.epochs.Entries()))
+	r.start = l.start.Load()
+	r.segments = slices.Clone(l.segments)
+	r.epochs = epoch.NewCache(slices.Clone(l.epochs.Entries()))
 	l.mu.Unlock()
 	r.afterTruncation = true
 	i := len(r.segments) - 1

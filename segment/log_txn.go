@@ -108,7 +108,7 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 	x.cached = false
 	for _, s := range x.log.segments {
 		switch a := &s.aborts; {
-		case !a.cached || len(a.txns) == 0: // that a segment has none is worth remembering
+		case !a.cached || len(a.txns) == 0: // an empty list takes no memory, and saves reading the file again
 		case elapsedMs(&a.usedMs, nowMs) > abortsIdleMs:
 			a.cached = false
 			s.evictAborts()
@@ -127,7 +127,8 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	found, now := dst, l.dir.nowMs()
+	found := dst
+	now := l.dir.nowMs()
 	for complete := false; !complete; {
 		if err := l.readable(block); err != nil {
 			return dst, err

@@ -42,9 +42,9 @@ func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) 
 	}
 }
 
-// load returns the aborted transactions of a rolled segment. If its index does not match its checksum, or may be
-// lost together with it, they come from the log. It returns errReplaced if the log has changed meanwhile. No lock may be
-// held but abortIndex.loadMu.
+// load returns the aborted transactions of a rolled segment. It derives them from the log if the transaction index does not
+// match its checksum file, or if both files may have been lost. It returns errReplaced if the log has changed meanwhile.
+// No lock may be held but abortIndex.loadMu.
 func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	l := x.log
 	var stored index.Txns
@@ -60,7 +60,9 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	}
 	seg.openMu.Unlock()
 	unchecked := errors.Is(cause, index.ErrNoChecksum)
-	if !unchecked && !errors.Is(cause, index.ErrCorrupt) && !(missing && x.mayHaveAborts(seg)) {
+	corrupt := errors.Is(cause, index.ErrCorrupt)
+	mayBeLost := missing && x.mayHaveAborts(seg)
+	if !unchecked && !corrupt && !mayBeLost {
 		return stored, cause
 	}
 	derived, complete, err := x.derive(seg)
@@ -68,7 +70,7 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	case err != nil:
 		return nil, err
 	case unchecked && !complete:
-		return stored, nil // the log cannot confirm it, and nothing speaks against it
+		return stored, nil // a corrupt range prevents the comparison, so trust the stored index
 	case missing:
 		if len(derived) > 0 {
 			l.dir.log.Warn("transaction index is missing; rebuilt it from the log", "file", seg.path+txnSuffix)
@@ -86,7 +88,8 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 // to the snapshot at the segment's end. A log that has never had an abort needs no file for the answer.
 func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 	x.log.mu.Lock()
-	abortsEnd, next := x.log.producers.AbortsEnd(), seg.nextOffset
+	abortsEnd := x.log.producers.AbortsEnd()
+	next := seg.nextOffset
 	x.log.mu.Unlock()
 	if abortsEnd <= seg.baseOffset {
 		return false
@@ -102,8 +105,10 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	l := x.log
 	l.mu.Lock()
 	l.write.awaitWriteback()
-	i, gapsBelow := slices.Index(l.segments, seg), l.compaction.gapsBelow
-	segments, written := slices.Clone(l.segments[:i+1]), seg.written == seg.size
+	i := slices.Index(l.segments, seg)
+	segments := slices.Clone(l.segments[:i+1])
+	gapsBelow := l.compaction.gapsBelow
+	written := seg.written == seg.size
 	l.mu.Unlock()
 	if i < 0 {
 		return nil, false, errReplaced

@@ -29,7 +29,7 @@ const (
 )
 
 // SetReplicated tells the log whether it has other replicas. If so, Read verifies what it takes from files, in every
-// mode but ForBroker, which it does only with Block set. SetReplicated takes no lock.
+// mode but ForBroker. A read that has to verify returns ErrWouldBlock unless Block is set. SetReplicated takes no lock.
 func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
 
 // verifyRanges checks the result of a read at offset, which begins with the batch at.
@@ -41,7 +41,8 @@ func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v v
 	for left := int64(BytesIn(ranges)); ; {
 		r.log.mu.Lock()
 		c := segmentCheck{reader: r, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
-		written, next := seg.written, r.log.segments.after(seg)
+		written := seg.written
+		next := r.log.segments.after(seg)
 		r.log.mu.Unlock()
 		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
 			return err
@@ -74,7 +75,7 @@ type segmentCheck struct {
 	good filecache.Boundary
 }
 
-// run verifies the batches from pos to end, as far as they lie below written. Their offsets must be at least least.
+// run verifies the batches from pos to end, as far as they lie below written. least is the lowest offset that they may have.
 func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if bad, ok := c.seg.badAt(pos); ok {
 		written = min(written, bad.From)
@@ -122,21 +123,30 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 // walk returns the position and the offset that it has reached.
 func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 	// After a gap, only the next header can tell compaction from a corrupt base offset.
-	afterGap, checkedEpoch := false, int32(-1)
-	for (pos < end || pos == end && afterGap) && pos+headerSize <= c.window.limit {
+	afterGap := false
+	checkedEpoch := int32(-1)
+	for pos+headerSize <= c.window.limit {
+		confirmsGap := pos == end && afterGap
+		if pos >= end && !confirmsGap {
+			break
+		}
 		h, err := c.window.at(pos, headerSize)
 		if err != nil {
 			return pos, least, err
 		}
 		b := batch.Batch(h)
 		p, ok := c.seg.parseHeader(h, pos, least, c.size)
-		if !ok || p.last >= c.nextOffset || b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
+		if !ok || p.last >= c.nextOffset {
+			return pos, least, batch.ErrCorrupt
+		}
+		if b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
 			return pos, least, batch.ErrCorrupt
 		}
 		if afterGap && c.verification != verifyHeaders {
 			c.good = filecache.Boundary{Pos: pos, NextOffset: least}
 		}
-		checkedEpoch, afterGap = b.LeaderEpoch(), p.base > least
+		checkedEpoch = b.LeaderEpoch()
+		afterGap = p.base > least
 		switch {
 		case c.verification == verifyHeaders && p.size >= int64(len(headerWindow{}.b)):
 			c.window.reach = headerSize
@@ -163,7 +173,8 @@ func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
 			return err
 		}
 		piece = piece[:min(int64(len(piece)), end-pos)]
-		sum, pos = batch.UpdateCRC(sum, piece), pos+int64(len(piece))
+		sum = batch.UpdateCRC(sum, piece)
+		pos += int64(len(piece))
 	}
 	if sum != want {
 		return batch.ErrCorrupt
@@ -224,7 +235,8 @@ func (r reader) verifyBatch(p batchLocation) error {
 	}
 	defer scan.Close()
 	valid, err := scan.CheckCRC(p.pos, p.size)
-	if errors.Is(err, unix.EIO) || err == nil && !valid {
+	wrongCRC := err == nil && !valid
+	if errors.Is(err, unix.EIO) || wrongCRC {
 		return r.log.integrity.corrupt(p.seg, badRange{From: p.pos, To: p.pos + p.size, FromOffset: p.base, ToOffset: p.last + 1})
 	}
 	return err

@@ -41,17 +41,17 @@ type DirOptions struct {
 	// Cache keeps data that has left the hot tail. The log dirs of a node share it (none).
 	Cache *slab.Cache
 
-	EmergencyReserve bool // see package space
-	// SideFilePrefixes begin the names of the side files that do not begin with an offset. If a partition directory is a
-	// symbolic link, only files with known names are deleted with the log.
+	EmergencyReserve bool // keep the file .reserve-emergency; see package space
+	// SideFilePrefixes lists the prefixes of side files whose names do not begin with an offset, such as the delay index of a
+	// queue. If a partition directory is a symbolic link, only files with known names are deleted with the log.
 	SideFilePrefixes []string
 
-	Device *Device // from Devices (one of its own)
+	Device *Device // the log dir's file system, as Devices returns it (a Device that no other log dir shares)
 
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
 	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
 	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
-	// NewSlot returns a slot for the node's own work on stored batches (batch.Unlimited).
+	// NewSlot returns a batch.Slot, which bounds the memory of the node's own work on stored batches (batch.Unlimited).
 	NewSlot func() batch.Slot
 
 	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
@@ -65,13 +65,14 @@ type DirOptions struct {
 	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
 
 	ProducerBudget *producer.Budget // shared by all log dirs of a node (no limit)
-	// MaxSegments is the number of segments at which logs stop rolling small ones (no limit on rolls at all).
+	// MaxSegments is the number of segments in the log dir from which logs postpone rolling small segments; see
+	// log_roll_limit.go (no limit).
 	MaxSegments int64
-	// AgeMs returns how long ago a timestamp was by that clock; the result is negative for the future (uses ExpiryMs).
+	// AgeMs returns how long ago a timestamp was by the clock of ExpiryMs, or a negative number for the future (ExpiryMs() - ms).
 	AgeMs func(ms int64) int64
 	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).
 	FileTimeMs func(time.Time) int64
-	// RetentionScope says which limits a log applies at the moment. It is called without a lock (both).
+	// RetentionScope says which retention limits a log applies at the moment. It is called without a lock (size and age).
 	RetentionScope func(*Log) RetentionScope
 
 	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
@@ -140,37 +141,38 @@ type LogConfig struct {
 	FileDeleteDelayMs    int64
 	Preallocate          bool           // preallocate whole segments instead of steps
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
-	CopiesRecords        bool           // the broker appends copies of records, which may use the headroom of package space
-	DeadLetters          bool           // the broker appends dead letters, which may use it too
+	CopiesRecords        bool           // a queue with delays appends copies of records, which may use the headroom of package space
+	DeadLetters          bool           // the broker appends dead letters, which may use that headroom too
 	Durability           Durability
 	ProducerExpirationMs int64
 	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue
 	// their sequences, so the first batch of an empty log need not have sequence 0.
 	Recreated       bool
-	AppendLimit     AppendLimit
-	UnusedSideFiles string // a suffix; recovery removes the side files that have it
-	Holds           string // names of the holds on retention, separated by spaces; see Log.RaiseHold
-	Refusal         Refusal
-	// AwaitsLimit makes retention delete nothing until Log.LimitRetention has set a limit.
+	AppendLimit     AppendLimit // queue.max.bytes
+	UnusedSideFiles string      // recovery removes side files with this suffix, such as the key indexes that a queue no longer uses
+	Holds           string      // names of the holds on retention, separated by spaces; delays use one (see Log.RaiseHold)
+	Refusal         Refusal     // set for mirrored topics and read-only topics
+	// AwaitsLimit is set by tiering. It makes retention delete nothing until Log.LimitRetention has set a limit.
 	AwaitsLimit bool
 }
 
 // Refusal makes a log refuse the batches to which it would assign offsets. The zero value refuses nothing.
 type Refusal struct {
 	Err error
-	// KeepsProducers lets the log's producers finish: it still takes markers, and recognizes the retries of stored batches.
-	// Without it, the producers of the log are those of another cluster.
+	// KeepsProducers is set for a read-only topic, so that its producers can finish: the log still takes transaction markers,
+	// and recognizes the retries of stored batches. It is not set for a mirrored topic, whose producers write to another cluster.
 	KeepsProducers bool
 }
 
-// RefusesAll reports whether the log takes only batches that have their offsets already.
+// RefusesAll reports whether the log takes only batches that have their offsets already, as in a mirrored topic.
 func (r Refusal) RefusesAll() bool { return r.Err != nil && !r.KeepsProducers }
 
 // LogOptions configures one log.
 type LogOptions struct {
 	TopicID [16]byte
 	Config  LogConfig
-	// background is set for a future log, whose commits are background work to the scheduler.
+	// background is set for a future log, the target of a move between log dirs. The I/O scheduler treats its commits as
+	// background work.
 	background bool
 	// OnDurable reports that every record below offset counts as written. It is called after every advance of
 	// DurableOffset, usually on the writer goroutine. For an Async log, whose records count as written before they are

@@ -19,7 +19,8 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 	from, have := 0, 0 // the window holds the bytes [from, from+have) of the ranges
 	for pos, size := 0, 0; pos+headerSize <= total; pos += size {
 		if pos+headerSize > from+have {
-			from, have = pos, min(len(w.b), total-pos)
+			from = pos
+			have = min(len(w.b), total-pos)
 			if size == 0 || size >= len(w.b)/4 { // batches may be large, so read only the header
 				have = headerSize
 			}
@@ -71,7 +72,8 @@ func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 				return fmt.Errorf("read %d bytes at %d: %w", n, r.Off+int64(pos), err)
 			}
 		}
-		b, pos = b[max(n, 0):], max(pos-r.Len, 0)
+		b = b[max(n, 0):]
+		pos = max(pos-r.Len, 0) // relative to the next range
 	}
 	return nil
 }

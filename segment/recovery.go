@@ -15,7 +15,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// recoveredLog is what the files of a log say. A Log is opened from it, and its fields are described there.
+// recoveredLog is the state that recovery reads from the files of a log. newLog copies it into a Log, whose types describe the fields.
 //
 // Invariants: start <= end. No segment is open for writing: all are sealed, except that the last may be idle. epochs and producers
 // account for every readable batch. Until pending.needsSync is cleared, what lies above the recovery point may not be on disk.
@@ -39,7 +39,7 @@ type logRecovery struct {
 	logFiles
 	recoveredLog
 	cfg             LogConfig
-	afterTruncation bool  // this is no startup, so nothing is rewritten and no flush is deferred
+	afterTruncation bool  // a truncation runs this recovery, not a startup, so nothing is rewritten and no flush is deferred
 	replayedTo      int64 // before the crash, the log had records on disk up to this offset
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
@@ -54,7 +54,8 @@ type logRecovery struct {
 
 func newRecovery(files logFiles, cfg LogConfig) *logRecovery {
 	r := &logRecovery{logFiles: files, cfg: cfg}
-	r.damagedAt, r.epochFile.newest = notDamaged, epoch.None
+	r.damagedAt = notDamaged
+	r.epochFile.newest = epoch.None
 	r.resetProducers()
 	return r
 }
@@ -107,7 +108,7 @@ func (r *logRecovery) recover() error {
 	if err := r.checkEpochs(); err != nil {
 		return err
 	}
-	r.epochFile.newest = r.epochs.Last() // saveRecoveredEpochs makes it so
+	r.epochFile.newest = r.epochs.Last() // saveRecoveredEpochs brings the file up to date
 	for _, s := range r.segments {
 		for _, b := range s.bad {
 			r.noteDamage(damageOf(b, r.start))
@@ -125,7 +126,8 @@ func (r *logRecovery) recover() error {
 		r.producers.SetBudget(nil)
 		r.resetProducers()
 	}
-	r.pending.needsSync, r.pending.recoveredTo = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0, rp
+	r.pending.needsSync = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
+	r.pending.recoveredTo = rp
 	r.saveDerivedState(onDisk, rp)
 	return nil
 }
@@ -153,7 +155,8 @@ func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	if err := r.replaceSnapshot(path, r.producers.AppendSnapshot(nil)); err != nil {
 		r.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 	} else {
-		r.checkpoint.snapshotPath, r.checkpoint.bytesSinceSnapshot = path, 0
+		r.checkpoint.snapshotPath = path
+		r.checkpoint.bytesSinceSnapshot = 0
 	}
 }
 
@@ -204,18 +207,20 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix) ||
-			r.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, r.cfg.UnusedSideFiles) {
+		temporary := strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix)
+		unusedSideFile := r.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, r.cfg.UnusedSideFiles)
+		if temporary || unusedSideFile {
 			_ = r.dir.disk.Remove(filepath.Join(r.path, name))
 		}
 	}
 	return offsetsIn(entries, logSuffix), nil
 }
 
-// removeOrphanedIndexes removes the indexes and corruption markers whose segment is gone. That is durable before the deleted
-// .log files are removed, or a crash could make those look lost.
+// removeOrphanedIndexes removes the indexes and corruption markers whose segment is gone. The removal must be durable
+// before the .log.deleted files are removed: after a crash, a time index alone would mean a lost segment (recovery_lostfiles.go).
 func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
-	bases, removed := offsetsIn(entries, logSuffix), false
+	bases := offsetsIn(entries, logSuffix)
+	removed := false
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		for _, base := range offsetsIn(entries, suffix) {
 			if _, found := slices.BinarySearch(bases, base); !found {
@@ -253,13 +258,16 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	}
 	// A later segment is written only after all of this one. If one has batches, invalid data at the end of this
 	// segment is corruption and not a torn write.
-	next, begun := int64(-1), false
+	next := int64(-1) // see segmentRecovery.next
+	begun := false    // a later segment begins with a valid batch
 	for j := i + 1; j < len(r.segments) && !begun; j++ {
 		if begun, err = r.beginsWithBatch(r.segments[j]); err != nil {
 			return err
 		}
 	}
-	if begun || !last && r.replayedTo > r.segments[i+1].baseOffset { // even if its first batch is corrupt
+	// The next segment may have had acknowledged records even if its first batch is corrupt.
+	nextHadRecords := !last && r.replayedTo > r.segments[i+1].baseOffset
+	if begun || nextHadRecords {
 		next = r.segments[i+1].baseOffset
 	}
 	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next}
@@ -310,12 +318,13 @@ func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 
 // markRecoveredSealed gives a segment that is not in use yet the state of a sealed one of its size.
 func (s *segment) markRecoveredSealed() {
-	s.state, s.named = segmentSealed, true
+	s.state = segmentSealed
+	s.named = true
 	s.durablePos, s.written, s.flushed, s.allocated = s.size, s.size, s.size, s.size
 	s.durableOffset, s.writtenOffset = s.nextOffset, s.nextOffset
 }
 
-// dropSegmentsAfter removes the segments after i, which hold no batch that counts. It keeps one that begins exactly
+// dropSegmentsAfter removes the segments after i, none of which begins with a valid batch. It keeps one that begins exactly
 // where segment i ends.
 func (r *logRecovery) dropSegmentsAfter(i int) error {
 	keep := i + 1

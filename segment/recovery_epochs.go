@@ -9,8 +9,8 @@ import (
 )
 
 // leader-epoch-checkpoint has no room for a checksum, so recovery compares it with the batches at which epochs begin.
-// That is one lookup for each epoch that has records. An epoch that begins at the log end offset cannot be checked, so it
-// counts for nothing: elections use the epoch of the last record, and both a leader and a follower replace it.
+// That is one lookup for each epoch that has records. An epoch that begins at the log end offset cannot be checked, but
+// nothing relies on it: elections use the epoch of the last record, and both a leader and a follower replace it.
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
 func (r *logRecovery) checkEpochs() error {
@@ -59,7 +59,9 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 		}
 		for {
 			b, err := s.BatchAt(pos, least, math.MinInt32, false)
-			if bad, ok := seg.badAt(pos); err != nil || b == nil || ok && pos >= bad.From {
+			bad, ok := seg.badAt(pos)
+			inCorruptRange := ok && pos >= bad.From
+			if err != nil || b == nil || inCorruptRange {
 				break
 			}
 			if b.LastOffset() < offset || b.Count() == 0 { // after an empty batch, the next one is checked
@@ -82,19 +84,24 @@ func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() >
 // is left out.
 func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
-	batches, start := 0, r.start // batches counts those of the last entry
+	start := r.start
+	batches := 0 // read since an entry was last appended
 	err := r.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
 		}
-		e, n := epoch.Entry{Epoch: b.LeaderEpoch(), StartOffset: max(b.BaseOffset(), start)}, len(entries)
+		e := epoch.Entry{Epoch: b.LeaderEpoch(), StartOffset: max(b.BaseOffset(), start)}
+		n := len(entries)
 		switch {
 		case n == 0 || e.Epoch > entries[n-1].Epoch:
-			entries, batches = append(entries, e), 0
-		case e.Epoch == entries[n-1].Epoch || batches > 1 || n > 1 && e.Epoch < entries[n-2].Epoch:
-		case n > 1 && e.Epoch == entries[n-2].Epoch:
+			entries = append(entries, e)
+			batches = 0
+		case e.Epoch == entries[n-1].Epoch: // the epoch continues
+		case batches > 1: // batches with epochs 5 5 3: the 3 is wrong
+		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong
+		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong
 			entries = entries[:n-1]
-		default:
+		default: // 4 9 5: the 9 is taken for a 5
 			entries[n-1].Epoch = e.Epoch
 		}
 		batches++

@@ -130,7 +130,8 @@ func (d *Dir) replay(entries []journal.Entry) error {
 		byName[e.Name] = append(byName[e.Name], e)
 	}
 	names := slices.Collect(maps.Keys(byName))
-	flush, together := d.disk.Fsync, vfs.PreferSyncfs(d.disk, len(names))
+	flush := d.disk.Fsync
+	together := vfs.PreferSyncfs(d.disk, len(names)) // one syncfs replaces the flushes of all files
 	if together {
 		flush = func(int) error { return nil }
 	}
@@ -234,7 +235,9 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 		if joined.Suspect || e.Suspect || e.Position != joined.Position+size || size+int64(len(e.Data)) > replayWriteBytes {
 			break
 		}
-		parts, size, joined.End = append(parts, e.Data), size+int64(len(e.Data)), e.End
+		parts = append(parts, e.Data)
+		size += int64(len(e.Data))
+		joined.End = e.End
 	}
 	if len(parts) > 1 {
 		joined.Data = bytes.Join(parts, nil)
@@ -246,17 +249,19 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 // leader epoch. The segment's values are taken as right unless a crash tore the header, which leaves zeros up to the
 // next sector.
 func containsBatch(fd int, pos int64, b batch.Batch) bool {
-	const sector, crcAt = 512, 17 // from crcAt on come the CRC and the bytes that it covers
+	const sector = 512
+	const crcAt = 17 // position of the CRC in a batch; the bytes that it covers follow it
 	own := make(batch.Batch, len(b))
 	if readFull(fd, own, pos) != nil || own.Size() != len(b) || !bytes.Equal(own[crcAt:], b[crcAt:]) {
 		return false
 	}
 	head := own[:min((sector-pos%sector)%sector, crcAt)]
-	return len(head) == crcAt || !scan.AllZero(head) || scan.AllZero(b[:len(head)])
+	torn := len(head) < crcAt && scan.AllZero(head) && !scan.AllZero(b[:len(head)])
+	return !torn
 }
 
-// replayable yields an intact entry whole, and of a suspect one the valid batches, with their positions in the entry. The other
-// bytes are not replayed, because the segment may have an intact copy of them.
+// replayable yields the parts of an entry to replay, with their positions in the entry. An intact entry is one part. A suspect entry
+// yields only its valid batches, because the segment may have an intact copy of the other bytes.
 func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		if !e.Suspect {
@@ -312,10 +317,10 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 const (
 	replayedEnd      = 0 // the offset up to which the journal held records
 	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
-	replayedFileLost = 2 // so may a lost file of the journal
+	replayedFileLost = 2 // a lost file of the journal may have held later records
 )
 
-// markAll notes why each log with a directory may have lost its end.
+// markAll notes that every log with a directory may have lost its newest records. why is replayedSuspect or replayedFileLost.
 func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 	entries, err := os.ReadDir(d.opts.Path)
 	for _, e := range entries {
@@ -328,11 +333,15 @@ func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 }
 
 // mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on. A lost file may have been
-// unused, so it does not count against the metadata log, whose damage stops the node. The end offsets decide there.
+// unused, so it is ignored for the metadata log, whose damage stops the node. A real loss there shows in endsFile.
 func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
 	_, suspect := r.Get(l.name, replayedSuspect)
 	_, fileLost := r.Get(l.name, replayedFileLost)
-	return suspect || fileLost && l.priority != space.Metadata || r.persisted.Load() && offset < r.end(l.name)
+	inLostFile := fileLost && l.priority != space.Metadata
+	if suspect || inLostFile {
+		return true
+	}
+	return r.persisted.Load() && offset < r.end(l.name)
 }
 
 func (r *replayedOffsets) add(name string, end int64) {

@@ -22,8 +22,8 @@ func lostSegments(entries []os.DirEntry) (bases []int64) {
 	return bases
 }
 
-// noteLostSegments durably records what the lost segments before the last one mean, before their indexes are removed. The
-// recovery point shows a lost last segment.
+// noteLostSegments durably records the damage from lost segments, before their indexes, which are the evidence, are removed.
+// It skips a lost last segment, because the recovery point reveals that loss.
 func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
@@ -44,7 +44,8 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 			if end > lost {
 				continue // compaction has merged the two
 			}
-			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum has its index rebuilt.
+			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum file
+			// makes the log rebuild the transaction index of the previous segment.
 			if err := vfs.WriteAtomic(r.dir.disk, previous.path+txnChecksumSuffix, nil); err != nil {
 				return err
 			}
@@ -57,11 +58,12 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 }
 
 // noteLostStart durably records the loss of the oldest segments. It must not be taken for retention, or followers would
-// adopt the new log start offset and delete their copies. The leader epochs show where the log began. If they are older
-// than a deletion, its renamed files still exist; see dropSegments.
+// adopt the new log start offset and delete their copies. The leader epochs show where the log began. If a crash interrupted a
+// deletion before the epochs were updated, the .log.deleted files still exist and show that nothing was lost; see dropSegments.
 func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
-	bases, epochs := offsetsIn(entries, logSuffix), r.epochs.Entries()
-	// The metadata log is checked against its snapshot.
+	bases := offsetsIn(entries, logSuffix)
+	epochs := r.epochs.Entries()
+	// The metadata log is skipped, because its start is checked against its snapshot.
 	if len(bases) == 0 || len(epochs) == 0 || r.cfg.SpacePriority == space.Metadata {
 		return nil
 	}

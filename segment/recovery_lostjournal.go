@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// A power loss undoes the last second of the end offsets. So endsFile also lists the journal's files with their sizes. A
-// file is listed durably before it is used, and is taken off the list durably before it is removed.
+// The offsets in endsFile are flushed only once a second, so after a power loss they may not reveal a lost journal file. So
+// endsFile also lists the journal's files with their sizes. A file is listed durably before it is used, and is taken
+// off the list durably before it is removed.
 
 // journalKeyPrefix and the name of a journal file stand in place of a topic, whose name cannot contain a slash.
 const journalKeyPrefix = journalDir + "/"
 
 func isJournalKey(topic string) bool { return strings.HasPrefix(topic, journalKeyPrefix) }
 
-// listJournalFile is told of a new journal file.
+// listJournalFile durably adds a new journal file to the list in endsFile.
 func (d *Dir) listJournalFile(path string, size int64) error {
 	key := journalKeyPrefix + filepath.Base(path)
 	d.ends.Set(key, 0, size)
@@ -27,7 +28,7 @@ func (d *Dir) listJournalFile(path string, size int64) error {
 	return err
 }
 
-// removeJournalFile has a journal file removed. After a failure the file stays until the journal is discarded.
+// removeJournalFile takes a journal file off the list, and then deletes it. After a failure the file stays until the journal is discarded.
 func (d *Dir) removeJournalFile(path string) {
 	switch err := d.ends.Forget(journalKeyPrefix+filepath.Base(path), 0); {
 	case err != nil:
@@ -38,7 +39,7 @@ func (d *Dir) removeJournalFile(path string) {
 	}
 }
 
-// unlistJournal must precede the removal of all journal files.
+// unlistJournal durably takes all journal files off the list. It must be called before the journal is removed.
 func (d *Dir) unlistJournal() error {
 	for _, key := range d.ends.Keys() {
 		if isJournalKey(key.Topic) {
@@ -56,7 +57,8 @@ func (d *Dir) lostJournalFiles() (lost []string) {
 		}
 		size, _ := d.ends.Get(key.Topic, 0)
 		info, err := os.Stat(filepath.Join(d.opts.Path, key.Topic))
-		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() < size {
+		tooShort := err == nil && info.Size() < size
+		if errors.Is(err, fs.ErrNotExist) || tooShort {
 			lost = append(lost, key.Topic)
 		}
 	}

@@ -55,7 +55,10 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	}
 	s := &manifest.Entry{Topic: l.topic, Partition: l.partition, TopicID: l.files.topicID, Epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
-		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || seg.aborts.dirty || i < n-1 && !seg.sealed() {
+		mayBeCorrupt := len(seg.badRanges()) > 0 || seg.suspect.Load()
+		indexIncomplete := seg.rebuildingIndex || seg.aborts.dirty
+		awaitsSeal := i < n-1 && !seg.sealed()
+		if mayBeCorrupt || indexIncomplete || awaitsSeal {
 			return nil
 		}
 		s.Segments = append(s.Segments, manifest.Segment{BaseOffset: seg.baseOffset, Size: seg.size})
@@ -65,13 +68,15 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		return nil
 	}
 	if len(last.aborts.txns) > 0 {
-		return nil // the active segment needs them in memory, and only recovery loads them
+		return nil // the active segment needs its aborted transactions in memory, and only recovery loads them
 	}
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
-		return nil // only its deleted batches tell that epoch
+		return nil // the entry cannot store lastEpoch, which only batches below the log start offset show
 	}
-	s.NextOffset, s.PlainFrom = last.nextOffset, l.PlainFrom()
-	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
+	s.NextOffset = last.nextOffset
+	s.PlainFrom = l.PlainFrom()
+	s.FirstTimestamp = last.firstTimestamp
+	s.MaxTimestamp, s.MaxTimestampAt = last.maxTimestamp, last.maxTimestampAt
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
 			return nil
@@ -110,8 +115,11 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	start = max(start, s.Segments[0].BaseOffset)
 	end := max(s.NextOffset, start)
-	if s.TopicID != r.topicID || known && rp != end || mtimeNs(r.path) != s.DirMtimeNs ||
-		mtimeNs(r.metadataPath()) != s.MetadataMtimeNs {
+	recoveryPointDiffers := known && rp != end
+	if s.TopicID != r.topicID || recoveryPointDiffers {
+		return false
+	}
+	if mtimeNs(r.path) != s.DirMtimeNs || mtimeNs(r.metadataPath()) != s.MetadataMtimeNs {
 		return false
 	}
 	segments := make([]*segment, len(s.Segments))
@@ -122,7 +130,8 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 		}
 		seg.size, seg.nextOffset = of.Size, s.NextOffset
 		if i < len(segments)-1 {
-			seg.nextOffset, seg.endUnverified = s.Segments[i+1].BaseOffset, true
+			seg.nextOffset = s.Segments[i+1].BaseOffset
+			seg.endUnverified = true
 		}
 		seg.markRecoveredSealed()
 		segments[i] = seg
@@ -134,9 +143,12 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	r.producers.FirstUnstable(highWatermark) // forgets the transactions that have ended below it
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
-	last.timesKnown, last.createdMs = true, r.dir.nowMs()
-	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
-	r.segments, r.epochs = segments, epoch.NewCache(s.Epochs)
+	last.createdMs = r.dir.nowMs()
+	last.timesKnown = true
+	last.firstTimestamp = s.FirstTimestamp
+	last.maxTimestamp, last.maxTimestampAt = s.MaxTimestamp, s.MaxTimestampAt
+	r.segments = segments
+	r.epochs = epoch.NewCache(s.Epochs)
 	last.lastEpoch = r.epochs.Latest()
 	r.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
 	r.start = start
@@ -145,7 +157,8 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	if !known { // the file of recovery points was corrupt
 		r.dir.recoveryPoints.Set(r.topic, r.partition, end)
 	}
-	r.checkpoint.recoveryPoint, r.directory.metadataMtimeNs = end, s.MetadataMtimeNs
+	r.checkpoint.recoveryPoint = end
+	r.directory.metadataMtimeNs = s.MetadataMtimeNs
 	r.gapsBelow = r.legalGapsBelow(last.baseOffset)
 	r.checkpoint.snapshotPath = r.snapshotPath(end)
 	return true
@@ -204,8 +217,9 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifest.Entry) {
 // consumeCleanShutdown loads the manifest, durably removes it and the clean-shutdown marker, and reports whether there
 // was a marker.
 func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
-	path, list := filepath.Join(d.opts.Path, cleanShutdownFile), filepath.Join(d.opts.Path, manifestFile)
-	content, err := os.ReadFile(path)
+	markerPath := filepath.Join(d.opts.Path, cleanShutdownFile)
+	manifestPath := filepath.Join(d.opts.Path, manifestFile)
+	content, err := os.ReadFile(markerPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
@@ -214,14 +228,16 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	_ = json.Unmarshal(content, &m) // an unreadable marker names no manifest and no epoch
 	d.brokerEpochs.previous = m.BrokerEpoch
 	d.brokerEpochs.current.Store(m.BrokerEpoch)
-	_, unused := os.Stat(list)
+	_, statErr := os.Stat(manifestPath)
+	hasManifest := statErr == nil
 	if m.ManifestID != "" {
-		d.loadManifest(m.ManifestID, list)
+		d.loadManifest(m.ManifestID, manifestPath)
 	}
 	if err := d.checkMessageFormats(); err != nil { // while the dir is still as its last user left it
 		return clean, err
 	}
-	if m.ManifestID == "" && (clean || unused == nil) {
+	hasShutdownFile := clean || hasManifest
+	if m.ManifestID == "" && hasShutdownFile {
 		// Kafka has used the dir since Millrace's last shutdown. Or that shutdown was interrupted between its two
 		// files, and then the only cost is one more compaction.
 		if err := d.compaction.invalidateAfterKafka(d); err != nil {
@@ -229,7 +245,7 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 		}
 	}
 	removed := false
-	for _, p := range []string{path, list} {
+	for _, p := range []string{markerPath, manifestPath} {
 		switch err := d.disk.Remove(p); {
 		case err == nil:
 			removed = true

@@ -22,7 +22,7 @@ func (r *logRecovery) open() error {
 		r.checkRecoveredEnd()
 		return nil
 	}
-	if r.dir.manifest.loaded() { // so OpenDir has not looked, and the files may have been changed since the shutdown
+	if r.dir.manifest.loaded() { // OpenDir has skipped this check, but the files may have changed since the shutdown
 		if err := r.dir.checkMessageFormat(r.path); err != nil {
 			return err
 		}
@@ -80,7 +80,8 @@ func (r *logRecovery) openWithoutDirectory() error {
 			"dir", r.path, "offset", max(recoveryPoint, start))
 		r.dir.stats.CorruptRanges.Add(1)
 		r.start = max(recoveryPoint, start)
-		r.end, r.checkpoint.recoveryPoint = r.start, recoveryPoint
+		r.end = r.start
+		r.checkpoint.recoveryPoint = recoveryPoint
 		r.dir.recoveryPoints.Set(r.topic, r.partition, recoveryPoint)
 		r.loadDamage()
 		r.noteDamage(start)
@@ -112,7 +113,7 @@ func (r *logRecovery) recoverRestart() error {
 }
 
 // acknowledgedEnd returns an offset that the log had reached on disk before the crash, and that it must not assign again.
-// Internal topics have none. Their owners must read every offset, and no client remembers one.
+// It returns 0 for internal topics: their owners must be able to read every offset, and no client remembers their offsets.
 func (r *logRecovery) acknowledgedEnd() int64 {
 	if r.cfg.SpacePriority != space.Data {
 		return 0
@@ -156,7 +157,7 @@ func (r *logRecovery) noteDamage(offset int64) {
 		return
 	}
 	r.damagedAt = offset
-	if !r.afterTruncation { // the entry of an open log belongs to its integrity
+	if !r.afterTruncation { // for an open log, Log.integrity updates Dir.damage
 		r.dir.damage.Set(r.topic, r.partition, offset) // thousands of logs may be damaged, so housekeeping saves those together
 	}
 }

@@ -24,13 +24,17 @@ func (r *logRecovery) recoverProducers(end int64) error {
 	if len(r.segments) > 0 {
 		from = r.segments[0].baseOffset
 	}
-	loaded, first, beyond := false, from, false
+	first := from
+	loaded := false
+	beyond := false // a snapshot above end was removed
 	for _, at := range snapshots {
 		path := r.snapshotPath(at)
 		// A snapshot from before the first segment misses the batches that retention has deleted, so their producers
 		// would be told that their next batch is out of order. Forgetting them is better: an unknown producer may begin
 		// with any sequence number.
-		if at > end || at < first || loaded && !r.isSegmentBase(at) {
+		outsideLog := at > end || at < first
+		superseded := !outsideLog && loaded && !r.isSegmentBase(at)
+		if outsideLog || superseded {
 			_ = r.dir.disk.Remove(path) // it describes truncated batches, or is obsolete
 			beyond = beyond || at > end
 			continue

@@ -10,14 +10,15 @@ import (
 
 // batchReplay receives the content of a log, to derive state from it.
 type batchReplay struct {
-	// batch gets each batch. One that has a producer is whole, and its CRC is valid. Of others it may use only the header.
+	// batch is called with each batch. A batch with a producer ID is complete and has a valid CRC. Of any other batch, only
+	// the header may be used.
 	batch   func(batch.Batch)
 	skipped func(skippedRange)
 }
 
 // skippedRange is a corrupt or lost part of a log.
 type skippedRange struct {
-	offset        int64 // its first one
+	offset        int64 // first offset of the range
 	mayHoldMarker bool
 }
 
@@ -89,10 +90,15 @@ func replayedBatch(s *scan.Scanner, seg *segment, pos, least, from int64) (batch
 	switch {
 	case b == nil || b.NextOffset() > seg.nextOffset:
 		return nil, err
-	case b.NextOffset() > from && (b.HasProducer() || b.IsTransactional() || b.IsControl()):
+	case b.NextOffset() > from && affectsProducers(b):
 		return s.BatchAt(pos, least, math.MinInt32, true)
 	}
 	return b, nil
+}
+
+// affectsProducers reports whether b may change the state of a producer or of a transaction.
+func affectsProducers(b batch.Batch) bool {
+	return b.HasProducer() || b.IsTransactional() || b.IsControl()
 }
 
 // isOneDataBatch reports whether the header at pos accounts for all offsets up to next, and is not that of a marker.

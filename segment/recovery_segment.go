@@ -26,7 +26,7 @@ type segmentRecovery struct {
 
 	scan  *scan.Scanner
 	x     *indexes // nil if there is no space for them
-	epoch int32
+	epoch int32    // leader epoch of the last accepted batch
 	// The batches between these positions may be only in the page cache (recovery_rewrite.go).
 	rewriteFrom, rewriteTo int64
 }
@@ -54,7 +54,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	r.read = pos - begin
 	seg := r.seg
-	seg.size, seg.nextOffset, seg.lastEpoch = pos, least, r.epoch
+	seg.size, seg.nextOffset = pos, least
+	seg.lastEpoch = r.epoch
 	seg.timesKnown = true
 	seg.createdMs = r.dir.nowMs()
 	if err := r.loadAborts(); err != nil {
@@ -153,7 +154,8 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok bool) {
 	seg := r.seg
 	entry, at := x.offsets.Lookup(r.recoveryPoint - 1)
-	if at == 0 || r.recoveryPoint <= seg.baseOffset || x.times.Entries() == 0 && seg.firstTimestamp >= 0 {
+	timeIndexLost := x.times.Entries() == 0 && seg.firstTimestamp >= 0
+	if at == 0 || r.recoveryPoint <= seg.baseOffset || timeIndexLost {
 		return 0, 0, false
 	}
 	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, math.MinInt32, false)
@@ -181,8 +183,12 @@ func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
 	for pos, least := int64(from), seg.baseOffset; pos < at; {
 		b, err := r.scan.BatchAt(pos, least, math.MinInt32, true)
-		if err != nil || b == nil || b.NextOffset() > r.recoveryPoint || pos == int64(from) && from > 0 && b.LastOffset() != entry {
+		if err != nil || b == nil || b.NextOffset() > r.recoveryPoint {
 			return
+		}
+		atIndexEntry := pos == int64(from) && from > 0
+		if atIndexEntry && b.LastOffset() != entry {
+			return // the offset index is wrong
 		}
 		if seg.countTimestamp(b) {
 			seg.timesAt = pos
@@ -230,7 +236,8 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
 		pos, least = to, offset
 	}
-	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.gapsBelow) {
+	gapIsLegal := r.next >= 0 && r.next <= r.gapsBelow // Kafka's compaction leaves gaps between segments
+	if r.endsEarly(least) && !gapIsLegal {
 		// Every batch in the file is valid, but the file is too short.
 		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
@@ -289,17 +296,23 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset 
 		return 0, 0, false, err
 	}
 	if following == nil {
-		return to, offset, r.next >= 0 && next > r.next || r.next < 0 && flipped || !r.plausibleEpoch(epoch, offset), nil
+		overlapsNextSegment := r.next >= 0 && next > r.next
+		flippedAtLogEnd := r.next < 0 && flipped
+		wrong = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, offset)
+		return to, offset, wrong, nil
 	}
-	return to, following.BaseOffset(), following.BaseOffset() < next || following.LeaderEpoch() < epoch, nil
+	wrong = following.BaseOffset() < next || following.LeaderEpoch() < epoch
+	return to, following.BaseOffset(), wrong, nil
 }
 
 // hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b, which ends above the recovery point.
 // Other gaps come from deleted records, or from compaction, and those span less than 2^31 offsets.
 func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, least int64) bool {
 	base := b.BaseOffset()
-	return bits.OnesCount64(uint64(base^least)) == 1 && b.NextOffset() > r.recoveryPoint && base > r.start &&
-		(!r.cfg.Compact || base-least > math.MaxInt32)
+	oneBitDiffers := bits.OnesCount64(uint64(base^least)) == 1
+	mayBeDeleted := base <= r.start
+	mayBeCompacted := r.cfg.Compact && base-least <= math.MaxInt32
+	return oneBitDiffers && b.NextOffset() > r.recoveryPoint && !mayBeDeleted && !mayBeCompacted
 }
 
 // requiredEnd returns the offset that this segment is known to have reached.
@@ -339,7 +352,8 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		offset := b.BaseOffset()
 		far := at-pos > maxWrite+blockSize
 		// The batch with the log start offset may begin below the recovery point and yet have been written after it.
-		wasOnDisk := r.endsEarly(least) || least < r.requiredEnd() && offset <= r.start
+		deletedRangeWasOnDisk := least < r.requiredEnd() && offset <= r.start
+		wasOnDisk := r.endsEarly(least) || deletedRangeWasOnDisk
 		if !far && !wasOnDisk {
 			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
@@ -361,8 +375,8 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 	return fileSize, offset, found, err
 }
 
-// wasComplete reports whether the invalid batch at pos shows by itself that it was written completely, and returns the offset
-// after it. Otherwise the log ends there. It is then damaged, unless an incomplete write explains the batch.
+// wasComplete reports whether the invalid batch at pos was written completely and has only a flipped bit. If so, it returns the
+// offset after the batch. Otherwise the log ends at pos, and is marked as damaged unless an incomplete write explains the batch.
 func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bool, err error) {
 	cause, next, err := r.scan.Diagnose(pos, least)
 	switch {

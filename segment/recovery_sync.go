@@ -43,7 +43,8 @@ func (u *unsyncedLogs) add(l *Log) (now bool) {
 func (d *Dir) SyncRecovered() error {
 	d.unsyncedLogs.mu.Lock()
 	logs := d.unsyncedLogs.logs
-	d.unsyncedLogs.logs, d.unsyncedLogs.started = nil, true
+	d.unsyncedLogs.logs = nil
+	d.unsyncedLogs.started = true
 	d.unsyncedLogs.mu.Unlock()
 	if len(logs) == 0 {
 		d.replayed.prune(d)

@@ -22,8 +22,8 @@ func (r *logRecovery) noteUnread(offset int64) {
 	}
 }
 
-// txnDamage returns notDamaged, unless the log has transactions and the replay of its producers has skipped a batch. That batch may
-// have begun or ended a transaction, and a patch would restore its bytes but not its effect.
+// txnDamage returns the first damaged offset if the log has transactions and the replay of its producers has skipped a batch, and
+// otherwise notDamaged. That batch may have begun or ended a transaction, and a patch would restore its bytes but not its effect.
 func (r *logRecovery) txnDamage(start int64) int64 {
 	if r.unread && r.producers.UsesTxns() {
 		return max(r.unreadFrom, start)

@@ -35,7 +35,7 @@ func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 	return s, nil
 }
 
-// scheduleReads makes each read of a scanner a piece of background work.
+// scheduleReads makes each read of a scanner wait its turn in queue, as background work of the disk.
 func scheduleReads(s *scan.Scanner, queue *iosched.Queue) {
 	pread := s.Pread
 	s.Pread = func(fd int, b []byte, off int64) (n int, err error) {

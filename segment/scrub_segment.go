@@ -52,7 +52,7 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	}
 	scheduleReads(sc, l.dir.Device().scrubs)
 	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
-	if l.replicated.Load() { // the only copy of a batch is better than none, even with a wrong epoch
+	if l.replicated.Load() { // without other replicas, a batch with a wrong epoch is better than none
 		p.Accept = l.hasOwnEpoch
 	}
 	return true, nil

@@ -58,7 +58,7 @@ type segment struct {
 	maxTimestamp   int64 // largest timestamp of the segment, or -1
 	maxTimestampAt int64 // last offset of the batch that has maxTimestamp
 	timesKnown     bool  // the three fields above are valid
-	// timesAt is the position of that batch while its time index entry may not be on disk, and otherwise -1.
+	// timesAt is the position of the batch that has maxTimestamp while its time index entry may not be on disk, and otherwise -1.
 	timesAt                  int64
 	warnedOfFutureTimestamps bool
 
@@ -77,8 +77,8 @@ type segment struct {
 	growing         bool                    // the file worker is enlarging the indexes
 	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
-	// bad holds the corrupt ranges that recovery found, in order. scrubbed supersedes it once more are found. That
-	// slice is replaced under Log.mu, never modified, and read without the lock.
+	// bad holds the corrupt ranges that recovery found, in order. If scrubbed is not nil, it holds the current list instead.
+	// The slice in scrubbed is replaced under Log.mu, never modified, and read without the lock.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
 	// suspect is set if the segment was corrupt before this start, or a read has failed. A scrub finds the ranges.

@@ -85,7 +85,8 @@ func (n *segmentCreator) run() {
 		rootErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
 	}
 	for i, c := range batch {
-		if errs[i] == nil && (fresh[i] || together) {
+		needsRootSync := fresh[i] || together
+		if errs[i] == nil && needsRootSync {
 			errs[i] = rootErr
 		}
 		if vfs.IsNoSpace(errs[i]) {
@@ -156,7 +157,9 @@ func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	l := c.log
 	l.mu.Lock()
-	path, gone, fresh := c.seg.path, l.lifecycle.closed() || c.seg.dropped, !l.directory.durable()
+	path := c.seg.path
+	gone := l.lifecycle.closed() || c.seg.dropped
+	fresh = !l.directory.durable()
 	l.mu.Unlock()
 	if gone {
 		return false, nil

@@ -31,7 +31,8 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 		s.pendingEntries = nil
 	}
 	s.indexBytes = bytes
-	s.growing, s.growAt = false, bytes/8/2
+	s.growing = false
+	s.growAt = bytes / 8 / 2 // half full, at 8 bytes per entry
 	s.indexes.Store(x)
 }
 
@@ -214,7 +215,8 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		return x, nil
 	}
 	l.mu.Lock()
-	sealed, usable := seg.sealed(), seg.sealed() || seg.idle()
+	sealed := seg.sealed()
+	usable := sealed || seg.idle()
 	l.mu.Unlock()
 	if !usable {
 		return nil, nil
@@ -292,7 +294,9 @@ func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) 
 		} else {
 			x.add(e)
 		}
-		grow = grow || x != nil && s.indexEntries() > s.growAt
+		if !grow && x != nil {
+			grow = s.indexEntries() > s.growAt
+		}
 		s.bytesSinceIndex = 0
 	}
 	s.bytesSinceIndex += size

@@ -39,7 +39,8 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 // indexes are unchanged.
 func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Lock()
-	interval, entries := l.cfg.IndexIntervalBytes, seg.maxIndexEntries(&l.cfg)
+	interval := l.cfg.IndexIntervalBytes
+	entries := seg.maxIndexEntries(&l.cfg)
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
@@ -114,7 +115,8 @@ func (l *Log) loadTimestamps(seg *segment, scan *scan.Scanner) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seg.maxTimestamp, seg.maxTimestampAt, seg.timesKnown = scratch.maxTimestamp, scratch.maxTimestampAt, true
+	seg.maxTimestamp, seg.maxTimestampAt = scratch.maxTimestamp, scratch.maxTimestampAt
+	seg.timesKnown = true
 	return nil
 }
 

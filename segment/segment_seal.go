@@ -39,7 +39,9 @@ func (l *Log) seal(seg *segment) {
 		return
 	}
 	seg.setState(segmentSealed)
-	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
+	seg.allocated = seg.size
+	seg.durablePos = seg.size
+	seg.flushed = seg.size
 	seg.pendingEntries = nil // if they still found no space, the index is sparser at its end
 	seg.closeOut()
 	if derivedSynced {

@@ -26,7 +26,7 @@ type openFailure struct {
 }
 
 // lost reports whether the file no longer exists. Otherwise its records may become readable again, so readers get err
-// instead of ErrCorrupt, and do not give them up.
+// instead of ErrCorrupt, and do not skip the records.
 func (f *openFailure) lost() bool {
 	return errors.Is(f.err, fs.ErrNotExist) || errors.Is(f.err, unix.EISDIR)
 }
@@ -47,7 +47,8 @@ func (g *integrity) checkFilesAfter(err error) {
 		return
 	}
 	g.log.mu.Lock()
-	segments, swapping := slices.Clone(g.log.segments), g.log.swapping
+	segments := slices.Clone(g.log.segments)
+	swapping := g.log.swapping
 	g.log.mu.Unlock()
 	for _, seg := range segments {
 		// Compaction may hold openMu until there is disk space, and the caller may be the file worker, which frees space.
@@ -78,8 +79,11 @@ func (g *integrity) checkFile(seg *segment) {
 		unix.Close(fd)
 	}
 	l.checkDirectoryExists(err)
-	if err != nil && (!isPersistent(err) || !l.dir.diskReadable()) {
-		return // the next write reports a disk that is unreadable as a whole
+	if err != nil {
+		onlyThisFile := isPersistent(err) && l.dir.diskReadable()
+		if !onlyThisFile {
+			return // the error is transient, or the whole disk is unreadable, which the next write reports
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,7 +107,10 @@ func (g *integrity) checkFile(seg *segment) {
 
 // isStored reports whether seg is a part of the log that is read from a file which is opened on demand. Log.mu must be held.
 func (g *integrity) isStored(seg *segment) bool {
-	return g.log.canModify() && !seg.dropped && seg.named && (seg.sealed() && seg.size > 0 || seg.idle())
+	inLog := g.log.canModify() && !seg.dropped && seg.named
+	sealedWithData := seg.sealed() && seg.size > 0
+	openedOnDemand := sealedWithData || seg.idle()
+	return inLog && openedOnDemand
 }
 
 // noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
@@ -131,7 +138,8 @@ func (g *integrity) reopenLater(seg *segment) {
 
 // restoreFile durably gives a segment that cannot be opened a new file with all of its batches. openMu must be held.
 func (s *segment) restoreFile(disk Disk, batches []byte) error {
-	// The transaction index may be lost too, which would pass for no aborted transactions. An empty checksum has it rebuilt.
+	// The transaction index may be lost too, and the segment would then seem to have no aborted transactions. An empty checksum
+	// file forces a rebuild of the index.
 	if _, err := os.Lstat(s.path + txnChecksumSuffix); err != nil {
 		if err := vfs.WriteAtomic(disk, s.path+txnChecksumSuffix, nil); err != nil {
 			return err

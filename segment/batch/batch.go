@@ -32,7 +32,7 @@ const (
 	attrTransactional = 0x10
 	attrControl       = 0x20
 	attrDeleteHorizon = 0x40
-	attrHidden        = 0x4000 // Millrace's own; see HasHidden
+	attrHidden        = 0x4000 // Millrace's own, for delayed messages; see HasHidden
 )
 
 // NoTimestamp, NoProducerID, NoProducerEpoch and NoSequence mean that a field is not set.

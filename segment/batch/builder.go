@@ -53,7 +53,7 @@ func (w *Builder) AddRecord(timestamp int64, r *Record) {
 	w.count++
 }
 
-// timestampDelta includes the next record's timestamp in those of the batch.
+// timestampDelta returns the timestamp delta of the next record, and updates the base and max timestamps of the batch.
 func (w *Builder) timestampDelta(timestamp int64) int64 {
 	if w.count == 0 {
 		w.baseTimestamp, w.maxTimestamp = timestamp, timestamp

@@ -84,8 +84,8 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 // UsualDecompressedBytes is the decompressed size that the broker accepts for a batch of any size, if its memory allows.
 const UsualDecompressedBytes = 64 << 20
 
-// grow returns the size that follows size for a buffer that would like to have wanted bytes. It stops once at
-// UsualDecompressedBytes, because a batch of that size could otherwise take several times as much.
+// grow returns the next size of a buffer that has size bytes. That is wanted, except that a smaller buffer first grows
+// to exactly UsualDecompressedBytes: a batch of that size could otherwise get a buffer several times as large.
 func grow(size, wanted int) int {
 	if size < UsualDecompressedBytes {
 		return min(wanted, UsualDecompressedBytes)
@@ -136,8 +136,10 @@ func hasCodecHeader(c Codec, src []byte) bool {
 	case Gzip:
 		return bytes.HasPrefix(src, gzipMagic)
 	case Snappy:
+		isXerial := bytes.HasPrefix(src, xerialHeader[:xerialMagicSize])
 		n, err := snappy.DecodedLen(src)
-		return bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) || err == nil && n <= maxSnappyRatio*len(src)
+		isRawBlock := err == nil && n <= maxSnappyRatio*len(src)
+		return isXerial || isRawBlock
 	case LZ4:
 		return bytes.HasPrefix(src, lz4Magic) && len(src) > len(lz4Magic) && src[len(lz4Magic)]&lz4JavaMask == lz4JavaFlags
 	case Zstd:

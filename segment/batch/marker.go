@@ -66,8 +66,9 @@ func (b Batch) Marker() (Marker, bool) {
 	return Marker{b.ProducerID(), b.ProducerEpoch(), int32(binary.BigEndian.Uint32(value[2:])), kind == controlCommit}, true
 }
 
-// ResetMarker returns the marker at which a log forgets all its producers. It follows batches that were copied from another
-// cluster, whose producer IDs this one hands out again. Replicas and mirrors get it, but consumers do not.
+// ResetMarker returns the marker at which a log forgets all its producers. It follows batches that a mirror has copied or
+// that were restored from tiered storage. Their producer IDs may come from another cluster, and this cluster may give the same
+// IDs to other producers. Replicas and mirrors receive the marker, but consumers do not.
 func ResetMarker(timestampMs int64) Batch {
 	return Marker{ProducerID: BrokerProducerID, Commit: true}.Batch(timestampMs)
 }

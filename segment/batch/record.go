@@ -53,7 +53,8 @@ func readRecord(b []byte) (r Record, size int, err error) {
 	}
 	// A header takes at least two bytes, for the lengths of its key and value.
 	r.HeaderCount, n = varint32(b)
-	if n <= 0 || r.HeaderCount < 0 || int(r.HeaderCount) > (len(b)-n)/2 || r.HeaderCount == 0 && n != len(b) {
+	hasStrayBytes := r.HeaderCount == 0 && n != len(b)
+	if n <= 0 || r.HeaderCount < 0 || int(r.HeaderCount) > (len(b)-n)/2 || hasStrayBytes {
 		return r, 0, fmt.Errorf("%w: header count %d does not match the %d bytes left", ErrInvalidRecord, r.HeaderCount, len(b)-n)
 	}
 	r.RawHeaders = b[n:]

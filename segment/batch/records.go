@@ -48,8 +48,8 @@ func (it *RecordIter) BufferBytes() int {
 
 // Next advances to the next record. It returns false at the end and after an error.
 //
-// Offset deltas always rise, and stay within the batch. Next corrects those that do not, because a batch that was copied or taken
-// over from another broker has never been validated here, and readers use the deltas as indexes.
+// Offset deltas always rise, and stay within the batch. Next corrects those that do not, because readers use the deltas as
+// indexes, and a batch that a mirror has copied or that comes from a Kafka log dir has never passed ValidateRecords.
 func (it *RecordIter) Next() bool {
 	if it.count == 0 || it.err != nil {
 		if it.err == nil && len(it.rest) != 0 {
@@ -64,7 +64,9 @@ func (it *RecordIter) Next() bool {
 	}
 	it.count--
 	rec.OffsetDelta = max(min(rec.OffsetDelta, it.lastDelta-it.count), it.nextDelta)
-	it.rec, it.raw, it.rest, it.nextDelta = rec, it.rest[:size], it.rest[size:], rec.OffsetDelta+1
+	it.rec = rec
+	it.raw, it.rest = it.rest[:size], it.rest[size:]
+	it.nextDelta = rec.OffsetDelta + 1
 	return true
 }
 
@@ -83,7 +85,8 @@ func (it *RecordIter) Close() {
 		putBuffer(it.buf)
 		it.buf = nil
 	}
-	it.rest, it.raw, it.count, it.rec = nil, nil, 0, Record{}
+	it.rest, it.count = nil, 0
+	it.rec, it.raw = Record{}, nil
 }
 
 // ForEach calls f with each record of b and stops at the first error. The record is valid only during the call. limit

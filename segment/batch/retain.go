@@ -42,19 +42,21 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	if *rest, err = r.walk(*rest, records, o.Keep); err != nil {
 		return nil, 0, err
 	}
-	horizon := o.HorizonMs != NoTimestamp && !b.HasDeleteHorizon() && (r.tombstones || o.Expires)
+	needsHorizon := r.tombstones || o.Expires
+	setsHorizon := needsHorizon && o.HorizonMs != NoTimestamp && !b.HasDeleteHorizon()
 	switch {
 	case r.kept == 0:
 		return nil, 0, nil
-	case r.kept == b.Count() && !horizon:
+	case r.kept == b.Count() && !setsHorizon:
 		return b, r.kept, nil
 	}
 	base := b.BaseTimestamp()
-	if horizon {
+	if setsHorizon {
 		moved := getBuffer()
 		defer putBuffer(moved)
 		*moved = rebase(*moved, *rest, base-o.HorizonMs)
-		rest, base = moved, o.HorizonMs
+		rest = moved
+		base = o.HorizonMs
 	}
 	start := len(dst)
 	dst = append(dst, b[:HeaderSize]...)
@@ -62,7 +64,7 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 		return nil, 0, err
 	}
 	out = Batch(dst[start:])
-	if horizon {
+	if setsHorizon {
 		out[posAttributes+1] |= attrDeleteHorizon
 	}
 	binary.BigEndian.PutUint64(out[posBaseTimestamp:], uint64(base))
@@ -123,7 +125,7 @@ func rebase(dst, records []byte, diff int64) []byte {
 }
 
 // AppendSubset appends to dst an uncompressed batch for a consumer, with the offset range, timestamps and producer of b.
-// records must be results of RecordIter.Raw for b, in order.
+// It serves queues, whose consumers get only some records of a batch. records must be results of RecordIter.Raw for b, in order.
 func AppendSubset(dst []byte, b Batch, records [][]byte) []byte {
 	start := len(dst)
 	dst = append(dst, b[:HeaderSize]...)
@@ -163,7 +165,8 @@ func Filler(dst []byte, base, last int64, leaderEpoch int32) Batch {
 	return out
 }
 
-// EndBefore shortens the offset range of a batch for a consumer, which then continues at offset. b must have no record from there on.
+// EndBefore shortens the offset range of a batch for a consumer, which then continues at offset.
+// b must have no record at or after offset.
 func (b Batch) EndBefore(offset int64) {
 	binary.BigEndian.PutUint32(b[posLastOffsetDelta:], uint32(offset-1-b.BaseOffset()))
 	b.FixCRC()

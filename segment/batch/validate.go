@@ -57,7 +57,7 @@ func validateFrame(b []byte) error {
 		if len(b) == 0 {
 			return fmt.Errorf("%w: the record set is empty", ErrNotOneBatch)
 		}
-		if len(b) > posMagic && (b[posMagic] == 0 || b[posMagic] == 1) {
+		if len(b) > posMagic && b[posMagic] < 2 {
 			return fmt.Errorf("%w %d", ErrUnsupportedMagic, b[posMagic])
 		}
 		return fmt.Errorf("%w: %d bytes are less than a batch header", ErrNotOneBatch, len(b))
@@ -112,6 +112,7 @@ func maxExpansion(c Codec, n int64) int64 {
 
 func (b Batch) validateAttributes() error {
 	attrs := b.Attributes()
+	lacksEpochOrSequence := b.ProducerEpoch() < 0 || b.BaseSequence() < 0
 	switch {
 	case attrs&attrControl != 0:
 		return fmt.Errorf("%w: clients may not write control batches", ErrInvalidRecord)
@@ -119,7 +120,7 @@ func (b Batch) validateAttributes() error {
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
 	case attrs&^knownAttributes != 0:
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(attrs))
-	case b.HasProducer() && (b.ProducerEpoch() < 0 || b.BaseSequence() < 0):
+	case b.HasProducer() && lacksEpochOrSequence:
 		return fmt.Errorf("%w: producer %d has a negative epoch (%d) or sequence (%d)",
 			ErrInvalidRecord, b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 	case attrs&attrTransactional != 0 && !b.HasProducer():
@@ -128,11 +129,13 @@ func (b Batch) validateAttributes() error {
 	return nil
 }
 
-// ValidateStored checks the header of a whole batch from another broker's log. Unlike a producer's batch, it may be a marker,
-// and may have lost records to compaction. ValidateStored checks neither the CRC nor the records.
+// ValidateStored checks the header of a whole batch that a mirror has fetched from another cluster. Unlike a producer's batch,
+// it may be a marker, and may have lost records to compaction. ValidateStored checks neither the CRC nor the records.
 func (b Batch) ValidateStored() error {
 	_, isMarker := b.Marker()
-	switch count := b.Count(); {
+	count := b.Count()
+	isSingleMarker := isMarker && count == 1 && b.Size() <= maxStoredMarkerBytes
+	switch {
 	case b.BaseOffset() < 0 || b.LastOffsetDelta() < 0 || b.NextOffset() <= b.BaseOffset():
 		return fmt.Errorf("%w: invalid offsets", ErrInvalidRecord)
 	case count < 0 || int64(count) > int64(b.LastOffsetDelta())+1 ||
@@ -142,7 +145,7 @@ func (b Batch) ValidateStored() error {
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
 	case b.Attributes()&^(knownAttributes|attrControl|attrDeleteHorizon|attrHidden) != 0:
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
-	case b.IsControl() && count > 0 && (!isMarker || count > 1 || b.Size() > maxStoredMarkerBytes):
+	case b.IsControl() && count > 0 && !isSingleMarker:
 		return fmt.Errorf("%w: a control batch that is not a transaction marker", ErrInvalidRecord)
 	case b.IsTransactional() && !b.HasProducer() && !b.IsResetMarker():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)

@@ -23,8 +23,10 @@ type DeepOptions struct {
 	// without the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
 	MaxRecordBytes int
 	// CheckHeaders, if not nil, is called with each record that has headers. An error refuses the record.
+	// It checks the headers of delayed messages.
 	CheckHeaders func(Record) error
 	// CheckContent, if not nil, is called with each record. Its first error ends the validation, before the batch is modified.
+	// It checks records against their schemas.
 	CheckContent func(Record) error
 }
 
@@ -198,7 +200,8 @@ func (w *walk) all(records []byte, count int32) error {
 		records = records[size:]
 		ts := w.base + timestampDelta
 		w.max = max(w.max, ts)
-		if nullKey && w.keys || ts < w.earliest || ts > w.latest {
+		lacksKey := nullKey && w.keys
+		if lacksKey || ts < w.earliest || ts > w.latest {
 			w.checkRules(i, ts, nullKey)
 		}
 	}
@@ -212,7 +215,9 @@ func (w *walk) all(records []byte, count int32) error {
 // 1 MiB. It returns size 0 for any other record, and possibly for a record close to the end of b.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
 	// Lengths stay zigzag-encoded: twice the length, or 1 for null. Other odd values are negative.
-	const null, head = 1, 1 + binary.MaxVarintLen64 + 3*shortVarint
+	const null = 1
+	// head is the most that is read before the key: attributes, timestamp delta, and length, offset delta and key length.
+	const head = 1 + binary.MaxVarintLen64 + 3*shortVarint
 	if len(b) < head {
 		return 0, false, 0
 	}
@@ -231,12 +236,19 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	}
 	offsetDelta, at := shortUvarint(b, at)
 	keyLength, at := shortUvarint(b, at)
-	if at += keyLength >> 1; offsetDelta != int(i)<<1 || keyLength&1 != 0 && keyLength != null || at+shortVarint > len(b) {
+	if keyLength&1 != 0 && keyLength != null {
+		return 0, false, 0
+	}
+	at += keyLength >> 1
+	if offsetDelta != int(i)<<1 || at+shortVarint > len(b) {
 		return 0, false, 0
 	}
 	valueLength, at := shortUvarint(b, at)
+	if valueLength&1 != 0 && valueLength != null {
+		return 0, false, 0
+	}
 	// What is left must be the value and a header count of zero.
-	if valueLength&1 != 0 && valueLength != null || at+valueLength>>1+1 != end || b[end-1] != 0 {
+	if at+valueLength>>1+1 != end || b[end-1] != 0 {
 		return 0, false, 0
 	}
 	return timestampDelta, keyLength == null, end

@@ -42,7 +42,8 @@ type File struct {
 func Load(fs vfs.FS, path string) (*File, error) {
 	f := &File{fs: fs, path: path, entries: map[Key]int64{}, removed: map[Key]bool{}}
 	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(b) == 0 {
+	isEmpty := err == nil && len(b) == 0
+	if isEmpty || errors.Is(err, os.ErrNotExist) {
 		return f, nil
 	}
 	if err != nil {
@@ -88,7 +89,8 @@ func (f *File) Remove(topic string, partition int32) {
 	defer f.mu.Unlock()
 	if _, ok := f.entries[key]; ok {
 		delete(f.entries, key)
-		f.dirty, f.removed[key] = true, true
+		f.removed[key] = true
+		f.dirty = true
 	}
 }
 
@@ -133,7 +135,8 @@ func (f *File) Write() error {
 		return fmt.Errorf("write checkpoint %s: %w", f.path, os.ErrClosed)
 	}
 	entries := maps.Clone(f.entries)
-	f.dirty, f.removing, f.removed = false, f.removed, map[Key]bool{}
+	f.dirty = false
+	f.removing, f.removed = f.removed, map[Key]bool{}
 	f.mu.Unlock()
 
 	err := vfs.WriteAtomic(f.fs, f.path, format(entries))

@@ -45,7 +45,8 @@ func parse(b []byte) (map[Key]int64, error) {
 	if version != 0 || count < 0 || count > maxEntries {
 		return nil, fmt.Errorf("invalid header: version %d, %d entries", version, count)
 	}
-	entries, checksums := map[Key]int64{}, 0
+	entries := map[Key]int64{}
+	checksums := 0 // lines with a checksum, which the header counts as entries
 	for in.Scan() {
 		if strings.HasPrefix(in.Text(), checksumPrefix) {
 			checksums++

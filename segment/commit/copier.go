@@ -18,7 +18,8 @@ type copier struct {
 
 // start starts the goroutine, which wakes the engine after each group.
 func (c *copier) start(engine uring.Engine) {
-	c.work, c.stopped = make(chan *journal.Group, 1), make(chan struct{})
+	c.work = make(chan *journal.Group, 1)
+	c.stopped = make(chan struct{})
 	go func() {
 		defer close(c.stopped)
 		for content := range c.work {

@@ -32,7 +32,8 @@ func (p *pacer) checkpointStarted(now time.Time) {
 
 func (p *pacer) checkpointEnded(now time.Time) { p.lastDuration = now.Sub(p.running.Swap(nil).begun) }
 
-// charge records a group that has left room bytes in the journal. The group's share of the room is its share of the remaining time.
+// charge delays the next group after a group of the given size, which has left room bytes in the journal. For example, a group
+// that takes a hundredth of the room delays the next by a hundredth of the time that the checkpoint is expected to need still.
 func (p *pacer) charge(now time.Time, bytes int, room int64) {
 	c := p.running.Load()
 	if c == nil {

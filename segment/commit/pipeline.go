@@ -73,7 +73,7 @@ func (p *Pipeline) unmap() {
 	p.groups.unmap()
 }
 
-// Push queues a commit of the log. The caller must call Wake or WakeSoon afterwards, unless the writer has called it.
+// Push queues a commit of the log. The caller must call Wake or WakeSoon afterwards, unless the caller is the writer.
 func (p *Pipeline) Push(l Log) {
 	p.mu.Lock()
 	p.pending = append(p.pending, l)
@@ -105,10 +105,10 @@ func (p *Pipeline) WakeSoon() {
 // Ping asks the writer for a sign of life, and reports whether it has answered the previous ping or waits for the disk.
 // An idle writer answers too. Ping does not wait for the answer.
 func (p *Pipeline) Ping() (answered bool) {
-	answered = p.awaitsDisk.Load()
-	answered = !p.pinged.Swap(true) || answered
+	awaitsDisk := p.awaitsDisk.Load()
+	wasUnanswered := p.pinged.Swap(true)
 	p.Wake()
-	return answered
+	return !wasUnanswered || awaitsDisk
 }
 
 // Dead reports whether the engine has failed. The writes in flight then never finish, and their memory must not be reused.

@@ -46,7 +46,8 @@ type Write struct {
 // Begin starts to describe a write to fd at the byte position off, after which the file has newBytes more.
 func (w *Write) Begin(fd int, off int64, newBytes int) {
 	w.op.Fd, w.op.Off = fd, off
-	w.op.Bytes, w.newBytes = 0, newBytes
+	w.op.Bytes = 0
+	w.newBytes = newBytes
 	w.iov = w.iov[:0]
 }
 
@@ -101,7 +102,8 @@ func (s *writes) canStartCommit() bool {
 // leave one Write free for commits.
 func (s *writes) canStartWriteback(memory Memory) bool {
 	mayTakeLast := len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
-	if s.writebacks.Len() == 0 || len(s.free) <= 1 && !mayTakeLast {
+	hasFreeWrite := len(s.free) > 1 || mayTakeLast
+	if s.writebacks.Len() == 0 || !hasFreeWrite {
 		return false
 	}
 	return s.writebacksInFlight < writebackDepth || memory.HighUsage()
@@ -120,7 +122,8 @@ func (p *Pipeline) startWrite(l Log, kind writeKind) {
 	}
 	s.free = s.free[:len(s.free)-1]
 	w.log, w.kind = l, kind
-	w.op.Iov, w.op.Durable = w.iov, kind == directCommit
+	w.op.Iov = w.iov
+	w.op.Durable = kind == directCommit
 	w.begun = time.Now()
 	p.launch(&w.op)
 }

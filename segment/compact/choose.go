@@ -18,12 +18,21 @@ type candidate struct {
 	expiryMs int64 // delete horizons up to this time have expired
 }
 
+// outranks reports whether x should be compacted before other.
+func (x *candidate) outranks(other *candidate) bool {
+	if x.urgent != other.urgent {
+		return x.urgent
+	}
+	return x.ratio > other.ratio
+}
+
 // choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. It also
 // updates the dirty ratio metric.
 func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
-	largest, due := 0.0, 0
+	maxRatio := 0.0
+	dueLogs := 0
 	for _, l := range logs {
 		present[l] = true
 		x, err := c.evaluate(l)
@@ -32,18 +41,21 @@ func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 			continue
 		}
 		if x.state.Config.Compact {
-			largest = max(largest, x.ratio)
+			maxRatio = max(maxRatio, x.ratio)
 		}
 		if x.due {
-			due++
+			dueLogs++
 		}
-		if x.due && c.mayRun(l) && free[x.lane] && (!ok || x.urgent && !best.urgent || x.urgent == best.urgent && x.ratio > best.ratio) {
+		canStart := x.due && c.mayRun(l) && free[x.lane]
+		isBest := !ok || x.outranks(&best)
+		if canStart && isBest {
 			best, ok = x, true
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stats.MaxDirtyRatio, c.busyLogs = largest, due+len(c.running)
+	c.stats.MaxDirtyRatio = maxRatio
+	c.busyLogs = dueLogs + len(c.running)
 	for l := range c.histories {
 		if !present[l] {
 			delete(c.histories, l)
@@ -59,9 +71,11 @@ func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 func (c *Cleaner) mayRun(l *segment.Log) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if _, runs := c.running[l]; runs {
+		return false
+	}
 	m := c.histories[l]
-	_, runs := c.running[l]
-	return !runs && (m == nil || !c.opts.Now().Before(m.retryAt))
+	return m == nil || !c.opts.Now().Before(m.retryAt)
 }
 
 // evaluationFailed treats a log whose indexes or first batches cannot be read like one whose pass failed.
@@ -111,15 +125,17 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	c.mu.Lock()
 	more := c.histories[l] != nil && c.histories[l].more
 	c.mu.Unlock()
-	x.urgent = dirty > 0 && (late || more)
+	cannotWait := late || more
+	x.urgent = dirty > 0 && cannotWait
 	// Expired tombstones are removed at once from a log with no dirty segments. Otherwise they wait for the dirty
 	// ratio, up to maxOverdueMs, so that the whole log is not rewritten each time a delete horizon passes.
 	x.expiryMs = nowMs
 	if c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
 		x.expiryMs = beforeAllHorizons
 	}
-	expired := dirty == 0 && x.state.HorizonMs <= x.expiryMs || x.state.HorizonMs <= x.expiryMs-maxOverdueMs
-	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expired
+	expiredInCleanLog := dirty == 0 && x.state.HorizonMs <= x.expiryMs
+	overdue := x.state.HorizonMs <= x.expiryMs-maxOverdueMs
+	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expiredInCleanLog || overdue
 	return x, nil
 }
 

@@ -55,7 +55,7 @@ type Cleaner struct {
 	throttle wait.Throttle
 
 	read, written atomic.Int64 // bytes
-	mapped        atomic.Int64 // those of the bytes read that were dirty, and read for their keys
+	mapped        atomic.Int64 // dirty bytes whose keys were read into offset maps; a part of read
 	mapBytes      atomic.Int64 // memory of the running passes' offset maps
 
 	busyLogs int // how many logs were due or being compacted at the last choice; used by run only

@@ -20,8 +20,8 @@ type debt struct {
 	appended, mapped int64 // the totals at the last update
 }
 
-// update takes the total bytes that were appended to compacted logs, and the total of the dirty bytes that passes have begun to clean.
-// wasIdle says that one of the configured threads has had no work since the last update.
+// update recomputes the debt from two totals: the bytes that were appended to compacted logs, and the dirty bytes that passes have
+// read into their offset maps. wasIdle says that one of the configured threads has had no work since the last update.
 func (d *debt) update(configured Config, appended, mapped int64, wasIdle bool) {
 	d.bytes += (appended - d.appended) - (mapped - d.mapped)
 	d.bytes = min(max(d.bytes, 0), maxCatchUpThreads*debtPerThread)

@@ -19,7 +19,7 @@ const (
 	// A log moves to the slow lane when the records of a pass exceed usualRatio times their stored size by maxExpansionBytes.
 	usualRatio        = 100
 	maxExpansionBytes = 256 << 20
-	// recordCost is the number of bytes that take about as long as one record.
+	// recordCost is added to the size of each record. The fixed work for one record takes about as long as processing that many bytes.
 	recordCost = 64
 	// slowDedupeBytes bounds the offset map of the slow lane, which is in addition to Config.DedupeBufferBytes.
 	slowDedupeBytes = 16 << 20
@@ -39,7 +39,10 @@ func (c *Cleaner) freeLanes(cfg Config) [slowLane + 1]bool {
 	for _, m := range c.histories {
 		anySlow = anySlow || m.lane == slowLane
 	}
-	return [...]bool{usualLane: running[usualLane] < cfg.Threads, slowLane: anySlow && running[slowLane] < min(cfg.Threads, 1)}
+	return [...]bool{
+		usualLane: running[usualLane] < cfg.Threads,
+		slowLane:  anySlow && running[slowLane] < min(cfg.Threads, 1),
+	}
 }
 
 func (c *Cleaner) laneOf(l *segment.Log) lane {

@@ -26,7 +26,7 @@ type offsetMap struct {
 }
 
 type entry struct {
-	a, b uint64
+	a, b uint64 // the two halves of the key's hash
 	next uint64 // offset + 1, or 0 in a free entry
 }
 
@@ -71,7 +71,9 @@ func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	at, _ := bits.Mul64(a, uint64(len(m.table)))
 	for {
 		e = &m.table[at]
-		if e.next == 0 || e.a == a && e.b == b {
+		isFree := e.next == 0
+		matches := e.a == a && e.b == b
+		if isFree || matches {
 			return e, a, b
 		}
 		if at++; at == uint64(len(m.table)) {

@@ -114,7 +114,8 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	if err != nil {
 		return err
 	}
-	m, full := p.offsets, false
+	m := p.offsets
+	full := false
 	if !b.IsControl() && v != discardable {
 		err = p.forEach(b, func(r *batch.Record) error {
 			p.countRecord(r)
@@ -123,7 +124,8 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 				return nil
 			}
 			if !m.put(r.Key, offset) {
-				full, m.latest = true, offset-1
+				full = true
+				m.latest = offset - 1
 			}
 			return nil
 		})
@@ -171,12 +173,15 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 		n := len(groups)
 		if n > 0 {
 			size += s.Size
-			if first := groups[n-1][0]; size <= int64(c.SegmentBytes) && size <= maxIndexed && s.NextOffset-1-first.BaseOffset <= math.MaxInt32 {
+			sizeFits := size <= int64(c.SegmentBytes) && size <= maxIndexed
+			offsetsFit := s.NextOffset-1-groups[n-1][0].BaseOffset <= math.MaxInt32
+			if sizeFits && offsetsFit {
 				groups[n-1] = append(groups[n-1], s)
 				continue
 			}
 		}
-		groups, size = append(groups, []segment.Sealed{s}), s.Size
+		groups = append(groups, []segment.Sealed{s})
+		size = s.Size
 	}
 	return groups
 }
@@ -185,7 +190,8 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 func (p *pass) account(read, written int) error {
 	p.cleaner.read.Add(int64(read))
 	p.cleaner.written.Add(int64(written))
-	if p.expansion -= usualRatio * int64(read); p.expansion > maxExpansionBytes && p.lane == usualLane {
+	p.expansion -= usualRatio * int64(read)
+	if p.expansion > maxExpansionBytes && p.lane == usualLane {
 		return errExpands
 	}
 	p.pacer.yield()

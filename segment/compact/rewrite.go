@@ -62,7 +62,8 @@ func (g *groupPass) batch(b batch.Batch) error {
 	g.txns.markKept(left)
 	// With delete.retention.ms=0, a horizon set by this pass has already expired, but removing the records takes
 	// another pass. That pass does not schedule a further one.
-	if left.HasDeleteHorizon() && (left.BaseTimestamp() > g.expiryMs || !b.HasDeleteHorizon()) {
+	isNewOrUnexpired := !b.HasDeleteHorizon() || left.BaseTimestamp() > g.expiryMs
+	if left.HasDeleteHorizon() && isNewOrUnexpired {
 		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
 	}
 	if err := g.out.Append(left); err != nil {
@@ -74,7 +75,8 @@ func (g *groupPass) batch(b batch.Batch) error {
 // filter returns the part of b that is kept, or nil. The result is valid until the next call.
 func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= g.expiryMs
-	keepsMarker := b.IsControl() && (!expired || b.NextOffset() == g.state.End)
+	mayRemove := expired && b.NextOffset() != g.state.End // the last readable record always stays
+	keepsMarker := b.IsControl() && !mayRemove
 	if v == discardable && !keepsMarker {
 		return g.header(b), nil
 	}
@@ -86,7 +88,8 @@ func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 		Level:     g.level(b.Codec()),
 	}
 	if b.IsControl() {
-		o.Keep, o.Expires = func(*batch.Record) bool { return true }, v != needed
+		o.Keep = func(*batch.Record) bool { return true }
+		o.Expires = v != needed
 	} else {
 		o.Keep = func(r *batch.Record) bool { return g.keeps(b, r, expired) }
 	}

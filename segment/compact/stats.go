@@ -22,7 +22,8 @@ func (c *Cleaner) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.stats
-	s.ReadBytes, s.WrittenBytes, s.Active = c.read.Load(), c.written.Load(), len(c.running)
+	s.ReadBytes, s.WrittenBytes = c.read.Load(), c.written.Load()
+	s.Active = len(c.running)
 	for _, m := range c.histories {
 		if m.failed != nil {
 			s.Uncleanable++

@@ -78,7 +78,8 @@ func (t *transactions) read(b batch.Batch) (verdict, error) {
 		t.others[id] = &transaction{}
 	}
 	x := t.others[id]
-	x.seen, x.records = true, x.records || b.Count() > 0
+	x.seen = true
+	x.records = x.records || b.Count() > 0
 	return needed, nil
 }
 

@@ -142,7 +142,8 @@ func (d *Deleter) run() {
 func (d *Deleter) dueJob() *job {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now, expedited := time.Now(), d.expedited.Load()
+	now := time.Now()
+	expedited := d.expedited.Load()
 	for _, j := range d.jobs {
 		if expedited || !j.due.After(now) {
 			return j
@@ -194,7 +195,8 @@ func (d *Deleter) removeOrRetry(path string) {
 func (d *Deleter) reschedule(j *job, left []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	j.paths, j.due = left, time.Now().Add(retryDelay)
+	j.paths = left
+	j.due = time.Now().Add(retryDelay)
 	if len(left) == 0 {
 		d.jobs = slices.DeleteFunc(d.jobs, func(other *job) bool { return other == j })
 	}

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the largest folio of the page cache: the
-	// kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
+	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the largest
+	// folio of the page cache: the kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
 	StepBytes = 2 << 20
-	// paceFactor is how many times faster than appends deletion is at least. The surplus works off a backlog.
+	// Deletion frees at least paceFactor bytes for each byte that is appended, so that a backlog of files shrinks.
 	paceFactor = 2
 	// maxPageBytes is the largest page size with which no folio is larger than StepBytes.
 	maxPageBytes = 4096

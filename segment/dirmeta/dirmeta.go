@@ -42,7 +42,8 @@ func Lock(dir string) (*os.File, error) {
 		return nil, err
 	}
 	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
-		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
+		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
 			break
 		}
 	}

@@ -37,7 +37,8 @@ func ParsePartition(name string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(p), true
 }
 
-// IsPartitionFile reports whether name is that of one of a log's own files, or of another that begins with an offset.
+// IsPartitionFile reports whether a file belongs in a partition directory. Its name then begins with an offset of 20 digits, as
+// that of a segment or an index does, or with prepared.N., leader-epoch-checkpoint or partition.metadata.
 func IsPartitionFile(name string) bool { return partitionFile.MatchString(name) }
 
 // FutureName returns a new, unique name for a future log of a partition.

@@ -1,6 +1,6 @@
 // Package endfile keeps the durable end offset of each log of a log dir in one file, which is updated in place. That is
-// cheap enough to do within milliseconds of each commit. After a crash the file shows that a log has lost its newest
-// records, which the log itself cannot.
+// cheap enough to do within milliseconds of each commit. After a crash the file shows whether a log has lost its newest
+// records. The log itself cannot show that, because a shortened log looks valid.
 //
 // # Format
 //

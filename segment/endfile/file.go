@@ -56,7 +56,8 @@ func Load(fs vfs.FS, path string) (*File, error) {
 func (f *File) parse(content []byte) {
 	f.records, f.free = map[checkpointfile.Key]int{}, map[int][]int{}
 	f.stored = (len(content) + pageBytes - 1) / pageBytes
-	f.content, f.dirty = make([]byte, f.stored*pageBytes), slices.Repeat([]bool{true}, f.stored)
+	f.content = make([]byte, f.stored*pageBytes)
+	f.dirty = slices.Repeat([]bool{true}, f.stored)
 	content = append(content, f.content[len(content):]...)
 	for at := 0; at < len(content); {
 		key, ok := decode(content[at : at+sectorBytes-at%sectorBytes])
@@ -105,16 +106,19 @@ func (f *File) allocate(size int) (at int) {
 	if rest := sectorBytes - f.used%sectorBytes; rest < size {
 		f.used += rest
 	}
-	at, f.used = f.used, f.used+size
+	at = f.used
+	f.used += size
 	if f.used > len(f.content) {
-		f.content, f.dirty = append(f.content, make([]byte, pageBytes)...), append(f.dirty, true)
+		f.content = append(f.content, make([]byte, pageBytes)...)
+		f.dirty = append(f.dirty, true)
 	}
 	return at
 }
 
 // Remove removes an entry in memory.
 func (f *File) Remove(topic string, partition int32) {
-	key, size := checkpointfile.Key{Topic: topic, Partition: partition}, recordBytes(len(topic))
+	key := checkpointfile.Key{Topic: topic, Partition: partition}
+	size := recordBytes(len(topic))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at, ok := f.records[key]
@@ -123,7 +127,8 @@ func (f *File) Remove(topic string, partition int32) {
 	}
 	delete(f.records, key)
 	clear(f.content[at:][:size])
-	f.free[size], f.dirty[at/pageBytes] = append(f.free[size], at), true
+	f.free[size] = append(f.free[size], at)
+	f.dirty[at/pageBytes] = true
 	f.removals++
 }
 
@@ -146,8 +151,8 @@ func (f *File) Forget(topic string, partition int32) error {
 	return f.Write()
 }
 
-// Update writes the changes to the page cache, where they survive the end of the process. On a full disk it leaves out
-// the entries that the file has never had.
+// Update writes the changes to the page cache, where they survive the end of the process. On a full disk it skips the
+// pages by which the file would have to grow, and returns no error.
 func (f *File) Update() error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
@@ -195,7 +200,8 @@ func (f *File) writePage(i int) error {
 	if err := f.fs.WriteAt(f.fd, f.page[:], int64(i)*pageBytes); err != nil {
 		return err
 	}
-	f.stored, f.unsynced = max(f.stored, i+1), true
+	f.stored = max(f.stored, i+1)
+	f.unsynced = true
 	return nil
 }
 
@@ -245,5 +251,6 @@ func (f *File) Close() {
 	if f.fd >= 0 {
 		unix.Close(f.fd)
 	}
-	f.fd, f.failure = -1, os.ErrClosed
+	f.fd = -1
+	f.failure = os.ErrClosed
 }

@@ -38,7 +38,8 @@ func (c *Cache) Assign(epoch int32, start int64) {
 	if n > 0 && c.entries[n-1].Epoch == epoch && c.entries[n-1].StartOffset <= start {
 		return
 	}
-	for n > 0 && (c.entries[n-1].Epoch >= epoch || c.entries[n-1].StartOffset >= start) {
+	conflicts := func(e Entry) bool { return e.Epoch >= epoch || e.StartOffset >= start }
+	for n > 0 && conflicts(c.entries[n-1]) {
 		n--
 	}
 	c.entries = append(c.entries[:n], Entry{epoch, start})
@@ -92,9 +93,9 @@ func (c *Cache) TruncateFromStart(offset int64) {
 	c.entries[0].StartOffset = offset
 }
 
-// DropContradicted is told that the batch that ends just before offset next has epoch last. It removes the newer epochs
-// that claim to start before next, which would cause every append to be refused, and reports whether there were any. If
-// epoch last is not in the cache after that, it is assigned at offset from.
+// DropContradicted makes the cache agree with a batch that has epoch last and ends just before offset next.
+// It removes the newer epochs that claim to start before next, which would cause every append to be refused, and reports
+// whether there were any. If epoch last is not in the cache after that, it is assigned at offset from.
 func (c *Cache) DropContradicted(last int32, next, from int64) bool {
 	n := len(c.entries)
 	for n > 0 && c.entries[n-1].Epoch > last && c.entries[n-1].StartOffset < next {
@@ -108,8 +109,8 @@ func (c *Cache) DropContradicted(last int32, next, from int64) bool {
 	return true
 }
 
-// DropNewer is told that a batch that ends before offset next has the given epoch. If newer epochs claim to start before
-// next, they are left over from before a truncation, and DropNewer removes all newer ones.
+// DropNewer makes the cache agree with a batch that has the given epoch and ends just before offset next. If a newer epoch
+// claims to start before next, it is left over from before a truncation, and DropNewer removes all newer epochs.
 func (c *Cache) DropNewer(epoch int32, next int64) {
 	if c.At(next-1) <= epoch {
 		return

@@ -63,9 +63,10 @@ func Parse(b []byte) (Cache, error) {
 		}
 		epoch, err1 := strconv.ParseInt(f[0], 10, 32)
 		start, err2 := strconv.ParseInt(f[1], 10, 64)
-		n := len(c.entries)
-		if err1 != nil || err2 != nil || epoch < 0 || start < 0 ||
-			n > 0 && (int32(epoch) <= c.entries[n-1].Epoch || start < c.entries[n-1].StartOffset) {
+		isValid := err1 == nil && err2 == nil && epoch >= 0 && start >= 0
+		previous := c.Last() // None precedes every valid entry
+		ascends := int32(epoch) > previous.Epoch && start >= previous.StartOffset
+		if !isValid || !ascends {
 			return c, fmt.Errorf("invalid entry %q", line)
 		}
 		c.entries = append(c.entries, Entry{int32(epoch), start})
@@ -73,7 +74,8 @@ func Parse(b []byte) (Cache, error) {
 	if len(c.entries) != header[1] {
 		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), header[1])
 	}
-	// No batch can confirm an epoch that ends where it begins, and a wrong one would hide that a follower has diverged.
+	// Assign drops each epoch that starts at the same offset as the next one. Such an epoch has no batch that could confirm it,
+	// and a wrong entry would hide that a follower has diverged.
 	var assigned Cache
 	for _, e := range c.entries {
 		assigned.Assign(e.Epoch, e.StartOffset)

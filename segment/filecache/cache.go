@@ -159,7 +159,7 @@ func (c *Cache) advanceHand(except *Slot) {
 	}
 	victim := c.ring[c.hand]
 	f := victim.file.Load()
-	if victim == except || f != nil && (f.used.Swap(false) || f.refs.Load() > 1) {
+	if victim == except || takeUsed(f) {
 		c.hand++
 		return
 	}
@@ -170,4 +170,12 @@ func (c *Cache) advanceHand(except *Slot) {
 	last := len(c.ring) - 1
 	c.ring[c.hand], c.ring[last] = c.ring[last], nil
 	c.ring = c.ring[:last]
+}
+
+// takeUsed clears the reference bit of f, which may be nil. It reports whether the bit was set or f is being read.
+func takeUsed(f *File) bool {
+	if f == nil {
+		return false
+	}
+	return f.used.Swap(false) || f.Shared()
 }

@@ -103,7 +103,7 @@ func (f *File) NoteRead(off int64, n int) { f.verified.forgetEvicted(f.Fd, off, 
 // Unreadable.
 func (f *File) Load(off int64, n int) error { return f.load(f.cache.reads, off, n) }
 
-// LoadForReplica is Load for a copy of the log, which does not wait behind consumers.
+// LoadForReplica is Load for a reader that copies the log, such as a follower. It does not wait behind consumers.
 func (f *File) LoadForReplica(off int64, n int) error { return f.load(f.cache.replicaReads, off, n) }
 
 func (f *File) load(queue *iosched.Queue, off int64, n int) error {
@@ -135,8 +135,8 @@ func (f *File) Prefetch(off int64) {
 	}()
 }
 
-// ReadAtLeast reads up to len(b) bytes at pos, and at least least unless the file ends. If block is false and that many
-// bytes are not in the page cache, it returns ErrNotCached.
+// ReadAtLeast reads between least and len(b) bytes at pos, or fewer if the file ends. If block is false and fewer than least
+// bytes can be read from the page cache, it returns ErrNotCached.
 func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, error) {
 	n, err := 0, ErrNotCached
 	if pagecache.Resident(f.Fd, pos, pos+int64(len(b))) {

@@ -81,7 +81,11 @@ func (v *verifiedRanges) forgetEvicted(fd int, off, end int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.ranges = slices.DeleteFunc(v.ranges, func(r verifiedRange) bool {
+		if time.Since(r.since) > verifiedTimeout {
+			return true
+		}
 		from, to := max(r.from, off-loadedBefore), min(r.to.Pos, end+loadedAfter)
-		return time.Since(r.since) > verifiedTimeout || from < to && !pagecache.KnownResident(fd, from, to)
+		overlapsRead := from < to
+		return overlapsRead && !pagecache.KnownResident(fd, from, to)
 	})
 }

@@ -4,8 +4,8 @@
 // system's own journal, and a flush. If background work keeps the disk's queue full, each of them waits behind that queue. The kernel's I/O
 // priorities do not help, because the usual schedulers of fast disks ignore them.
 //
-// So background work is cut into pieces of one or two megabytes, and each piece waits in a queue of the Scheduler first. Commits never ask. The writers only
-// tell the Scheduler when commits start and end.
+// So background work is cut into pieces of one or two megabytes, and each piece waits in a queue of the Scheduler first. Commits
+// never wait in a queue. The writers only tell the Scheduler when commits start and end.
 //
 // # The rule
 //

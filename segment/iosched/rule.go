@@ -3,7 +3,8 @@ package iosched
 import "time"
 
 const (
-	// minPause is the shortest pause that is worth a timer. Quick pieces, such as removals of small files, run until they owe that much.
+	// minPause is the shortest pause that is worth a timer. Quick pieces, such as removals of small files, follow each other
+	// at once, until their pauses add up to minPause.
 	minPause = time.Millisecond
 	// maxPause is enough for a few commits on a fast disk. A piece that took longer has mostly waited behind commits already.
 	maxPause = 2 * time.Millisecond
@@ -48,5 +49,6 @@ func (s *queueState) end(number uint64, now time.Time) {
 		return
 	}
 	s.pause = min(s.pause+now.Sub(s.newestBegun), maxPause)
-	s.newestBegun, s.lastEnd = time.Time{}, now
+	s.newestBegun = time.Time{}
+	s.lastEnd = now
 }

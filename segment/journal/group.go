@@ -156,7 +156,8 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	if concurrent {
 		entries |= concurrentFlag
 	}
-	h, end := g.mem[:groupHeader], g.n+trailerBytes
+	h := g.mem[:groupHeader]
+	end := g.n + trailerBytes
 	copy(h, magic)
 	binary.LittleEndian.PutUint32(h[12:], uint32(end))
 	binary.LittleEndian.PutUint64(h[16:], u.generation)
@@ -182,8 +183,10 @@ func (g *Group) zeroFill(n int64) []byte {
 
 // Reset empties the group.
 func (g *Group) Reset() {
-	g.n, g.entries, g.missing = groupHeader, 0, 0
-	g.copied, g.sums = groupHeader, checksums{}
+	g.n, g.copied = groupHeader, groupHeader
+	g.entries = 0
+	g.missing = 0
+	g.sums = checksums{}
 	g.forgetPieces()
 }
 
@@ -195,7 +198,8 @@ type incarnation struct{ generation, salt uint64 }
 
 // resembles reports whether u and v are equal, allowing for corruption.
 func (u incarnation) resembles(v incarnation) bool {
-	return u.salt == v.salt || u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
+	fewSaltBitsFlipped := u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
+	return u.salt == v.salt || fewSaltBitsFlipped
 }
 
 // parsedGroup is a group that was read from a file.
@@ -246,7 +250,8 @@ func parseGroup(b []byte) (t parsedGroup, ok bool) {
 	}
 	t.sequence = sequenceIn(b)
 	entries := binary.LittleEndian.Uint32(b[32:])
-	t.entries, t.concurrent = int(entries&^concurrentFlag), entries&concurrentFlag != 0
+	t.entries = int(entries &^ concurrentFlag)
+	t.concurrent = entries&concurrentFlag != 0
 	t.size = padded(int(n))
 	t.body = b[groupHeader:n]
 	return t, true

@@ -28,18 +28,26 @@ func (j *Journal) NeedsFile() bool {
 }
 
 func (j *Journal) needsFile() bool {
-	if j.files == j.maxFiles || j.current != nil && j.current.used < j.current.size/2 {
+	belowHalfFull := j.current != nil && j.current.used < j.current.size/2
+	if j.files == j.maxFiles || belowHalfFull {
 		return false
 	}
-	busy := j.current != nil && j.current.size == j.maxFileBytes
-	return len(j.spare) == 0 || busy && len(j.spare) == 1
+	wantedSpares := 1
+	if j.current != nil && j.current.size == j.maxFileBytes {
+		wantedSpares = 2
+	}
+	return len(j.spare) < wantedSpares
 }
 
 // nextBytes returns the size of the next file. j.mu must be held.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest()
-	if j.files == 1 && float64(j.placed)/float64(size/2) <= float64(time.Since(j.currentSince))/float64(targetFillTime) {
-		return size
+	if j.files == 1 {
+		shareOfHalfFile := float64(j.placed) / float64(size/2)
+		shareOfFillTime := float64(time.Since(j.currentSince)) / float64(targetFillTime)
+		if shareOfHalfFile <= shareOfFillTime { // at this load, half a file lasts for targetFillTime
+			return size
+		}
 	}
 	return min(max(size*growth, firstBytes), j.maxFileBytes)
 }

@@ -140,8 +140,9 @@ func (j *Journal) Place(t *Group) Place {
 			panic(fmt.Sprintf("journal: no room for a group of %d bytes", n))
 		}
 		j.retire()
-		j.current, j.currentSince, j.placed = j.spare[last], time.Now(), 0
-		j.spare = j.spare[:last]
+		j.current, j.spare = j.spare[last], j.spare[:last]
+		j.currentSince = time.Now()
+		j.placed = 0
 		j.generation++
 		j.current.incarnation = incarnation{j.generation, rand.Uint64()}
 		j.first = j.sequence + 1
@@ -149,7 +150,8 @@ func (j *Journal) Place(t *Group) Place {
 	f := j.current
 	j.sequence++
 	concurrent := j.done != j.sequence-1
-	p := Place{f.fd, f.used, t.seal(f.incarnation, j.sequence, concurrent), f.generation, j.sequence}
+	sealed := t.seal(f.incarnation, j.sequence, concurrent)
+	p := Place{Fd: f.fd, Offset: f.used, Bytes: sealed, Generation: f.generation, sequence: j.sequence}
 	f.used += n
 	if f.used > f.written {
 		f.written = f.used
@@ -179,7 +181,8 @@ func (j *Journal) Done(p Place) {
 	case p.sequence != j.done+1:
 		j.doneOutOfOrder = true
 	case j.doneOutOfOrder:
-		j.done, j.doneOutOfOrder = j.done+2, false
+		j.done += 2
+		j.doneOutOfOrder = false
 	default:
 		j.done++
 	}
@@ -252,7 +255,9 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 	for j.claimed && !j.aborted {
 		j.changed.Wait()
 	}
-	if f := j.current; f != nil && (force || f.used >= f.size-f.size/4) {
+	f := j.current
+	threeQuartersFull := f != nil && f.used >= f.size-f.size/4
+	if force || threeQuartersFull {
 		j.retire()
 	}
 	if n := len(j.full); n > 0 {
@@ -279,7 +284,8 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		j.mu.Lock()
 		j.full = j.full[1:]
-		f.used, f.incarnation = 0, incarnation{}
+		f.used = 0
+		f.incarnation = incarnation{}
 		if f.size < j.largest() {
 			j.files--
 			j.mu.Unlock()

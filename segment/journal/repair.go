@@ -23,7 +23,8 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 		return parsedGroup{}, false
 	}
 	group := append(header, b[groupHeader:n]...)
-	body, sum := group[groupHeader:], binary.LittleEndian.Uint32(header[36:])
+	body := group[groupHeader:]
+	sum := binary.LittleEndian.Uint32(header[36:])
 	confirmed := func() bool {
 		end := len(body) - trailerBytes
 		return crc32.ChecksumIEEE(body[:end]) == binary.LittleEndian.Uint32(body[end:])
@@ -70,9 +71,14 @@ func differentBytes(b, want []byte) (n int) {
 	return n
 }
 
-// cannotBeTorn reports whether b begins with an invalid group of the incarnation whose write was complete. The sector with
-// the salt is new, so neither an invalid header nor an invalid group within that sector is left from before.
+// cannotBeTorn reports whether the invalid group at the start of b is corrupt, and cannot be the result of a torn write.
+// A header with the salt of the given incarnation proves that the group's first sector was written, and a sector is written
+// whole. So an error within that sector is corruption: the header is invalid, or the group is no longer than the sector.
 func cannotBeTorn(b []byte, of incarnation) bool {
 	u, _ := incarnationOf(b)
-	return len(b) >= groupHeader && of.resembles(u) && (!validHeader(b) || sizeIn(b) <= sectorBytes)
+	firstSectorWritten := len(b) >= groupHeader && of.resembles(u)
+	if !firstSectorWritten {
+		return false
+	}
+	return !validHeader(b) || sizeIn(b) <= sectorBytes
 }

@@ -22,7 +22,11 @@ func checkEntry(b []byte) uint16 {
 func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) (whole uint64, rest []byte) {
 	for len(b) >= groupHeader {
 		u, _ := incarnationOf(b)
-		if !of.resembles(u) || torn != 0 && (!validHeader(b) || sequenceIn(b) == torn) {
+		if !of.resembles(u) {
+			break
+		}
+		mayBeTheTornGroup := !validHeader(b) || sequenceIn(b) == torn
+		if torn != 0 && mayBeTheTornGroup {
 			break
 		}
 		size, all := s.salvageGroup(b)
@@ -34,8 +38,8 @@ func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) (whole uint64, 
 	return whole, b
 }
 
-// salvageLast counts and salvages the invalid group at the start of b, which no later group proves to have been written,
-// unless it may be torn.
+// salvageLast handles an invalid group at the start of b whose write may have been in flight at the crash. If a torn write can
+// explain the group, it is ignored. Otherwise it counts as missing, and its entries are salvaged.
 func (s *Scanned) salvageLast(b []byte, of incarnation) {
 	if cannotBeTorn(b, of) {
 		_, all := s.salvageGroup(b)
@@ -47,11 +51,13 @@ func (s *Scanned) salvageLast(b []byte, of incarnation) {
 // salvageGroup adds the entries with valid headers of one group. It returns the group's size in the file, and whether those
 // are all of its entries.
 func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
-	valid, end := validHeader(b), int64(len(b))
+	valid := validHeader(b)
+	end := int64(len(b))
 	if valid {
 		end = max(min(sizeIn(b), end), groupHeader)
 	}
-	at, entries := int64(groupHeader), uint32(0)
+	at := int64(groupHeader)
+	var entries uint32
 	for {
 		e, size, ok := parseEntry(b[at:end])
 		if !ok || binary.LittleEndian.Uint16(b[at+6:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
@@ -59,9 +65,11 @@ func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
 		}
 		e.Suspect = true
 		s.Entries = append(s.Entries, e)
-		at, entries = at+size, entries+1
+		at += size
+		entries++
 	}
-	// Either field of a corrupt header confirms the entries, since a corrupt one would hardly agree with them.
+	// All entries were found if they match the header's length or its count of entries. That holds even in a corrupt header,
+	// because a corrupt field would hardly match by chance.
 	if at+trailerBytes == sizeIn(b) {
 		return padded(int(sizeIn(b))), true
 	}

@@ -83,7 +83,8 @@ func Read(paths ...string) (s Scanned, err error) {
 		wg.Go(func() { read[i], errs[i] = readGroups(path) })
 	}
 	wg.Wait()
-	var files, only []scannedFile // only has the files whose only group is corrupt
+	var files []scannedFile        // those with a valid group
+	var corruptFiles []scannedFile // those whose only group is corrupt
 	for _, f := range read {
 		if f.content != nil {
 			s.files = append(s.files, f.content)
@@ -94,7 +95,7 @@ func Read(paths ...string) (s Scanned, err error) {
 			s.Missing++ // at least one; the file's latest incarnation is unknown
 			s.Unattributed = true
 		} else if u, _ := incarnationOf(f.content); cannotBeTorn(f.content, u) {
-			only = append(only, f)
+			corruptFiles = append(corruptFiles, f)
 		}
 		if f.truncated {
 			s.Missing++ // at least
@@ -108,7 +109,7 @@ func Read(paths ...string) (s Scanned, err error) {
 	if err = s.join(files); err != nil {
 		return s, err
 	}
-	for _, f := range only {
+	for _, f := range corruptFiles {
 		u, _ := incarnationOf(f.content)
 		if n := len(files); n == 0 || u.generation > files[n-1].groups[0].generation {
 			s.salvageLast(f.content, u)
@@ -123,20 +124,20 @@ func Read(paths ...string) (s Scanned, err error) {
 // join collects the entries of files, which are sorted by generation, and counts the missing groups.
 func (s *Scanned) join(files []scannedFile) (err error) {
 	last := uint64(0)
-	var unwritten *parsedGroup // a group whose predecessor may never have been written
+	var afterGap *parsedGroup // a group whose predecessor is absent, and may never have been written
 	for i := range files {
 		for k := range files[i].groups {
 			t := &files[i].groups[k]
-			if unwritten != nil { // a later group was placed, so the predecessor was written
+			if afterGap != nil { // a later group was placed, so the predecessor was written
 				s.Missing++
-				salvaged, _ := s.salvage(unwritten.before, unwritten.incarnation, 0)
+				salvaged, _ := s.salvage(afterGap.before, afterGap.incarnation, 0)
 				s.Unattributed = s.Unattributed || salvaged == 0
-				unwritten = nil
+				afterGap = nil
 			}
 			missing := uint64(0)
 			switch {
 			case last != 0 && t.sequence == last+2 && t.concurrent:
-				unwritten = t
+				afterGap = t
 			case last != 0:
 				missing = max(t.sequence, last+1) - last - 1
 			case len(t.before) > 0:
@@ -153,7 +154,9 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 					torn = t.sequence - 1
 				}
 				more, rest := s.salvage(t.before, t.incarnation, torn)
-				s.Unattributed = s.Unattributed || salvaged+more < missing || last == 0 && len(rest) > 0
+				// Before the first valid group, the number of missing groups is unknown, so any bytes left may be one.
+				mayMissMore := last == 0 && len(rest) > 0
+				s.Unattributed = s.Unattributed || salvaged+more < missing || mayMissMore
 			}
 			if t.repaired {
 				s.Repaired++
@@ -165,8 +168,8 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			}
 		}
 	}
-	if unwritten != nil {
-		s.salvageLast(unwritten.before, unwritten.incarnation)
+	if afterGap != nil {
+		s.salvageLast(afterGap.before, afterGap.incarnation)
 	}
 	if n := len(files); n > 0 {
 		s.salvageLast(files[n-1].rest, files[n-1].groups[0].incarnation)
@@ -242,9 +245,9 @@ func readUsed(path string) ([]byte, error) {
 	return content, nil
 }
 
-// isOfAnotherVersion reports whether a file begins with a group of an unknown format version. If a valid header of our
-// version follows, the first one is merely corrupt. So is a valid group whose version is one bit from ours, which a later
-// format must take into account.
+// isOfAnotherVersion reports whether a file begins with a group of an unknown format version. The version counts as merely
+// corrupt if a valid header of our version follows, or if the group is otherwise valid and its version differs from ours in
+// one bit. A later format must therefore choose a version that differs in more bits.
 func isOfAnotherVersion(b []byte) bool {
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
@@ -266,18 +269,20 @@ func isOfAnotherVersion(b []byte) bool {
 func (f *scannedFile) parse() {
 	b := f.content
 	u, _ := incarnationOf(b)
-	sure := validHeader(b)
+	confirmed := validHeader(b) // u comes from a valid header
 	f.rest = b
 	for last := uint64(0); len(b) > 0; {
 		t, ok := parseGroup(b)
-		if found, _ := incarnationOf(b); !ok && (found.salt == u.salt || found.generation == u.generation) {
+		found, _ := incarnationOf(b)
+		mayBeOfIncarnation := found.salt == u.salt || found.generation == u.generation
+		if !ok && mayBeOfIncarnation {
 			if repaired, valid := repairGroup(b); valid {
 				t, ok = repaired, true
 				t.repaired = true
 			}
 		}
-		if ok && !sure && u.resembles(t.incarnation) {
-			u, sure = t.incarnation, true
+		if ok && !confirmed && u.resembles(t.incarnation) {
+			u, confirmed = t.incarnation, true
 		}
 		if !ok && validHeader(b) && t.incarnation == u && sizeIn(b) > int64(len(b)) {
 			f.truncated = true
@@ -301,7 +306,8 @@ func (f *scannedFile) parse() {
 // would take a gap between the remaining files for corruption.
 func Discard(disk vfs.FS, dir string) error {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	isEmpty := err == nil && len(entries) == 0
+	if isEmpty || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {

@@ -124,7 +124,8 @@ func decode(b []byte) (logs []*Entry, err error) {
 		if !ok {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
-		logs, b = append(logs, s), b[4+size:]
+		logs = append(logs, s)
+		b = b[4+size:]
 	}
 	if len(logs) != int(n) {
 		return nil, fmt.Errorf("%w: found %d entries, expected %d", ErrCorrupt, len(logs), n)
@@ -138,8 +139,12 @@ func decodeEntry(b []byte) (*Entry, bool) {
 	s.Topic = string(r.Span(int(r.Varlong())))
 	s.Partition = int32(r.Varlong())
 	s.TopicID = r.Uuid()
-	s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset = r.Varlong(), r.Varlong(), r.Varlong()
-	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = r.Varlong(), r.Varlong(), r.Varlong()
+	s.DirMtimeNs = r.Varlong()
+	s.MetadataMtimeNs = r.Varlong()
+	s.NextOffset = r.Varlong()
+	s.FirstTimestamp = r.Varlong()
+	s.MaxTimestamp = r.Varlong()
+	s.MaxTimestampAt = r.Varlong()
 	r.Varlong() // unused, and written as -1
 	for range r.VarintArrayLen() {
 		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
@@ -147,13 +152,15 @@ func decodeEntry(b []byte) (*Entry, bool) {
 	for range r.VarintArrayLen() {
 		s.Segments = append(s.Segments, Segment{r.Varlong(), r.Varlong()})
 	}
-	s.Producers, s.PlainFrom = r.Span(int(r.Varlong())), s.NextOffset
+	s.Producers = r.Span(int(r.Varlong()))
+	s.PlainFrom = s.NextOffset // version 2 lacks the field
 	if len(r.Src) > 0 {
 		s.PlainFrom = r.Varlong()
 	}
 	ok := r.Ok() && len(r.Src) == 0 && len(s.Segments) > 0
 	for i, seg := range s.Segments {
-		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && (i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset)
+		ascends := i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset
+		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && ascends
 	}
 	return s, ok && s.NextOffset >= s.Segments[len(s.Segments)-1].BaseOffset
 }

@@ -39,7 +39,7 @@ func Load(queue *iosched.Queue, f File, off int64, n int, stable int64) (err err
 func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64, err error) {
 	block := off &^ (blockSize - 1)
 	next = min(block+blockSize, end)
-	if queue.ExpectsCommits() && (next-off <= smallRead || Resident(fd, off, next)) {
+	if queue.ExpectsCommits() && isCheap(fd, off, next) {
 		return next, loadPages(fd, off, next)
 	}
 	queue.Do(func() {
@@ -49,6 +49,9 @@ func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64,
 	})
 	return next, err
 }
+
+// isCheap reports whether loading bytes [off, end) would hardly delay a commit, because they are few or cached already.
+func isCheap(fd int, off, end int64) bool { return end-off <= smallRead || Resident(fd, off, end) }
 
 // loadBlock loads the block at off as one huge page if the kernel can, and reports whether the block was loaded.
 func loadBlock(fd int, off int64) bool { return HugePages() && populateHuge(fd, off) }

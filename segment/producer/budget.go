@@ -21,9 +21,9 @@ const (
 	minIdleMs = 5 * 60_000
 )
 
-// Multiples of a Budget's size.
+// Stricter rules apply when all logs together have these multiples of the Budget's size.
 const (
-	// At refuseFactor, a leader refuses new producers in every log that has minShare.
+	// At refuseFactor, a leader refuses new producers in every log that has minShare producers, unless one of those is idle.
 	refuseFactor = 1.5
 	// At evictFactor, a log that is over its share evicts active producers too.
 	evictFactor = 2
@@ -31,12 +31,14 @@ const (
 	hardFactor = 3
 )
 
-// Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. A log
-// does not know users, so the shares are those of logs: while the Budget is used up, a log with more than an equal
-// share evicts its idle producers, and refuses new ones if none is idle. Shares shrink as logs are added, so logs that
-// were filled earlier take the total beyond the Budget. That ends at the factors below. Any goroutine may use a Budget.
+// Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. It is
+// divided equally between the logs that have producers, and not between users, whom a log does not know. While the Budget is
+// used up, a log that has reached its share evicts its idle producers, and refuses new ones if none is idle.
+//
+// Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
+// refuseFactor, evictFactor and hardFactor limit that excess. Any goroutine may use a Budget.
 type Budget struct {
-	size      int64
+	size      int64 // in producers
 	producers atomic.Int64
 	logs      atomic.Int64 // that have producers
 	expected  atomic.Int64 // entries of State.expected
@@ -72,7 +74,11 @@ func (s *State) countExpected(n int) {
 // expectedFull reports whether State.expected has no room for another entry.
 func (s *State) expectedFull() bool {
 	n := len(s.expected)
-	return n >= maxExpected || n >= minExpected && s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
+	nodeHasMany := s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
+	if nodeHasMany {
+		return n >= minExpected
+	}
+	return n >= maxExpected
 }
 
 // count tells the Budget that the log has n producers.
@@ -87,7 +93,11 @@ func (s *State) count(n int) {
 // overShare reports whether the log has its share or more, and all logs together have the Budget's size times factor.
 func (s *State) overShare(factor int64) bool {
 	b := s.budget
-	return b != nil && b.producers.Load() >= factor*b.size && int64(len(s.producers)) >= max(b.size/max(b.logs.Load(), 1), minShare)
+	if b == nil || b.producers.Load() < factor*b.size {
+		return false
+	}
+	share := max(b.size/max(b.logs.Load(), 1), minShare)
+	return int64(len(s.producers)) >= share
 }
 
 // overMinShare is overShare with minShare in place of the log's share.
@@ -108,7 +118,8 @@ func (s *State) oldestIdle(nowMs int64) *producer {
 	return nil
 }
 
-// CheckBudget refuses the batch of an unknown producer for which Update could make no room. It reads the clock only then.
+// CheckBudget refuses the batch of an unknown producer for which Update could make no room. It calls nowMs only if the
+// log is full and the producer is unknown.
 func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
 	if b.ProducerID() < 0 || b.IsControl() || !s.full() || s.producers[b.ProducerID()] != nil || s.oldestIdle(nowMs()) != nil {
 		return nil
@@ -129,10 +140,14 @@ func (s *State) evictIdle(nowMs int64) bool {
 	return p != nil
 }
 
-// makeRoom evicts a producer before one is added, if a limit calls for that. A follower or a replay can refuse nothing,
-// and to a replay no producer looks idle. From evictFactor on they therefore evict the oldest producer in any case.
+// makeRoom evicts a producer before one is added, if a limit calls for that. It prefers an idle producer. But a follower
+// and the replay of a log cannot refuse a batch, and during a replay no producer looks idle. From evictFactor on, makeRoom
+// therefore evicts the oldest producer even if it is active.
 func (s *State) makeRoom(nowMs int64) {
-	if !s.evictIdle(nowMs) && (len(s.producers) >= maxProducers || s.overShare(evictFactor) || s.overMinShare(hardFactor)) {
+	if s.evictIdle(nowMs) {
+		return
+	}
+	if len(s.producers) >= maxProducers || s.overShare(evictFactor) || s.overMinShare(hardFactor) {
 		s.forgetOldest()
 	}
 }

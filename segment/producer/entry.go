@@ -87,6 +87,7 @@ func (p *producer) add(e Entry) {
 
 func (p *producer) setEpoch(epoch int16) {
 	if p.epoch != epoch {
-		p.epoch, p.n = epoch, 0
+		p.epoch = epoch
+		p.n = 0 // sequences start again in each epoch
 	}
 }

@@ -43,7 +43,8 @@ func (s *State) SnapshotBytes() int {
 // AppendSnapshot appends a snapshot of the state to dst. The package comment describes the format.
 func (s *State) AppendSnapshot(dst []byte) []byte {
 	be := binary.BigEndian
-	start, olderBatches := len(dst), 0
+	start := len(dst)
+	olderBatches := 0
 	dst = slices.Grow(dst, s.SnapshotBytes())
 	dst = be.AppendUint16(dst, snapshotVersion)
 	dst = be.AppendUint32(dst, 0) // CRC
@@ -206,7 +207,8 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 		p.lastAppendMs = int64(be.Uint64(b))
 		older := int(b[8])
 		b = b[sectionProducer:]
-		if older >= Window || older > 0 && p.n == 0 || len(b) < older*sectionBatch {
+		lacksNewestBatch := older > 0 && p.n == 0
+		if older >= Window || lacksNewestBatch || len(b) < older*sectionBatch {
 			return nil, fmt.Errorf("%w: producer %d: %d older batches in %d bytes", ErrCorrupt, p.id, older, len(b))
 		}
 		newest := p.batches[0]
@@ -228,7 +230,10 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 // replace makes list the state, ordered by the time of the last append.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
-	s.producers, s.byAge.First, s.byAge.Last, s.open, s.ended, s.guards = byID, nil, nil, nil, nil, nil
+	s.producers = byID
+	s.byAge.First, s.byAge.Last = nil, nil
+	s.open, s.ended = nil, nil
+	s.guards = nil
 	s.count(len(s.producers))
 	for _, p := range list {
 		s.byAge.Push(p)

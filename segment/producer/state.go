@@ -42,7 +42,7 @@ type State struct {
 	guards map[int64]*Guard
 	// expected holds the first sequence that is required from unknown producers. See Expect.
 	expected map[int64]expected
-	// budget may be nil. It counts this log with counted producers and countedExpected entries of expected.
+	// budget may be nil. counted and countedExpected are the sizes of producers and expected that it was last told.
 	budget                   *Budget
 	counted, countedExpected int
 }
@@ -137,8 +137,8 @@ func (s *State) Expect(b batch.Batch, nowMs int64) {
 	}
 }
 
-// ExpectAfterReset is Expect for a log that accepts no producer before its next batch.ResetMarker. A known producer with the
-// ID of b is then another one.
+// ExpectAfterReset is Expect for the log of a mirrored topic, which accepts no producer before its next batch.ResetMarker. It
+// records b even if the producer ID is known, because the known producer is one of the source cluster.
 func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
 	if id < 0 || b.IsControl() {
@@ -163,7 +163,8 @@ func (p *producer) checkSequence(epoch int16, seq int32) error {
 		return nil
 	}
 	last := p.lastSequence()
-	if seq == last+1 || last == math.MaxInt32 && seq == 0 {
+	wrapsAround := last == math.MaxInt32 && seq == 0
+	if seq == last+1 || wrapsAround {
 		return nil
 	}
 	return fmt.Errorf("%w: producer %d: sequence %d follows %d", ErrOutOfOrderSequence, p.id, seq, last)
@@ -296,7 +297,11 @@ func (s *State) Expire(nowMs int64) {
 		}
 		p = next
 	}
-	for s.evictIdle(nowMs) || s.overShare(evictFactor) && s.forgetOldest() {
+	for evicted := true; evicted; {
+		evicted = s.evictIdle(nowMs)
+		if !evicted && s.overShare(evictFactor) {
+			evicted = s.forgetOldest()
+		}
 	}
 }
 
@@ -321,7 +326,8 @@ func (s *State) Below(offset int64) *State {
 	below := New(s.expirationMs)
 	for p := s.byAge.First; p != nil; p = p.Next {
 		q := *p
-		for q.txnFirstOffset = -1; q.n > 0 && q.batches[q.n-1].LastOffset >= offset; {
+		q.txnFirstOffset = -1
+		for q.n > 0 && q.batches[q.n-1].LastOffset >= offset {
 			q.n--
 		}
 		if q.n > 0 || p.n == 0 {

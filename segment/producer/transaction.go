@@ -74,12 +74,13 @@ func (s *State) IdleTxnSinceMs() (int64, bool) {
 	return since, len(s.open) > 0
 }
 
-// abortsUnknown is State.abortsEnd from the reading of a snapshot that lacks it until the next batch.
+// abortsUnknown is the value of State.abortsEnd after a snapshot without that field was read. Update replaces it with the
+// offset of the next batch.
 const abortsUnknown = math.MaxInt64
 
-// AbortsEnd returns an offset above the markers of all aborted transactions, or 0 if there are none. It is the lowest such
-// offset, unless the state comes from a snapshot that lacks it, as those of Kafka do. Such a snapshot is taken to follow
-// aborted transactions if any of its producers uses transactions.
+// AbortsEnd returns the offset after the marker of the last aborted transaction, or 0 if there is none. Kafka's snapshots lack
+// that offset. If any producer in such a snapshot uses transactions, the result is only an upper bound, as if a transaction had
+// been aborted just before the snapshot.
 func (s *State) AbortsEnd() int64 { return s.abortsEnd }
 
 // UsesTxns reports whether any producer has an open transaction or has ended one.

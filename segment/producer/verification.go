@@ -37,9 +37,9 @@ type TxnRules struct {
 	FromCoordinator bool
 	// BeyondBudget admits a new producer although the log is over its share of the Budget. It applies to any batch.
 	BeyondBudget bool
-	// FromBroker is set for a batch that a broker has made and sent to the leader, such as dead letters.
+	// FromBroker is set for a batch that a broker has made and sent to the leader, such as the dead letters of a queue.
 	FromBroker bool
-	// FollowersFull refuses a producer's batch, as if the log's own disk were as full as those of its followers.
+	// FollowersFull is set if the followers' disks are full. The log then refuses a producer's batch as if its own disk were full.
 	FollowersFull bool
 }
 
@@ -97,7 +97,11 @@ func (p *producer) inTxn(epoch int16) bool {
 // Revoke revokes the guard of a transaction that an appended marker may have ended. A marker that bumps the epoch ends
 // only transactions of earlier epochs. It usually arrives while the producer's next transaction is being verified.
 func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
-	if g := s.guards[marker.ProducerID()]; g != nil && (!bumpsEpoch || g.epoch < marker.ProducerEpoch()) {
+	g := s.guards[marker.ProducerID()]
+	if g == nil {
+		return
+	}
+	if !bumpsEpoch || g.epoch < marker.ProducerEpoch() {
 		delete(s.guards, marker.ProducerID())
 	}
 }

@@ -18,8 +18,9 @@ func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, check bool) (bat
 	}
 	b := batch.Batch(h)
 	size := int64(b.Length()) + batch.LogOverhead
-	if b.Magic() != 2 || size < batch.HeaderSize || pos+size > s.size || b.LastOffsetDelta() < 0 ||
-		b.BaseOffset() < minOffset || b.LeaderEpoch() < minEpoch {
+	isPlausible := b.Magic() == 2 && size >= batch.HeaderSize && pos+size <= s.size && b.LastOffsetDelta() >= 0
+	isInOrder := b.BaseOffset() >= minOffset && b.LeaderEpoch() >= minEpoch
+	if !isPlausible || !isInOrder {
 		return nil, nil
 	}
 	if !check {
@@ -88,7 +89,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 		// Checking a candidate overwrites the window, so collect all plausible headers first.
 		var candidates []int64
 		for i := 0; i+batch.HeaderSize <= len(chunk); i++ {
-			if chunk[i+16] != 2 {
+			if chunk[i+16] != 2 { // the magic byte
 				continue
 			}
 			b := batch.Batch(chunk[i:])

@@ -25,7 +25,8 @@ func (s *Scanner) OldMessageAt(pos int64) (magic byte, found bool, err error) {
 		return 0, false, err
 	}
 	magic = h[oldMagicPos]
-	size, want := int64(batch.Batch(h).Length())+batch.LogOverhead, binary.BigEndian.Uint32(h[oldCRCPos:])
+	size := int64(batch.Batch(h).Length()) + batch.LogOverhead
+	want := binary.BigEndian.Uint32(h[oldCRCPos:])
 	if magic > 1 || size < minOldBytes || pos+size > s.size {
 		return 0, false, nil
 	}

@@ -40,7 +40,8 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 		return Torn, 0, nil
 	}
 	length := uint32(header.Length())
-	for bit := range 33 { // the last round tries the length as it is
+	// Try the length with each of its 32 bits flipped, and then as it is.
+	for bit := range 33 {
 		size := int64(length^1<<bit) + batch.LogOverhead
 		if size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
 			continue
@@ -62,11 +63,13 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 	return cause, next, nil
 }
 
-// firstSectorMayBeOld reports whether the part of a header that shares its sector with the previous batch is missing.
+// firstSectorMayBeOld reports whether a torn write may have missed the sector in which the header at pos begins. The part of
+// the header in that sector is then all zeros, although it should not be.
 func firstSectorMayBeOld(header batch.Batch, pos, baseOffset int64) bool {
 	part := header[:min(sectorBytes-pos%sectorBytes, batch.HeaderSize)]
 	expected := binary.BigEndian.AppendUint64(nil, uint64(baseOffset))
-	return AllZero(part) && (len(part) > len(expected) || !AllZero(expected[:len(part)]))
+	shouldBeZero := len(part) <= len(expected) && AllZero(expected[:len(part)]) // the high bytes of the base offset
+	return AllZero(part) && !shouldBeZero
 }
 
 // diagnoseContent examines a batch at pos whose CRC is wrong. It may change b.

@@ -52,8 +52,9 @@ func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
 // Run verifies the segment. It returns an error only if the file cannot be read to its end.
 func (v *Verifier) Run() error {
 	v.Scanner.SkipUnreadableBlocks(v.pace)
-	pos, least := int64(0), v.BaseOffset
-	var last struct{ pos, least, base int64 } // of the previous batch
+	pos, least := int64(0), v.BaseOffset // the position of the next batch, and the lowest base offset that it may have
+	// last holds pos and least as they were for the previous batch, and the base offset of that batch.
+	var last struct{ pos, least, base int64 }
 	for pos < v.Size {
 		if i := slices.IndexFunc(v.Known, func(r CorruptRange) bool { return r.From <= pos && pos < r.To }); i >= 0 {
 			pos, least = v.Known[i].To, v.Known[i].ToOffset
@@ -69,14 +70,16 @@ func (v *Verifier) Run() error {
 				return err
 			} else if yes {
 				v.Found = append(v.Found, CorruptRange{From: last.pos, To: pos, FromOffset: last.least, ToOffset: base})
-				last.base, last.least, least = base, base, base
+				least = base
+				last.least, last.base = base, base
 				continue
 			}
 		}
 		if err != nil {
 			return err
 		}
-		last.pos, last.least, last.base = pos, least, least
+		last.pos, last.least = pos, least
+		last.base = least
 		if b != nil {
 			last.base = b.BaseOffset()
 			pos, least = pos+int64(b.Size()), b.NextOffset()
@@ -101,8 +104,11 @@ func (v *Verifier) Run() error {
 // validBatch returns the valid batch at pos, or nil if there is none.
 func (v *Verifier) validBatch(pos, least int64) (batch.Batch, error) {
 	b, err := v.Scanner.BatchAt(pos, least, math.MinInt32, true)
-	if err != nil || b == nil || b.NextOffset() > v.NextOffset || v.Accept != nil && !v.Accept(b) {
+	if err != nil || b == nil || b.NextOffset() > v.NextOffset {
 		return nil, err
+	}
+	if v.Accept != nil && !v.Accept(b) {
+		return nil, nil
 	}
 	return b, nil
 }

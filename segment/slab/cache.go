@@ -98,7 +98,7 @@ func (c *Cache) drop(s *Slab, generation uint32) {
 	if !s.Readable(generation) {
 		return
 	}
-	s.state.Add(1 << 32)
+	s.state.Add(1 << 32) // advances the generation
 	if s.chunk.used--; s.chunk.used == 0 {
 		s.chunk.cached.until = time.Now().Add(emptyTimeout)
 		c.chunks.MoveToFront(s.chunk.cached.element)
@@ -119,8 +119,8 @@ func (c *Cache) expire(p *Pool) {
 	}
 }
 
-// takeFirst removes the first chunk, as long as there is one that is due, until it finds one without a reader. The caller
-// owns the mapping of that chunk.
+// takeFirst removes chunks from the front of the list while they are due. It stops at the first one that has no reader, and
+// hands its mapping to the caller. A removed chunk that has readers is unmapped by the last of them.
 func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +129,7 @@ func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 		ch.cached.element = nil
 		ch.pool().cachedBytes.Add(-ChunkSize)
 		for _, s := range ch.slabs {
-			s.state.Add(1 << 32)
+			s.state.Add(1 << 32) // advances the generation
 		}
 		if ch.cached.readers == 0 {
 			return ch.mapping, true
@@ -138,7 +138,7 @@ func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 	return mapping{}, false
 }
 
-// takeSurplus returns memory for new data, unless the cache may grow instead.
+// takeSurplus returns the memory of a chunk for new data, if the first chunk is empty or the cache is over its limit.
 func (c *Cache) takeSurplus() (_ mapping, ok bool) {
 	return c.takeFirst(func(ch *chunk) bool { return ch.used == 0 || c.bytes() > c.limit })
 }

@@ -50,7 +50,7 @@ type chunk struct {
 	slabs  []*Slab
 	used   int     // number of slabs that are not free
 	parked int     // number of those that are parked
-	cached *cached // set when the chunk moves to the cache, from which only its mapping returns
+	cached *cached // set when the chunk moves to the cache; it never returns to the pool, but its mapping may be reused
 }
 
 func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }
@@ -74,8 +74,12 @@ func (p *Pool) carve(m mapping, k kind) {
 	ch := &chunk{mapping: m, kind: k, slabs: make([]*Slab, ChunkSize/size)}
 	slabs := make([]Slab, len(ch.slabs))
 	for i := range slabs {
-		s, at := &slabs[i], i*size
-		s.mem, s.pool, s.chunk, s.class = m.mem[at:at+size:at+size], p, ch, k.class()
+		s := &slabs[i]
+		at := i * size
+		s.mem = m.mem[at : at+size : at+size]
+		s.pool = p
+		s.chunk = ch
+		s.class = k.class()
 		ch.slabs[i] = s
 		p.free[k].Push(s)
 	}

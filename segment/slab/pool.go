@@ -13,7 +13,7 @@ import (
 // evictScan limits how many parked slabs with readers one Get skips while it looks for a slab to evict.
 const evictScan = 512
 
-// skippedDivisor is the part of the parked memory that may wait for its chunks to move to the cache; see skip.
+// Eviction skips a slab repeatedly only while the skipped slabs are less than 1/skippedDivisor of the parked memory; see skip.
 const skippedDivisor = 4
 
 // Stats is a snapshot of a pool. Sizes are in bytes.
@@ -191,7 +191,9 @@ func (p *Pool) reclaim(k kind) bool {
 		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
 			return true
 		}
-		if s.chunk.kind.cacheable() && (!s.skipped || busy == 0 && p.skipped < p.parked/skippedDivisor) {
+		maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
+		maySkip := !s.skipped || maySkipAgain
+		if s.chunk.kind.cacheable() && maySkip {
 			p.skip(s, now)
 			firstBusy = nil
 			continue
@@ -228,8 +230,9 @@ func (p *Pool) reclaim(k kind) bool {
 	return false
 }
 
-// skip keeps a slab whose chunk cannot move to the cache yet. The chunk's other slabs are usually parked by its next turn.
-// One that an idle log owns may take many turns, so a limited amount of data is skipped repeatedly.
+// skip postpones the eviction of a slab whose chunk cannot move to the cache yet, because a log or a reader holds another
+// slab of that chunk. The chunk can usually move when eviction next reaches the slab. But an idle log may own its slab for
+// much longer, so reclaim skips a limited amount of data repeatedly.
 func (p *Pool) skip(s *Slab, now time.Time) {
 	if !s.skipped {
 		s.skipped = true

@@ -15,8 +15,9 @@
 // size, or more on XFS, with the same shares. It is never released as a whole: a write that finds no block truncates it by about as much
 // as it needs. That lets a node start many times, and delete topics and records, on a disk without a free block.
 //
-// Some logs must write before they can delete: their oldest record is finished only when a copy, such as a dead letter,
-// is stored. A log dir with such logs therefore also keeps headroom, which is free space and not a file:
+// Queues and delayed messages must write before they can delete: the oldest record is finished only when a copy is stored,
+// such as its dead letter, or the released copy of a delayed message. A log dir with such logs therefore also keeps headroom,
+// which is free space and not a file:
 //
 //	Data      leaves all of it, and gets no space for a few seconds after Broker was refused
 //	Replica   leaves half, so that a follower stays in sync until its leader has stopped the producers

@@ -54,7 +54,7 @@ func (m *Manager) refill() {
 }
 
 // draw frees up to n bytes of the emergency reserve, and reports whether it has freed any. It frees none unless the
-// reserve is released and blocks are what the file system lacks.
+// ordinary reserve is released and free blocks are short. It would not help a file system that lacks inodes, for example.
 func (m *Manager) draw(p Priority, n int64) bool {
 	if !p.UsesReserve() || !m.released.Load() || m.leaves(reserveBytes, n) {
 		return false
@@ -80,7 +80,7 @@ func (m *Manager) draw(p Priority, n int64) bool {
 	return true
 }
 
-// drawAll is draw for exactly n bytes.
+// drawAll is like draw, but frees nothing unless priority p may take all n bytes.
 func (m *Manager) drawAll(p Priority, n int64) bool {
 	return m.missing.Load()+n <= m.emergencyScale*(reserveBytes-mustLeave[p]) && m.draw(p, n)
 }

@@ -16,7 +16,7 @@ const (
 	brokerRetryTime = 5 * time.Second
 )
 
-// headroom is the free space that producers leave for the broker's own writes.
+// headroom is the free space that producers leave for the broker's own writes: dead letters and copies of delayed messages.
 type headroom struct {
 	inUse   atomic.Bool // see HeadroomInUse
 	refused wait.Moment // when priority Broker last found no space
@@ -56,7 +56,7 @@ func (m *Manager) checkHeadroom() {
 // endAllocation when the file system has answered.
 func (m *Manager) beginAllocation(p Priority, n int64) bool {
 	h := &m.headroom
-	if p == Data && h.refused.Age() < brokerRetryTime { // space that has become free is for the write that waits
+	if p == Data && h.refused.Age() < brokerRetryTime { // keep freed space for the retry of the refused Broker write
 		return false
 	}
 	allocating := m.shared.allocating.Add(n)

@@ -29,9 +29,9 @@ type Priority uint8
 
 const (
 	Data     Priority = iota // records of ordinary topics
-	Replica                  // such records that a leader has accepted already
-	Broker                   // copies that the broker must append before their originals can be deleted
-	Marker                   // transaction markers in ordinary topics, and small hidden batches of the broker
+	Replica                  // records of ordinary topics that a follower copies from its leader
+	Broker                   // dead letters and copies of delayed messages, which let the originals be deleted
+	Marker                   // transaction markers in ordinary topics, and small hidden marks of delayed messages
 	Internal                 // internal topics, such as __consumer_offsets
 	Metadata                 // the metadata log, without which no topic can be deleted
 )
@@ -126,9 +126,13 @@ func (m *Manager) Restore() {
 	}
 	m.shared.mu.Lock()
 	defer m.shared.mu.Unlock()
+	if !m.released.Load() {
+		return
+	}
 	// One log dir must not restore its reserve from the space that another one has released.
 	others := m.shared.released.Load() - 1
-	if m.released.Load() && (others == 0 || m.leaves(others*reserveBytes, reserveBytes)) && m.create() == nil {
+	leavesOthersTheirSpace := others == 0 || m.leaves(others*reserveBytes, reserveBytes)
+	if leavesOthersTheirSpace && m.create() == nil {
 		m.setReleased(false)
 		m.log.Info("restored the disk space reserve; all logs can grow again", "dir", m.dir)
 	}
@@ -138,12 +142,20 @@ func (m *Manager) Restore() {
 // sees little space too, because the other one may have failed, or may have a quota of its own.
 func (m *Manager) onlyReserveIsFree() bool {
 	released := m.shared.released.Load()
-	return m.released.Load() || released > 0 && !m.leaves(released*reserveBytes, reserveBytes)
+	if m.released.Load() {
+		return true
+	}
+	return released > 0 && !m.leaves(released*reserveBytes, reserveBytes)
 }
 
-// Released is onlyReserveIsFree with the free space that Restore has last seen, so it does not block. Priority Data then gets no space.
+// Released reports whether the only free space is that of a released reserve, so that priority Data gets none. Unlike
+// onlyReserveIsFree it does not block, because it relies on the free space that Restore has last seen.
 func (m *Manager) Released() bool {
-	return m.released.Load() || m.shared.released.Load() > 0 && !m.seesRoom.Load()
+	if m.released.Load() {
+		return true
+	}
+	anotherDirReleased := m.shared.released.Load() > 0
+	return anotherDirReleased && !m.seesRoom.Load()
 }
 
 // Pause sets whether Allocate refuses all priorities below Metadata.
@@ -183,7 +195,8 @@ func (m *Manager) Low() bool {
 	return m.released.Load() || !ok || free < reserveBytes
 }
 
-// Ample reports whether space is not Low, even without the headroom, no allocations are paused, and there are free inodes.
+// Ample reports whether there is room for new logs: space is not Low even if the headroom counts as used, allocations are not
+// paused, and there are free inodes.
 func (m *Manager) Ample() bool {
 	var st unix.Statfs_t
 	if m.Low() || !m.HasRoom(0) || m.paused.Load() || m.fs.Statfs(m.dir, &st) != nil {

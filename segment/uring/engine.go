@@ -52,7 +52,15 @@ type Engine interface {
 }
 
 // UsesRing reports whether New returns the io_uring engine for kind. That engine needs no thread per operation.
-func UsesRing(kind string) bool { return kind == "ring" || kind != "pwritev2" && Probe() == nil }
+func UsesRing(kind string) bool {
+	switch kind {
+	case "ring":
+		return true
+	case "pwritev2":
+		return false
+	}
+	return Probe() == nil
+}
 
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
 // io_uring and falls back to pwritev2. The engine is not started.

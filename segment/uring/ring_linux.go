@@ -35,7 +35,7 @@ type ring struct {
 	r        *giouring.Ring
 	inFlight []*Op
 	free     []int32
-	locked   bool           // to its thread
+	locked   bool           // the goroutine is locked to its thread
 	poll     [2]unix.PollFd // the eventfd and the ring
 }
 

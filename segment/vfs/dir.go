@@ -10,7 +10,8 @@ import (
 // Dir is a directory whose files are known by their names.
 type Dir struct {
 	FS FS // makes all changes
-	// Path returns the path of a file. It fails once the directory may belong to another owner.
+	// Path returns the path of a file. It fails once the directory may belong to another owner, such as the log of a
+	// partition that was deleted and created again.
 	Path func(name string) (string, error)
 }
 
@@ -70,7 +71,8 @@ func (d Dir) Remove(name string) error {
 	return d.FS.Remove(path)
 }
 
-// Create creates a file that does not exist yet. The result for reading owns the descriptor.
+// Create creates a file that does not exist yet. It returns the file for reading and a Writer. They share one descriptor,
+// which the caller closes through the file.
 func (d Dir) Create(name string) (*os.File, *Writer, error) {
 	path, err := d.Path(name)
 	if err != nil {

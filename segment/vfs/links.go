@@ -67,7 +67,8 @@ func OpenLinkedFileSystems(dir string) (FileSystems, error) {
 			open.Close()
 			return nil, err
 		}
-		open, devices = append(open, fd), append(devices, st.Dev)
+		open = append(open, fd)
+		devices = append(devices, st.Dev)
 	}
 	return open, nil
 }

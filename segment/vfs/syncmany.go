@@ -44,6 +44,11 @@ var kernelReportsSyncfsErrors = sync.OnceValue(func() bool {
 
 func atLeastLinux517(release string) bool {
 	var major, minor int
-	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
-	return err == nil && (major > 5 || major == 5 && minor >= 17)
+	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
+		return false
+	}
+	if major == 5 {
+		return minor >= 17
+	}
+	return major > 5
 }
