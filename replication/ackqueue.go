@@ -35,7 +35,7 @@ func (q *ackQueue) pop(offset int64) (pendingAck, bool) {
 	return q.acks.Pop(), true
 }
 
-// reportStored tells the observers of the appends that end at or below offset, except those that it has told before.
+// reportStored calls StoreObserver.Stored, once, for each waiting append that ends at or below offset.
 func (q *ackQueue) reportStored(offset int64) {
 	waiting := q.acks.Items()
 	n := sort.Search(len(waiting), func(i int) bool { return waiting[i].end > offset })
@@ -47,7 +47,8 @@ func (q *ackQueue) reportStored(offset int64) {
 	}
 }
 
-// remove reports whether the append was waiting. It is cheap for the oldest ones, which time out first.
+// remove takes an append out of the queue, and reports whether it was there. It is cheap for the oldest appends, which
+// time out first.
 func (q *ackQueue) remove(ack Acker, token int) bool {
 	waiting := q.acks.Items()
 	i := slices.IndexFunc(waiting, func(a pendingAck) bool { return a.token == token && a.ack == ack })

@@ -11,15 +11,17 @@ import (
 )
 
 // AppendAsLeader appends one validated batch in the current leader epoch. The batch is copied, and the copy gets the
-// base offset and leader epoch. Any acks but isr.AcksAll wait for the leader's own log only. ack may be nil. After an
-// error nothing has been appended and ack is not called. A duplicate from an idempotent producer is acknowledged when
-// the original is stored as acks asks for.
+// base offset and leader epoch. ack, which may be nil, receives the outcome together with token. With isr.AcksAll the
+// acknowledgement waits for the high watermark, and with any other acks only for the leader's own log. After an error
+// nothing has been appended and ack is not called. A duplicate from an idempotent producer is acknowledged when the
+// original batch meets the same condition.
 //
 // AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
 // tries again.
 //
-// rules apply to a transactional batch or a marker. The acknowledgement of a marker or of another broker's batch waits for the
-// high watermark, whatever the durability of the topic.
+// rules holds the checks for a transactional batch or a transaction marker. The acknowledgement of a marker, or of a
+// batch that another broker has made (such as a queue's dead letters), waits for the high watermark, whatever the
+// durability of the topic.
 func (p *Partition) AppendAsLeader(
 	b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int,
 ) (segment.AppendInfo, error) {
@@ -83,8 +85,9 @@ func (p *Partition) append(
 	return info, err
 }
 
-// endAppend tells the replica of an append. If the replica needs only the log's later report, only the senders are told.
-// p.mu must be held.
+// endAppend ends an append that p.appending.begin has started. It passes LogAdvanced to the replica if the log called
+// OnDurable during the append, or if records count as stored before their flush. Otherwise the replica has nothing to
+// do until the flush, and only the senders to the followers are woken. p.mu must be held.
 func (p *Partition) endAppend() {
 	if p.appending.end() || p.replica.CountsUnflushed() {
 		e := p.newEvent()
@@ -104,10 +107,12 @@ func (p *Partition) Await(err error, timeout time.Duration) bool {
 	}
 	expired := time.NewTimer(timeout)
 	defer expired.Stop()
-	changed, was := make(signal, 1), p.loadStatus()
+	changed := make(signal, 1)
+	was := p.loadStatus()
 	p.Watch(changed)
 	defer p.Unwatch(changed)
-	for unblocked := p.changes.unblocked.start(p); p.loadStatus() == was; {
+	unblocked := p.changes.unblocked.start(p)
+	for p.loadStatus() == was {
 		select {
 		case <-unblocked:
 			return true

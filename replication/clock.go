@@ -8,8 +8,9 @@ import (
 	"millrace/replication/isr"
 )
 
-// clock makes the broker's isr.Clock safe for concurrent use. Within half a step of the last Advance, the running time
-// differs from the monotonic time by a constant, so nearly all readings need no lock.
+// clock makes the broker's isr.Clock safe for concurrent use. It returns the running time, which is the monotonic time
+// without the pauses of the process. Shortly after a call of isr.Clock.Advance the two times differ by a constant, so
+// nearly all readings need no lock.
 //
 // Nothing advances the clock while no timer is set. Idle time then counts as a pause, which is harmless: a replica
 // that measures an interval always has a timer.
@@ -33,7 +34,8 @@ func (c *clock) interval() time.Duration { return c.clock.MaxStep / 2 }
 
 // now returns the running time. It does not decrease.
 func (c *clock) now() time.Duration {
-	// In this order, a value of paused that is newer than validUntil comes with a time at or after validUntil.
+	// The slow path below stores paused and then validUntil, so they are loaded in the opposite order. If paused is
+	// newer than validUntil, then validUntil has passed, and the pair is not used.
 	validUntil, paused := c.validUntil.Load(), c.paused.Load()
 	if t := c.monotonic(); t < time.Duration(validUntil) {
 		return t - time.Duration(paused)

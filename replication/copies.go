@@ -39,10 +39,10 @@ type copyRequest struct {
 type copyContent uint8
 
 const (
-	wantNothing copyContent = iota
-	wantBatches
-	wantProducers // of a leader: segment.Log.ProducersBelow for Offset
-	wantEpochs    // of a leader: segment.Log.Epochs, which must reach back to Offset
+	wantNothing   copyContent = iota // the batches are only verified
+	wantBatches                      // the verified batches
+	wantProducers                    // the producer state below Offset (segment.Log.ProducersBelow); only a leader answers
+	wantEpochs                       // the leader epochs (segment.Log.Epochs), back to Offset; only a leader answers
 )
 
 type copyReply struct {
@@ -74,6 +74,7 @@ func (n *Node) serveCopies(c *peer.Conn) {
 	}
 }
 
+// readCopy returns the body of the reply to q, and the value of copyReply.Next.
 func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 	p := n.lookup(election.PartitionID{Topic: q.Topic, Index: q.Partition})
 	if p == nil {
@@ -94,10 +95,13 @@ func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 	if offset >= end {
 		return nil, end, nil
 	}
-	buf, size, next := new(segment.BatchBuffer), 0, end
+	buf := new(segment.BatchBuffer)
+	size := 0
+	next = end
 	o := segment.BatchOptions{Offset: offset, UpTo: end, MaxBytes: copyChunkBytes, Mode: segment.ForConsumer, Buffer: buf}
 	err = log.Batches(o, func(b batch.Batch) error {
-		size, next = size+len(b), b.NextOffset()
+		size += len(b)
+		next = b.NextOffset()
 		return nil
 	})
 	return buf.Bytes[:size], next, err
@@ -113,7 +117,8 @@ func (p *Partition) checkReplicates() error {
 	return nil
 }
 
-// askLeader returns the state that a follower cannot derive from the records that it gets.
+// askLeader fetches the producer state or the leader epochs from the leader. A follower cannot derive them from batches
+// that were deleted or compacted before it could copy them.
 func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, want copyContent) ([]byte, error) {
 	c, err := p.node.opts.Dial(ctx, leader, peer.Repair)
 	if err != nil {
@@ -125,8 +130,9 @@ func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, w
 	return state, err
 }
 
-// readReplica has another broker verify its batches from offset to end, without those that it has deleted. It passes
-// them to each, unless that is nil. It returns the offset that it has reached, which is below end if that log is shorter.
+// readReplica asks another broker to read and verify its batches from offset to end, skipping those that it has
+// deleted. If the callback each is not nil, the broker also sends the batches, and each receives them in chunks.
+// readReplica returns the offset that it has reached, which is below end if the other broker's log is shorter.
 func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end int64, each func([]byte) error) (int64, error) {
 	c, err := p.node.opts.Dial(ctx, broker, peer.Repair)
 	if err != nil {

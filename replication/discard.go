@@ -11,8 +11,9 @@ import (
 	"millrace/replication/isr"
 )
 
-// startDiscard starts DiscardDamaged, DiscardCorrupt or DiscardCopy. They wait for other brokers, so they do not occupy
-// a worker until they truncate. p.mu must be held.
+// startDiscard starts the action DiscardDamaged, DiscardCorrupt or DiscardCopy, with which a follower removes records
+// in order to copy them from the leader again. These actions first wait for other brokers, so they take a worker only
+// for the truncation itself. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
 	c := cut{kind: kind, leader: s.Leader}
@@ -56,11 +57,13 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		}
 	}
 	if log.Config().Compact || kind == isr.DiscardCopy {
-		// The leader may have dropped a tombstone that this replica has lost, and the older record would stay for ever.
+		// A compacted log is discarded as a whole. The leader may already have removed a tombstone that this replica
+		// has lost, and the record that the tombstone deletes would then stay here for ever.
 		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {
-		// What lies beyond the leader's log was never committed.
+		// The leader must be able to read its own copy of the records. Its log may be shorter, which is no error:
+		// records beyond the leader's log were never committed.
 		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil {
 			return 0, fmt.Errorf("broker %d: %w", leader, err)
 		}

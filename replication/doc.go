@@ -44,15 +44,17 @@
 //
 // # State that batches do not carry
 //
-// A follower derives its producers and leader epochs from the batches that it appends. Deleted and compacted batches never
-// reach it, so it asks the leader (copies.go): for the producers when it restarts its log, and for the epochs when a gap
-// precedes the first batch of one.
+// A follower derives its producer state and its leader epochs from the batches that it appends. Deleted and compacted
+// batches never reach it, so it asks the leader instead (copies.go). It asks for the producer state when it restarts
+// its log, which means that it discards all records and begins at a new offset. It asks for the leader epochs when
+// compaction may have removed the first records of a new epoch.
 //
 // # Tiered storage
 //
-// The log of a partition with an isr.Tier may begin above the partition's log start offset. The methods of Partition hide that
-// (tier.go), and those of its Log do not. Replication itself copies only logs. A replica never needs the store to follow, and needs
-// it to lead only if its log lacks tiered records that must be local (restore.go).
+// With tiered storage (isr.Tier), the oldest records may exist only in the remote store, so the local log may begin
+// above the partition's log start offset. The methods of Partition cover both places (tier.go), while those of its Log
+// cover only the local log. Replication copies only local logs. A replica never needs the remote store to follow. It
+// needs the store to lead only if its log lacks tiered records that must be local (restore.go).
 //
 // # Moving a log
 //

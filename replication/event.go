@@ -14,9 +14,9 @@ import (
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
 // partition would be most of the memory of an idle one.
 type event struct {
-	actions []isr.Action // empty
+	actions []isr.Action // an empty buffer, to which the replica appends its actions
 	now     time.Duration
-	cause   isr.MessageKind // of the message that is passed to Step, if any
+	cause   isr.MessageKind // the kind of the message that is passed to Step, if any
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
@@ -24,7 +24,8 @@ var eventPool = sync.Pool{New: func() any { return new(event) }}
 // newEvent begins an event, which the caller must pass to act. p.mu must be held.
 func (p *Partition) newEvent() *event {
 	e := eventPool.Get().(*event)
-	e.now, e.cause = p.node.clock.now(), 0
+	e.now = p.node.clock.now()
+	e.cause = 0
 	return e
 }
 
@@ -55,6 +56,7 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	return mustAppend
 }
 
+// carryOut carries out or starts one of the actions that act does not handle itself. p.mu must be held.
 func (p *Partition) carryOut(a *isr.Action, e *event) {
 	switch a.Kind {
 	case isr.AcknowledgeLocal:
@@ -94,6 +96,8 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 	}
 }
 
+// beginEpoch starts a leader epoch in the log. If the log already has a newer epoch, the replica refuses to lead,
+// unless it is the only replica: then it leads, so that the records can at least be read. p.mu must be held.
 func (p *Partition) beginEpoch(epoch int32) error {
 	log := p.Log()
 	if epoch == log.LeaderEpoch() {
@@ -131,13 +135,15 @@ func (p *Partition) refuseToLead(err error) {
 }
 
 func (p *Partition) setHighWatermark(offset int64) {
-	p.Log().SetHighWatermark(offset) // first: a fetch that has seen the new high watermark is not woken again
+	// The log is told first. A fetch that has seen the new high watermark is not woken again, so the log must be ready.
+	p.Log().SetHighWatermark(offset)
 	p.highWatermark.Store(offset)
 	p.waiters.acknowledge(isr.AcksAll, offset)
 	p.waiters.wakeWatchers()
 }
 
-// propose logs nothing, because the controller logs the change with the request's reason.
+// propose sends a request for an ISR change to the controller. It logs nothing, because the controller logs the change
+// with the request's reason.
 func (p *Partition) propose(request *isr.AlterPartition) {
 	p.waiters.callLater(func() { p.node.opts.Propose(election.Proposal{Partition: p.ID(), AlterPartition: *request}) })
 }

@@ -33,8 +33,9 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 	return l, nil
 }
 
-// appendState lets OnDurable leave its work to an append in progress. An Async log calls OnDurable from within the
-// append, which holds the partition's lock. Other logs call it on the writer, which should not wait for that lock.
+// appendState lets the log's OnDurable callback leave its work to an append in progress. With durability=async, the log
+// calls OnDurable from within the append, which already holds the partition's lock. Otherwise the log dir's writer
+// calls it, and should not wait for that lock.
 type appendState struct{ state atomic.Uint32 }
 
 const (
@@ -50,10 +51,12 @@ func (s *appendState) end() bool { return s.state.Swap(notAppending) == reportDe
 
 // deferReport reports whether an appender will look at the log's offsets after this call.
 func (s *appendState) deferReport() bool {
-	// The writer and the appender can both be here. The swap fails for the later one, whose report is deferred all the same.
+	// The log dir's writer and the appender can both be here at once. CompareAndSwap fails for the second of them,
+	// whose report is deferred too.
 	return s.state.CompareAndSwap(appending, reportDeferred) || s.state.Load() == reportDeferred
 }
 
+// onDurable raises l.reported to offset, and tells the replica unless an append in progress will do so.
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
 	for seen := l.reported.Load(); offset > seen && !l.reported.CompareAndSwap(seen, offset); {
 		seen = l.reported.Load()

@@ -12,9 +12,9 @@ import (
 	"millrace/segment"
 )
 
-// DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1, but not
-// beyond the log's holds. It returns the new log start offset once that is durable on this broker. See AwaitLowWatermark
-// for the followers.
+// DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1. It stops at
+// the first record that a hold keeps (see segment.Log.Held). It returns the new log start offset once that is durable
+// on this broker. See AwaitLowWatermark for the followers.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset == -1 {
 		offset = p.HighWatermark()
@@ -34,11 +34,14 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	return p.LogStartOffset(), nil
 }
 
-// AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The replica
-// must lead in the given epoch, or in any if that is -1. It first waits for the records' flush, or a crash could lose their producer
-// state. A full disk can block that flush, so after a second it deletes only the flushed records and returns a time-out.
+// AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The
+// replica must lead in the given epoch, or in any epoch if that is -1.
+//
+// It first waits until the records are flushed, because otherwise a crash could lose their producer state. A full disk
+// can block that flush, so after a second it deletes only the flushed records and returns a time-out.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
-	if !wait.ForTrue(time.Second, time.Millisecond, func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }) {
+	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
+	if !wait.ForTrue(time.Second, time.Millisecond, flushedOrOutOfRange) {
 		err := p.AdvanceLogStart(min(offset, p.Log().DurableOffset()), epoch)
 		return cmp.Or(err, fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded))
 	}
@@ -67,9 +70,9 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	return nil
 }
 
-// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64. Whatever
-// deletes records without a user's request must stop there. The limit ends if the follower lags by twice replica.lag.time.max.ms.
-// KeptFrom takes no lock.
+// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64.
+// Automatic deletion (by retention, queues and mirrors) must stop there, but a user's request need not. The limit ends
+// if the follower lags by twice replica.lag.time.max.ms. KeptFrom takes no lock.
 func (p *Partition) KeptFrom() int64 { return p.keptFrom.Load() }
 
 // AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
@@ -80,7 +83,8 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low in
 	defer p.addAwaitingFollowers(-1)
 	var followers []isr.FollowerStatus
 	err = p.awaitAsLeader(ctx, p.LeaderEpoch(), func() bool {
-		low, followers = p.Log().LogStartOffset(), p.replica.Followers(followers[:0], 0)
+		low = p.Log().LogStartOffset()
+		followers = p.replica.Followers(followers[:0], 0)
 		for _, f := range followers {
 			if f.InSync {
 				low = min(low, f.LogStartOffset)

@@ -21,14 +21,14 @@ import (
 // Memory bounds the buffers of replication. The zero Memory is for a process without a memory limit.
 type Memory struct {
 	Streams stream.Memory
-	Repairs int64 // bytes of all patches
+	Repairs int64 // bytes of the batches that are fetched from other replicas to repair corrupt logs
 }
 
 // NodeOptions configures a Node. ID and Cluster are required. Propose, Dial and ReportFaults are used only for
 // partitions that have more than one replica.
 type NodeOptions struct {
 	ID int32
-	// Cluster is called under the lock of a partition, so it must not take a lock that is held while calling one.
+	// Cluster is called under the lock of a partition, so it must not take a lock whose holder may call a partition.
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
@@ -45,10 +45,12 @@ type NodeOptions struct {
 	OnFault func()
 	// ReportFaults reports replicas to the controller, and returns when Update has been called with its decision.
 	ReportFaults func(context.Context, []election.ReplicaFault) error
-	// MaxBatchBytes returns the size of the largest batch that every broker can copy. A restore needs it.
+	// MaxBatchBytes returns the size of the largest batch that every broker can replicate. The restore of a backup from
+	// tiered storage refuses larger batches.
 	MaxBatchBytes func() int64
-	// Tier and CommitStart are required if a partition has an isr.Tier. CommitStart raises its Start, unless the leader epoch has
-	// ended, and returns when Update has been called with the result.
+	// Tier and CommitStart are required if a partition uses tiered storage. CommitStart has the controller raise
+	// isr.Tier.Start to offset, unless the leader epoch has ended. It returns when Update has been called with the
+	// result.
 	Tier        TierReader
 	CommitStart func(p *Partition, epoch int32, offset int64) error
 	// Compression is what this broker asks its leaders for; see stream.Options.

@@ -11,15 +11,21 @@ type Offsets struct {
 func (p *Partition) Offsets() Offsets {
 	// On a leader the offsets only increase, so reading them from lowest to highest preserves their order. On a follower
 	// a truncation or restart may come in between.
-	local := p.Log().LogStartOffset()
-	start, highWatermark, end := p.logStart(local), p.highWatermark.Load(), p.LogEndOffset()
-	start, local = min(start, end), min(max(start, local), end)
-	highWatermark = min(max(highWatermark, local), end)
-	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), local)
+	localStart := p.Log().LogStartOffset()
+	start := p.logStart(localStart) // differs from localStart only with tiered storage
+	highWatermark := p.highWatermark.Load()
+	end := p.LogEndOffset()
+
+	// Clamp the offsets, so that they are in order even after a truncation.
+	localStart = min(max(start, localStart), end)
+	start = min(start, end)
+	highWatermark = min(max(highWatermark, localStart), end)
+	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), localStart)
 	return Offsets{LogStart: start, LastStable: lastStable, HighWatermark: highWatermark, LogEnd: end}
 }
 
-// LogStartOffset returns the first offset that may be read. It is below that of the log if a remote store has the records between.
+// LogStartOffset returns the first offset that may be read. With tiered storage, it can be below the start of the local
+// log.
 func (p *Partition) LogStartOffset() int64 { return p.logStart(p.Log().LogStartOffset()) }
 
 // LastStableOffset returns the offset after the last record that a read_committed consumer may see.

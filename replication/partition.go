@@ -23,35 +23,37 @@ type Partition struct {
 
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap
-	offlineErr    atomic.Pointer[error]        // why the lifecycle is offline
+	offlineErr    atomic.Pointer[error]        // the reason, once life is offline
 	status        atomic.Uint64                // see type status
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the goroutine of repair.go is running
 
-	tier     atomic.Pointer[isr.Tier] // see Tier
+	tier     atomic.Pointer[isr.Tier] // tiered storage; see Tier
 	lostFrom atomic.Pointer[int64]    // see LostFrom
-	purged   atomic.Int64             // see NotePurge
+	purged   atomic.Int64             // queues; see NotePurge
 	keptFrom atomic.Int64             // see KeptFrom
 
 	appending appendState
 
 	changes logChanges
 
-	// mu guards the fields below. It is never held across I/O. Whoever passes an event to the replica must release it
-	// with unlock.
+	// mu guards the fields below. It is never held across I/O. A goroutine that passes an event to the replica must
+	// release mu with Partition.unlock, which delivers the resulting notifications.
 	mu       sync.Mutex
 	replica  *isr.Replica
 	life     lifecycle
-	swapping bool // appends must wait
+	swapping bool // a Swap is in progress, so appends must wait
 	waiters  waiters
 	senders  []sender // one for each subscribed follower
 	// servedAsFollower is isr.Replica.ServesAsFollower at the end of the last event.
 	servedAsFollower bool
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
-	unsyncedStart  *startSync
-	followerReads  bool // see ExpectFollowerReads
-	storeIntact    atomic.Bool
-	restoreFailure atomic.Pointer[error]
+	unsyncedStart *startSync
+	followerReads bool // see ExpectFollowerReads
+
+	// For tiered storage. These two need no lock.
+	storeIntact    atomic.Bool           // see SetStoreIntact
+	restoreFailure atomic.Pointer[error] // see RestoreFailure
 }
 
 // lifecycle says whether the replica is stopped, and why.

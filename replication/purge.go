@@ -1,7 +1,7 @@
 package replication
 
-// Purge is AdvanceLogStart for records that are dropped on purpose, even if a group has not consumed them. It ignores
-// the log's holds.
+// Purge serves the purge of a queue. It is AdvanceLogStart for records that are dropped on purpose, even if a group has
+// not consumed them. Unlike DeleteRecords, it ignores the log's holds.
 func (p *Partition) Purge(offset int64, epoch int32) error {
 	start := p.LogStartOffset()
 	p.NotePurge(offset) // first, so that a reader of the new log start offset also sees the purge
@@ -13,7 +13,8 @@ func (p *Partition) Purge(offset int64, epoch int32) error {
 	return nil
 }
 
-// NotePurge records that the records below offset are purged once the log start offset has passed them. The note is not stored.
+// NotePurge records that the records below offset count as purged, as soon as the log start offset has passed them.
+// Share groups can then tell a purge from a deletion by retention. The offset is kept only in memory.
 func (p *Partition) NotePurge(offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -33,9 +33,12 @@ func (p *Partition) readBound(iso Isolation) int64 {
 // ForConsumer. An offset between that limit and the log end offset yields no ranges and no error. The caller must release
 // the returned ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
 //
-// Remote records use u's share of their cache. ReadFor does not wait for the remote store, even with o.Block: see ErrTierBusy.
+// With tiered storage, records from the remote store count against user u's share of the cache. ReadFor does not wait
+// for the remote store, even with o.Block: see ErrTierBusy.
 func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o segment.ReadOptions) ([]segment.Range, []segment.AbortedTxn, error) {
-	o.UpTo, o.Committed, o.Mode = p.readBound(iso), iso == ReadCommitted, cmp.Or(o.Mode, segment.ForConsumer)
+	o.UpTo = p.readBound(iso)
+	o.Committed = iso == ReadCommitted
+	o.Mode = cmp.Or(o.Mode, segment.ForConsumer)
 	for {
 		log := p.Log()
 		if local := log.LogStartOffset(); o.Offset < local {
@@ -45,7 +48,11 @@ func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o s
 			}
 			o.Offset = next
 		}
-		if o.Offset > log.LogEndOffset() || p.Tier() != nil && o.Offset < p.LogStartOffset() {
+		if o.Offset > log.LogEndOffset() {
+			return dst, nil, segment.ErrOffsetOutOfRange
+		}
+		// With tiered storage, the metadata can show a record as deleted while the local log still has it.
+		if p.Tier() != nil && o.Offset < p.LogStartOffset() {
 			return dst, nil, segment.ErrOffsetOutOfRange
 		}
 		if o.Offset >= o.UpTo {
@@ -56,7 +63,7 @@ func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o s
 			dst = out
 			continue
 		}
-		if errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset() { // the store may have the records
+		if errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset() { // the remote store may have the records
 			dst = out
 			continue
 		}
@@ -73,8 +80,8 @@ func (p *Partition) ReadError(err error) error {
 	return err
 }
 
-// Batches is segment.Log.Batches on the current log. Unlike Read, it does not stop at the high watermark, and waits a few seconds
-// for records in the remote store.
+// Batches is segment.Log.Batches on the current log. Unlike ReadFor, it does not stop at the high watermark, and waits
+// a few seconds for records in the remote store.
 func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) error {
 	if p.Tier() == nil || o.SkipCorrupt {
 		return p.Log().Batches(o, f)
@@ -82,10 +89,14 @@ func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) e
 	return p.batchesAcrossTier(o, f)
 }
 
-// Aborted returns the aborted transactions that overlap the offsets [from, upTo), some of them maybe twice. It waits like Batches.
+// Aborted returns the aborted transactions that overlap the offsets [from, upTo). With tiered storage it waits like
+// Batches, and may return a transaction twice: once from the remote store and once from the local log.
 func (p *Partition) Aborted(from, upTo int64) ([]segment.AbortedTxn, error) {
 	found, err := p.Log().Aborted(nil, from, upTo, true)
-	if local, t := p.Log().LogStartOffset(), p.Tier(); err == nil && from < local && t != nil && t.Serves {
+	local := p.Log().LogStartOffset()
+	t := p.Tier()
+	beginsInStore := from < local && t != nil && t.Serves
+	if err == nil && beginsInStore {
 		tiered, err := p.tierAborted(t, max(from, t.Start), min(upTo, local))
 		return append(tiered, found...), err
 	}

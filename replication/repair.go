@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxPatchBytes and maxPatches bound the memory of a node's patches. A larger range is discarded and copied again.
+	// A patch overwrites a corrupt range of a log with the batches of another replica. maxPatchBytes and maxPatches
+	// bound the memory that a node uses for patches. A larger range is discarded and copied again.
 	maxPatchBytes = 32 << 20
 	maxPatches    = 2
 )
@@ -29,15 +30,15 @@ var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Sec
 
 // repairs is what the repairs of a node share.
 type repairs struct {
-	restores         *semaphore.Weighted // of maxRestores
-	producerRequests *semaphore.Weighted // of maxProducerRequests
+	restores         *semaphore.Weighted // admits maxRestores restores from tiered storage at a time
+	producerRequests *semaphore.Weighted // admits maxProducerRequests requests for producer state at a time
 	patchBytes       int64               // maxPatchBytes, or less under a memory limit
 
 	ctx    context.Context // ends when the node is closed
 	cancel context.CancelFunc
-	slots  *semaphore.Weighted // for patches
+	slots  *semaphore.Weighted // admits maxPatches patches at a time
 
-	patched, discarded atomic.Int64
+	patched, discarded atomic.Int64 // for Stats
 }
 
 func newRepairs(memory int64) *repairs {
@@ -71,7 +72,7 @@ func (p *Partition) startRepair() {
 	go p.repair()
 }
 
-// setCorruption requires p.mu.
+// setCorruption publishes the state of the repair, and tells the replica. p.mu must be held.
 func (p *Partition) setCorruption(c isr.Corruption) {
 	p.corrupt.Store(c != isr.Intact)
 	e := p.newEvent()
@@ -85,7 +86,8 @@ func (p *Partition) repair() {
 	for n := 0; ; n++ {
 		pause := repairBackoff.Delay(n)
 		state, err := p.patchAll()
-		if err != nil && state == isr.Patching && pause == repairBackoff.Max && err.Error() != logged {
+		keepsFailing := err != nil && state == isr.Patching && pause == repairBackoff.Max
+		if keepsFailing && err.Error() != logged {
 			logged = err.Error()
 			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
 		}
@@ -109,12 +111,15 @@ func (p *Partition) endAttempt(state isr.Corruption) (over bool) {
 // patchAll tries to patch each corrupt range. It returns the first error, and the state in case the log is still corrupt.
 func (p *Partition) patchAll() (state isr.Corruption, first error) {
 	state = isr.Patching
-	s, log := p.State(), p.Log()
+	s := p.State()
+	log := p.Log()
 	if len(s.Replicas) < 2 {
 		return state, nil
 	}
-	if log.Damaged() && s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID {
-		return isr.Unpatchable, nil // a patch would not restore the state that was derived without those batches
+	follows := s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID
+	if log.Damaged() && follows {
+		// Recovery has derived the log's state without the corrupt batches, and a patch would not correct that state.
+		return isr.Unpatchable, nil
 	}
 	// Replicas that are in sync are the most likely to answer.
 	var sources []int32
@@ -129,11 +134,14 @@ func (p *Partition) patchAll() (state isr.Corruption, first error) {
 		for _, source := range sources {
 			err := p.patch(log, r, source)
 			if err == nil {
-				failures, unpatchable = nil, false
+				failures = nil
+				unpatchable = false
 				break
 			}
 			failures = append(failures, fmt.Errorf("offsets %d to %d from broker %d: %w", r.FromOffset, r.ToOffset-1, source, err))
-			unpatchable = unpatchable || source == s.Leader && cannotPatch(err)
+			if source == s.Leader && cannotPatch(err) {
+				unpatchable = true
+			}
 		}
 		if unpatchable {
 			state = isr.Unpatchable
@@ -145,15 +153,16 @@ func (p *Partition) patchAll() (state isr.Corruption, first error) {
 	return state, first
 }
 
-// cannotPatch reports whether another attempt with the same source would fail too. A disk that refuses the write may
-// still take the records elsewhere.
+// cannotPatch reports whether another attempt with the same source would fail too. That includes EIO: a disk that
+// refuses to overwrite the range may still accept the records in another place, after the log has discarded them.
 func cannotPatch(err error) bool {
 	return errors.Is(err, segment.ErrPatchMismatch) || errors.Is(err, syscall.EIO)
 }
 
 // patch overwrites one corrupt range with the batches of another broker.
 func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32) error {
-	repairs, size := p.node.repairs, r.To-r.From
+	repairs := p.node.repairs
+	size := r.To - r.From
 	if size > repairs.patchBytes {
 		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
 	}

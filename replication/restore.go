@@ -14,7 +14,11 @@ import (
 	"millrace/segment/batch"
 )
 
-// maxRestores bounds the logs of a node that are being filled from the store.
+// This file belongs to tiered storage. Before an elected replica leads, a restore fills its log from the remote store.
+// That is needed in two cases: the partition is created from a backup (isr.Tier.Restoring), or the replica lacks tiered
+// records, for example after an unclean election.
+
+// maxRestores bounds the logs of a node that are being filled from the remote store at the same time.
 const maxRestores = 16
 
 // startRestore carries out isr.Restore. p.mu must be held.
@@ -36,7 +40,8 @@ func (p *Partition) startRestore() {
 	}()
 }
 
-// restore makes the log continue the store. It goes on from wherever a crash or another leader has stopped.
+// restore fills the log so that its next offset comes after the records in the remote store. The restore of a backup
+// resumes where an earlier attempt has stopped, for example because of a crash or a change of the leader.
 func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	start, end := p.Log().LogStartOffset(), p.LogEndOffset()
 	if !t.Restoring {
@@ -50,7 +55,11 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 	}
 	err := p.download(ctx, t)
 	if err == nil && t.Tail != "" {
-		err = p.download(ctx, &isr.Tier{Manifest: t.Tail, Start: t.End, End: t.TailEnd, LastEpoch: isr.NoLeaderEpoch, Restoring: true, SkipsLost: t.SkipsLost})
+		tail := &isr.Tier{
+			Manifest: t.Tail, Start: t.End, End: t.TailEnd, LastEpoch: isr.NoLeaderEpoch,
+			Restoring: true, SkipsLost: t.SkipsLost,
+		}
+		err = p.download(ctx, tail)
 	}
 	if err != nil {
 		return err
@@ -61,7 +70,9 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 // download appends the records that the store has beyond the end of the log.
 func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	var buffer segment.BatchBuffer
-	for offset, lostAt := p.LogEndOffset(), int64(-1); offset < t.End; {
+	maySkipLost := t.SkipsLost || !t.Restoring
+	lostAt := int64(-1) // the offset at which the store last reported a missing or corrupt object
+	for offset := p.LogEndOffset(); offset < t.End; {
 		size := 0
 		next, err := p.tierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
 			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
@@ -71,12 +82,13 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 			return nil
 		})
 		lost, isLost := errors.AsType[*LostRangeError](err)
-		if isLost && (t.SkipsLost || !t.Restoring) && lostAt != offset { // a single answer may have been damaged on its way
+		skip := isLost && maySkipLost
+		if skip && lostAt != offset { // ask once more, because a single answer may have been damaged on its way
 			lostAt = offset
 			wait.Sleep(ctx.Done(), time.Second)
 			continue
 		}
-		if isLost && (t.SkipsLost || !t.Restoring) {
+		if skip {
 			next = min(lost.Next, t.End)
 			err = p.skipLost(ctx, t, next, lost)
 		} else if err == nil && next == offset {
@@ -92,7 +104,8 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	return nil
 }
 
-// restoredBatches collects the batches that a restore adds to a log.
+// restoredBatches collects the batches that a restore makes itself, such as transaction markers, and gives them
+// offsets.
 type restoredBatches struct {
 	data  []byte
 	next  int64
@@ -102,7 +115,8 @@ type restoredBatches struct {
 func (r *restoredBatches) add(b batch.Batch) {
 	b.SetBaseOffset(r.next)
 	b.SetLeaderEpoch(r.epoch)
-	r.data, r.next = append(r.data, b...), b.NextOffset()
+	r.data = append(r.data, b...)
+	r.next = b.NextOffset()
 }
 
 func (r *restoredBatches) endTransaction(x segment.ProducerInfo, commit bool) {
@@ -110,7 +124,7 @@ func (r *restoredBatches) endTransaction(x segment.ProducerInfo, commit bool) {
 	r.add(m.Batch(time.Now().UnixMilli()))
 }
 
-// fillUpTo makes the log end at an offset.
+// fillUpTo adds a batch without records, so that the log end offset becomes end.
 func (r *restoredBatches) fillUpTo(end int64) {
 	r.next = end - 1
 	r.add(batch.Filler(nil, r.next, r.next, r.epoch))
@@ -121,7 +135,8 @@ func (r *restoredBatches) fillUpTo(end int64) {
 func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause error) error {
 	from := p.LogEndOffset()
 	r := restoredBatches{next: from, epoch: max(p.Log().EpochForOffset(from-1), 0)}
-	if next == t.End { // or else the next leader would take its log for one that has diverged from the store
+	if next == t.End {
+		// The log must end in the store's last epoch, or the next leader would conclude that it has diverged from the store.
 		r.epoch = max(r.epoch, int32(t.LastEpoch))
 	}
 	for _, x := range p.Log().Producers() {
@@ -147,14 +162,15 @@ func (p *Partition) RestoreFailure() error {
 	return nil
 }
 
-// endRestore ends the transactions whose markers the store lacks. Those of a backup were open, and are aborted; otherwise the store
-// knows the outcome. The log of a backup also forgets its producers, which go on writing to the original.
+// endRestore writes markers for the transactions that are still open at the end of the restored records. In a backup,
+// those transactions had not ended, so they are aborted. Otherwise the remote store knows their outcome. A log that is
+// restored from a backup also forgets its producers, because they go on writing to the original topic.
 func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	end := max(t.End, t.TailEnd)
 	r := restoredBatches{next: max(p.LogEndOffset(), end), epoch: epoch}
 	for _, x := range p.Log().Producers() {
 		switch first := x.CurrentTxnStartOffset; {
-		case first < 0 || first >= end:
+		case first < 0 || first >= end: // no transaction is open in the restored records
 		case t.Restoring:
 			r.endTransaction(x, false)
 		default:
@@ -162,10 +178,12 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 			if err != nil {
 				return err
 			}
-			r.endTransaction(x, !slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == x.ProducerID }))
+			wasAborted := slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == x.ProducerID })
+			r.endTransaction(x, !wasAborted)
 		}
 	}
-	if t.Restoring && slices.ContainsFunc(p.Log().LastRecords(nil), func(r segment.LastRecord) bool { return 0 <= r.LastOffset && r.LastOffset < end }) {
+	isRestoredProducer := func(last segment.LastRecord) bool { return 0 <= last.LastOffset && last.LastOffset < end }
+	if t.Restoring && slices.ContainsFunc(p.Log().LastRecords(nil), isRestoredProducer) {
 		r.add(batch.ResetMarker(time.Now().UnixMilli()))
 	}
 	if len(r.data) == 0 && p.LogEndOffset() < end {

@@ -68,11 +68,13 @@ func (p *Partition) Update(s isr.PartitionState) {
 	}
 	p.mu.Lock()
 	defer p.unlock()
-	was, old := p.loadStatus(), p.replica.State()
+	was := p.loadStatus()
+	old := p.replica.State()
 	p.Log().SetReplicated(len(s.Replicas) > 1) // before the role lets anybody read
 	p.setTier(s.Tier)
 	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))
+	// Count the changes of the ISR, but only within one leadership.
 	if was.role() != isr.Leader || was != p.loadStatus() {
 		return
 	}
@@ -125,8 +127,8 @@ func (p *Partition) CheckLogEnd() error {
 	return p.refusal(p.replica.CheckLogEnd())
 }
 
-// CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392). The follower must
-// be one that gets new records.
+// CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392). A follower passes
+// only if it can expect new records; see isr.Replica.ServesAsFollower.
 func (p *Partition) CheckFollowerRead(known int32) error {
 	if s := p.loadStatus(); s.role() == isr.Follower && p.servesAsFollower() {
 		return s.checkEpoch(known)

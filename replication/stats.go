@@ -10,7 +10,7 @@ import (
 // Stats describes the replicas of a node. The numbers about the ISR cover the partitions that the node leads.
 type Stats struct {
 	Leaders, Followers int
-	UnderReplicated    int // the ISR is smaller than the replication factor, to which adding replicas do not count
+	UnderReplicated    int // the ISR is smaller than the replication factor, without the replicas that a reassignment adds
 	UnderMinISR        int // the ISR is smaller than min.insync.replicas
 	AtMinISR           int // the ISR has exactly min.insync.replicas members
 
@@ -37,7 +37,8 @@ type Stats struct {
 // Stats returns the node's statistics. It visits every partition, and does not wait for the disk.
 func (n *Node) Stats() Stats {
 	s := Stats{ISRShrinks: n.isrShrinks.Load(), ISRExpands: n.isrExpands.Load(), Stream: n.transport.Stats()}
-	s.PatchedRanges, s.DiscardedLogs = n.repairs.patched.Load(), n.repairs.discarded.Load()
+	s.PatchedRanges = n.repairs.patched.Load()
+	s.DiscardedLogs = n.repairs.discarded.Load()
 	var followers []isr.FollowerStatus
 	for _, p := range n.allPartitions() {
 		if p.Corrupt() {

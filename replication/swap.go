@@ -61,8 +61,10 @@ func (p *Partition) Truncations() uint64 { return p.changes.truncations.Load() }
 type Swap struct{ p *Partition }
 
 // BeginSwap blocks changes to the log. truncations is the result of Truncations from before the copy began. The errors
-// are ErrLogTruncated, and isr.ErrNotLeader if the partition has been stopped. BeginSwap waits for a truncation, which
-// Delete ends. Delete waits for the end of a Swap that has begun.
+// are ErrLogTruncated, and isr.ErrNotLeader if the partition has been stopped.
+//
+// BeginSwap waits for a truncation in progress; deleting the partition ends that truncation. Once a Swap has begun,
+// Delete waits for its end.
 func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
 	p.changes.lock()
 	p.mu.Lock()

@@ -19,11 +19,12 @@ var (
 	// ErrTierFailed means that the remote store has failed to return the records. The watchers are notified when it is worth
 	// trying again.
 	ErrTierFailed = fmt.Errorf("remote storage has failed: %w", segment.ErrWouldBlock)
-	// ErrTierUnreadable means that an object is missing or corrupt, or that its key is.
+	// ErrTierUnreadable means that an object in the remote store, or the key that decrypts it, is missing or corrupt.
 	ErrTierUnreadable = errors.New("the records in remote storage cannot be read")
 )
 
-// LostRangeError is an ErrTierUnreadable for an object that is missing or corrupt. Other objects have the offsets from Next on.
+// LostRangeError is an ErrTierUnreadable for an object that is missing or corrupt. Next is the first offset after the
+// lost records, at which a reader can continue.
 type LostRangeError struct {
 	Next int64
 	Err  error
@@ -35,8 +36,9 @@ func (e *LostRangeError) Error() string {
 
 func (e *LostRangeError) Unwrap() error { return ErrTierUnreadable }
 
-// TierReader reads the records that an isr.Tier describes. No method blocks. Each fails with one of the three errors above
-// until it has what it needs in memory, and calls p.Wake then.
+// TierReader reads the records that an isr.Tier describes from the remote store. No method blocks. If the data is not
+// in memory, a method fails with ErrTierBusy, ErrTierFailed or ErrTierUnreadable, and calls p.Wake once the data has
+// arrived.
 type TierReader interface {
 	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch from o.Offset on.
 	Read(p *Partition, u fair.User, t *isr.Tier, dst []segment.Range, o segment.ReadOptions) (
@@ -50,7 +52,8 @@ type TierReader interface {
 // Tier returns what the remote store has of the partition, or nil. It takes no lock.
 func (p *Partition) Tier() *isr.Tier { return p.tier.Load() }
 
-// setTier must precede the update of the replica, and lets retention delete only what readers can find. p.mu must be held.
+// setTier publishes the state of tiered storage, and limits local retention to the records that readers can find in the
+// remote store. It must be called before the replica's Update. p.mu must be held.
 func (p *Partition) setTier(t *isr.Tier) {
 	if old := p.tier.Swap(t); old != nil && t != nil && old.Start != t.Start {
 		p.waiters.wakeWatchers()
@@ -58,6 +61,8 @@ func (p *Partition) setTier(t *isr.Tier) {
 	p.limitRetention()
 }
 
+// limitRetention tells the log the offset from which retention must keep records, for tiered storage and for followers
+// that are catching up. p.mu must be held.
 func (p *Partition) limitRetention() {
 	limit := int64(math.MaxInt64)
 	if t := p.Tier(); t != nil && t.Serves && !p.storeIntact.Load() {
@@ -68,8 +73,9 @@ func (p *Partition) limitRetention() {
 	p.Log().LimitRetention(min(limit, p.KeptFrom()))
 }
 
-// SetStoreIntact says whether the store is known to have what was uploaded. Unless it is, retention deletes no tiered records, because
-// the log may have their last copy. It does not block.
+// SetStoreIntact says whether the remote store is known to still have everything that was uploaded. While that is not
+// known, local retention deletes no tiered records, because the local log may hold their last copy. SetStoreIntact does
+// not block.
 func (p *Partition) SetStoreIntact(intact bool) {
 	if p.storeIntact.Swap(intact) != intact {
 		p.mu.Lock()
@@ -78,12 +84,14 @@ func (p *Partition) SetStoreIntact(intact bool) {
 	}
 }
 
-// logStart returns the partition's log start offset, given that of its log. That one must have been read first.
+// logStart returns the partition's log start offset, which tiered storage can make differ from local, the start of the
+// local log. The caller reads local before logStart reads the Tier, so that records which move to the remote store in
+// between are not missed.
 func (p *Partition) logStart(local int64) int64 {
 	switch t := p.Tier(); {
 	case t == nil || !t.Serves:
 		return local
-	case t.Start < t.End:
+	case t.Start < t.End: // the store has records
 		return t.Start
 	default:
 		return max(local, t.Start)
@@ -97,8 +105,9 @@ func (p *Partition) Wake() {
 	p.waiters.wakeWatchers()
 }
 
-// readTier reads an offset below local, the start of the log. If the store has nothing from there on, it returns the offset at
-// which the log continues, and otherwise -1.
+// readTier reads from the remote store, at an offset below local, the start of the local log. The third result is -1 if
+// the other results are the answer. If the store has nothing from o.Offset on, it is the offset at which the caller
+// must read the local log instead.
 func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOptions, local int64) ([]segment.Range, []segment.AbortedTxn, int64, error) {
 	t := p.Tier()
 	if t == nil || o.Offset < p.logStart(local) {
@@ -109,26 +118,31 @@ func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOpt
 			return out, aborted, -1, err
 		}
 	}
-	if !p.IsLeader() { // a follower may hear of the leader's deletion before it hears of the upload
+	if !p.IsLeader() { // a follower may delete its local records before its metadata shows their upload
 		return dst, nil, -1, isr.ErrOffsetNotAvailable
 	}
-	return dst, nil, local, nil // retention has deleted the offsets between while they were not tiered
+	// The offsets from o.Offset to local are a gap: retention deleted them before they were uploaded.
+	return dst, nil, local, nil
 }
 
-// tierTimeout bounds a wait for the store. The callers may hold what other requests need.
+// tierTimeout bounds a wait for the remote store, because the waiting caller may hold resources that other requests
+// need.
 const tierTimeout = 5 * time.Second
 
 // NonBlocking is the batch.Slot of a request for many partitions. A read with it fails with ErrTierBusy instead of waiting for the
 // store, so that the request can start the loads of all partitions before it waits.
 type NonBlocking struct{ batch.Slot }
 
-// awaitTier calls try again each time that it has failed with ErrTierBusy, and its records may have arrived. slot may be nil.
+// awaitTier calls try until it returns something other than ErrTierBusy, for at most tierTimeout. Between two calls it
+// waits for a notification of the partition's watchers. With a NonBlocking slot it calls try only once. slot may be
+// nil.
 func (p *Partition) awaitTier(slot batch.Slot, try func() error) error {
 	err := try()
 	if _, nonBlocking := slot.(NonBlocking); nonBlocking || err != ErrTierBusy {
 		return err
 	}
-	woken, expired := make(signal, 1), time.After(tierTimeout)
+	woken := make(signal, 1)
+	expired := time.After(tierTimeout)
 	p.Watch(woken)
 	defer p.Unwatch(woken)
 	for err = try(); err == ErrTierBusy; err = try() {
@@ -143,8 +157,8 @@ func (p *Partition) awaitTier(slot batch.Slot, try func() error) error {
 	return err
 }
 
-// userOf returns the user whose request a slot serves. Its reads must not take the node's share of the cache, for which the
-// requests of all other users would then wait.
+// userOf returns the user whose request a slot serves, so that reads from the remote store count against that user's
+// share of the cache. If they took the node's own share, the requests of all other users would have to wait for it.
 func userOf(slot batch.Slot) fair.User {
 	if nonBlocking, ok := slot.(NonBlocking); ok {
 		slot = nonBlocking.Slot
@@ -155,8 +169,8 @@ func userOf(slot batch.Slot) fair.User {
 	return fair.Node
 }
 
-// tierBatches is one read of Batches from the store. It returns the offset after the last batch, or o.Offset if there is none.
-// o.Buffer must not be nil.
+// tierBatches reads once from the remote store, and passes each batch to f. It returns the offset after the last batch,
+// or o.Offset if there is none. o.Buffer must not be nil.
 func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	var ranges []segment.Range
 	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: cmp.Or(o.MaxBytes, 1<<20), MinOne: true}
@@ -182,22 +196,26 @@ func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batc
 	return next, err
 }
 
-// batchesAcrossTier is Batches for a partition whose store serves.
+// batchesAcrossTier is Batches for a partition with tiered storage. It reads the offsets below the local log from the
+// remote store, and the others from the local log.
 func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch) error) error {
 	if o.Buffer == nil {
 		o.Buffer = new(segment.BatchBuffer)
 	}
 	for {
 		log := p.Log()
-		local, t := log.LogStartOffset(), p.Tier()
+		local := log.LogStartOffset()
+		t := p.Tier()
 		if o.Offset >= local {
 			from := o.Offset
 			err := log.Batches(o, func(b batch.Batch) error {
 				o.Offset = b.NextOffset()
 				return f(b)
 			})
-			if errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset() && (o.MaxBytes == 0 || o.Offset == from) {
-				continue // the records have just left the log
+			justDeletedLocally := errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset()
+			mayReadMore := o.MaxBytes == 0 || o.Offset == from // with a size limit, only one read may return batches
+			if justDeletedLocally && mayReadMore {
+				continue // the remote store may have the records
 			}
 			return err
 		}
@@ -205,16 +223,18 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 			return segment.ErrOffsetOutOfRange
 		}
 		next, err := p.tierBatches(t, o, f)
+		foundBatches := next > o.Offset
+		sizeLimitUsed := foundBatches && o.MaxBytes != 0
 		switch {
-		case err != nil || next >= o.UpTo || next > o.Offset && o.MaxBytes != 0:
+		case err != nil || next >= o.UpTo || sizeLimitUsed:
 			return err
-		case next > o.Offset:
+		case foundBatches:
 			o.Offset = next
 		case o.UpTo <= t.End:
 			return nil
-		case !p.IsLeader():
+		case !p.IsLeader(): // as in readTier
 			return isr.ErrOffsetNotAvailable
-		default:
+		default: // skip the gap between the remote store and the local log
 			o.Offset = local
 		}
 	}
@@ -230,17 +250,23 @@ func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.Ab
 			ranges, aborted, _, err = p.node.opts.Tier.Read(p, fair.Node, t, nil, o)
 			return err
 		})
-		all, from = append(all, aborted...), math.MaxInt64
-		_ = segment.EachHeader(ranges, true, func(h batch.Batch) bool { from = h.NextOffset(); return true }) // they were checked
+		all = append(all, aborted...)
+		// Continue after the last batch, or end the loop if there is none. The batches were verified, so EachHeader cannot fail.
+		from = math.MaxInt64
+		_ = segment.EachHeader(ranges, true, func(h batch.Batch) bool {
+			from = h.NextOffset()
+			return true
+		})
 		segment.Trim(ranges, 0, 0)
 	}
 	return all, err
 }
 
-// EndOffsetForEpoch is that of the log, but also knows the epochs that only the store has. It may wait for the store. If that
-// fails, such an epoch ends where the log begins, which is never too early.
+// EndOffsetForEpoch is segment.Log.EndOffsetForEpoch, but also knows the epochs whose records are only in the remote
+// store. It may wait for the store. If the store fails, such an epoch is reported to end at the start of the local log.
+// That offset may be too high but never too low, so no client truncates too much.
 func (p *Partition) EndOffsetForEpoch(epoch int32) (found int32, end int64) {
-	found, end, _ = p.findEpochEnd(epoch) // see above
+	found, end, _ = p.findEpochEnd(epoch) // found and end are usable despite an error
 	return found, end
 }
 
@@ -248,7 +274,8 @@ func (p *Partition) EndOffsetForEpoch(epoch int32) (found int32, end int64) {
 func (p *Partition) findEpochEnd(epoch int32) (found int32, end int64, err error) {
 	found, end = p.Log().EndOffsetForEpoch(epoch)
 	t := p.Tier()
-	if t == nil || !t.Serves || t.Start >= t.End || found < 0 || end > p.Log().LogStartOffset() {
+	storeHasRecords := t != nil && t.Serves && t.Start < t.End
+	if !storeHasRecords || found < 0 || end > p.Log().LogStartOffset() {
 		return found, end, nil
 	}
 	err = p.awaitTier(nil, func() error {
@@ -261,8 +288,8 @@ func (p *Partition) findEpochEnd(epoch int32) (found int32, end int64, err error
 	return found, end, err
 }
 
-// commitStart raises the log start offset of a tiered partition. That comes before any deletion, because the store may have the
-// records too (KAFKA-15352).
+// commitStart raises the log start offset of a tiered partition in the metadata. That must happen before any local
+// deletion, because the remote store may have the records too, and would go on serving them (KAFKA-15352).
 func (p *Partition) commitStart(offset int64, epoch int32) error {
 	t := p.Tier()
 	if t == nil || offset <= t.Start {
@@ -284,13 +311,16 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	return nil
 }
 
-// DropTiered deletes this replica's records below offset, as far as the store has them or they are deleted, and no hold keeps
-// them. It works in any role, and does not block.
+// DropTiered deletes this replica's local records below offset, for tiered storage. It deletes only records that the
+// remote store has and that no hold keeps, or that are below the partition's log start offset. It works on leaders and
+// followers, and does not block.
 func (p *Partition) DropTiered(offset int64) {
 	p.mu.Lock()
 	defer p.unlock()
-	t, role := p.Tier(), p.Role()
-	if t == nil || !t.Serves || p.swapping || role != isr.Leader && role != isr.Follower {
+	t := p.Tier()
+	role := p.Role()
+	leadsOrFollows := role == isr.Leader || role == isr.Follower
+	if t == nil || !t.Serves || p.swapping || !leadsOrFollows {
 		return
 	}
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())

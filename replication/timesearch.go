@@ -8,13 +8,14 @@ import (
 	"millrace/segment/batch"
 )
 
-// TimeSearch is segment.TimeSearch for a partition, including its records in a remote store. It waits for the disk and the store.
+// TimeSearch is segment.TimeSearch for a partition, including its records in tiered storage. It waits for the disk and
+// for the remote store.
 type TimeSearch struct {
 	p    *Partition
 	slot batch.Slot
 }
 
-// TimeSearch returns a search on behalf of the owner of slot.
+// TimeSearch returns a search that takes the memory for its reads from slot.
 func (p *Partition) TimeSearch(slot batch.Slot) TimeSearch { return TimeSearch{p, slot} }
 
 // OffsetForTimestamp finds the first record whose timestamp is at least the given one.
@@ -34,16 +35,19 @@ func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 			return found, max(found.Timestamp, 0), err
 		}
 		timestamp, err := s.maxTiered(l, t, max(found.Timestamp, 0))
-		if errors.Is(err, segment.ErrOffsetOutOfRange) { // its records have just been deleted
+		if errors.Is(err, segment.ErrOffsetOutOfRange) { // the tiered records were deleted during the search
 			err = ErrTierBusy
 		}
 		return found, timestamp, err
 	})
 }
 
-// maxTiered returns the largest timestamp in the store, or else atLeast. Unless its record is deleted, that is t.MaxTimestamp.
+// maxTiered returns the largest timestamp in the remote store, but at least atLeast. That is usually t.MaxTimestamp, so
+// the first probe finds it. If the record with that timestamp has been deleted, a binary search finds the largest
+// remaining one.
 func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) (int64, error) {
-	for probe, atMost := t.MaxTimestamp, t.MaxTimestamp; atLeast < atMost; probe = atMost - (atMost-atLeast)/2 {
+	atMost := t.MaxTimestamp
+	for probe := atMost; atLeast < atMost; probe = atMost - (atMost-atLeast)/2 {
 		found, err := s.findTiered(l, t, t.End, probe, false)
 		switch {
 		case err != nil:
@@ -57,27 +61,30 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 	return atLeast, nil
 }
 
-// combine searches the log, and then the records below it for the timestamp that local returns. In that order no record is missed
-// that leaves the log meanwhile.
+// combine first searches the local log with the function local, which returns its result and a timestamp. It then
+// searches the remote store for an earlier record with at least that timestamp. In this order, no record is missed that
+// moves from the log to the store meanwhile.
 func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
 	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
 	found, timestamp, err := local(search)
-	logStart, t := search.LogStartOffset(), s.p.Tier()
+	logStart := search.LogStartOffset()
+	t := s.p.Tier()
 	if err != nil || t == nil || !t.Serves || t.MaxTimestamp < timestamp {
 		return found, err
 	}
 	earlier, err := s.findTiered(search, t, min(t.End, logStart), timestamp, true)
 	switch {
 	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > t.Start:
-		return s.combine(local)
+		return s.combine(local) // records were deleted during the search
 	case err != nil || earlier.Offset < 0:
 		return found, err
 	}
 	return earlier, nil
 }
 
-// findTiered returns the first record in the store with at least a timestamp, in a chunk that begins below end. Its offset is -1 if
-// there is none. Unless exact is set, the result may only say that there is one, which needs fewer reads.
+// findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there
+// is none. The store is searched in chunks, and only the chunks that begin below end count. If exact is false, the
+// result may only show that such a record exists, which needs fewer reads.
 func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp int64, exact bool) (segment.TimestampOffset, error) {
 	found := segment.TimestampOffset{Offset: -1}
 	for offset := t.Start; offset < end; {
@@ -109,4 +116,5 @@ func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp
 	return found, nil
 }
 
+// errFound ends the iteration over the batches in findTiered.
 var errFound = errors.New("found")

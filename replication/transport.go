@@ -100,8 +100,10 @@ func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 
-// appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest and must be
-// called with the same bytes. After an error the replica subscribes again from its log end offset.
+// appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest
+// and must be called with the same bytes. After an error the replica subscribes again from its log end offset.
+//
+// It locks p.changes.endMu, and endFollowerAppend unlocks it, possibly within the returned function.
 func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func([]byte) error, _ error) {
 	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
 	// the records of a later leader, which need not continue this log (KAFKA-18723).
@@ -115,6 +117,7 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	}
 	end := frame.EndOffset
 	if hasGap && lastEpoch > p.Log().LeaderEpoch() {
+		// Compaction may have removed the first records of the new epoch.
 		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
 		return func(b []byte) error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b)) }, nil
 	}
@@ -125,13 +128,14 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	return nil, p.endFollowerAppend(end, err)
 }
 
-// endFollowerAppend takes the log's result for a frame that ends at the offset end.
+// endFollowerAppend unlocks p.changes.endMu after the append of a frame that ends at the offset end. err is the log's
+// result, and the error for the replica is returned.
 func (p *Partition) endFollowerAppend(end int64, err error) error {
 	p.changes.endMu.Unlock()
 	switch {
 	case err == nil && p.LogEndOffset() != end:
 		return errStaleFrame
-	case err == nil || p.Role() == isr.Stopped:
+	case err == nil || p.Role() == isr.Stopped: // nothing to log
 	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "refused a corrupt batch from the leader",
 			"partition", p.String(), "leader", p.State().Leader, "err", err)
@@ -145,18 +149,25 @@ func (p *Partition) endFollowerAppend(end int64, err error) error {
 // errStaleFrame means that the batches of a frame are not those that its header describes.
 var errStaleFrame = errors.New("the leader's log changed while a frame was being sent")
 
-// scanHeaders returns the highest leader epoch of the batches, and whether any offset from next on has lost its record together with
-// its header. It stops at a malformed batch, which the log refuses.
+// scanHeaders returns the highest leader epoch of the batches, which should begin at the offset next. hasGap reports
+// signs of compaction: a batch begins after the expected offset, or has no records. The scan stops at a malformed
+// batch, which the log refuses.
 func scanHeaders(batches []byte, next int64) (epoch int32, hasGap bool) {
 	epoch = -1
-	for b := batch.Batch(batches); len(b) >= batch.HeaderSize && b.Size() >= batch.HeaderSize && b.Size() <= len(b); b = b[b.Size():] {
-		epoch, hasGap, next = max(epoch, b.LeaderEpoch()), hasGap || b.BaseOffset() > next || b.Count() == 0, b.NextOffset()
+	for b := batch.Batch(batches); len(b) >= batch.HeaderSize; b = b[b.Size():] {
+		if b.Size() < batch.HeaderSize || b.Size() > len(b) {
+			break
+		}
+		epoch = max(epoch, b.LeaderEpoch())
+		hasGap = hasGap || b.BaseOffset() > next || b.Count() == 0
+		next = b.NextOffset()
 	}
 	return epoch, hasGap
 }
 
-// appendWithLeaderEpochs appends batches that may not show where their leader epochs begin. If the log took that from the batches,
-// it would later, as a leader, accept a follower whose records of an earlier epoch were never committed.
+// appendWithLeaderEpochs appends compacted batches, and asks the leader where their leader epochs begin. The first
+// remaining batch of an epoch may lie after the epoch's true start. A log that recorded that later offset could, as a
+// leader, accept a follower whose records of the previous epoch were never committed.
 func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
 	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
 	defer cancel()
@@ -164,7 +175,7 @@ func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, 
 	if err != nil {
 		return err
 	}
-	if len(text) == 0 { // version 1.0 does not tell them
+	if len(text) == 0 { // a leader of version 1.0 does not send its epochs
 		return p.Log().AppendAsFollower(batches)
 	}
 	epochs, err := epochcache.Parse(text)
@@ -180,8 +191,9 @@ type sender struct {
 	follower isr.BrokerID
 }
 
-// ExpectFollowerReads tells a leader that it has referred a consumer to a follower (KIP-392). From then on the followers learn
-// each high watermark at once. A successor need not be told, because a new leader epoch sends consumers back to the leader.
+// ExpectFollowerReads tells a leader that it has referred a consumer to a follower (KIP-392). From then on the
+// followers learn each high watermark at once. The next leader need not be told, because a new leader epoch sends
+// consumers back to the leader.
 func (p *Partition) ExpectFollowerReads() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

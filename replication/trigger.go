@@ -2,9 +2,9 @@ package replication
 
 import "sync/atomic"
 
-// A Trigger reports the next change of a partition: any that a Watcher is notified of, or a new log start offset. It fires
-// once and must then be armed again, so a reader that has gone away costs later appends nothing. The zero value is disarmed.
-// Only one goroutine at a time may call its methods.
+// A Trigger reports the next change of a partition: a new high watermark, role, leader epoch or log start offset, or
+// anything else that a Watcher is notified of. It fires once and must then be armed again, so later appends do no work
+// for a reader that has gone away. The zero value is disarmed. Only one goroutine at a time may call its methods.
 type Trigger struct {
 	partition atomic.Pointer[Partition] // nil while disarmed; written under that partition's lock
 	target    TriggerTarget
@@ -37,7 +37,8 @@ func (t *Trigger) Arm(p *Partition, seen uint64, target TriggerTarget) bool {
 		return false
 	}
 	all := &p.waiters.triggers
-	t.target, t.position = target, len(all.armed)
+	t.target = target
+	t.position = len(all.armed)
 	all.armed = append(all.armed, t)
 	t.partition.Store(p)
 	return true
@@ -61,7 +62,7 @@ func (t *Trigger) Disarm() {
 	all.armed = all.armed[:last]
 }
 
-// fireTriggers must follow the change that it reports.
+// fireTriggers fires and disarms all armed triggers. Call it after the change that it reports. p.mu must be held.
 func (w *waiters) fireTriggers() {
 	all := &w.triggers
 	all.changes.Add(1)

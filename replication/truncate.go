@@ -10,21 +10,23 @@ import (
 	"millrace/segment/vfs"
 )
 
-// maxProducerRequests bounds the connections on which a node asks leaders for their producers.
+// maxProducerRequests bounds the connections on which a node asks leaders for their producer state.
 const maxProducerRequests = 16
 
-// cut is a truncation or a restart of a log whose replica does not lead.
+// cut is a truncation or a restart of a log whose replica does not lead. A restart discards all records, and makes the
+// log begin at offset.
 type cut struct {
 	kind   isr.ActionKind // Truncate, Restart, or one of the discards
 	offset int64
 	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any
 	leader int32
-	lost   int64 // the committed offsets that an unclean election has given up
-	// ordered is set while isr.PartitionState.CutTo is.
+	lost   int64 // the number of committed offsets that an unclean election has given up
+	// ordered is set if the failback of a mirror has ordered the cut; see isr.PartitionState.CutTo.
 	ordered bool
-	// For a Restart: see segment.Log.RestartWith, and whether it is part of an isr.Restore, which reports it.
-	producers []byte
-	restores  bool
+
+	// Only for a Restart.
+	producers []byte // the leader's producer state; see segment.Log.RestartWith
+	restores  bool   // the restart is part of a restore from tiered storage, which writes its own log message
 }
 
 // startCut queues a truncation or restart. p.mu must be held.
@@ -38,8 +40,9 @@ func (p *Partition) startCut(a *isr.Action, e *event) {
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
 }
 
-// restartAsFollower asks the leader for the producers of the deleted records, without which the replica could not recognize their
-// retries. It occupies a worker only after the answer.
+// restartAsFollower restarts a follower's log at c.offset. It first asks the leader for the producer state below that
+// offset, without which the replica could not recognize the retries of those producers. It takes a worker only after
+// the answer.
 func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
 	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
 	defer cancel()
@@ -80,6 +83,7 @@ func (p *Partition) makeRoomForProducers(c cut) {
 	_ = p.giveUpEligibility(ctx)
 }
 
+// cutLog truncates or restarts the log, and waits for the disk. p.mu must not be held.
 func (p *Partition) cutLog(c cut) (err error) {
 	p.changes.lock()
 	defer p.changes.unlock()
@@ -89,8 +93,12 @@ func (p *Partition) cutLog(c cut) (err error) {
 	current := p.log.Load()
 	log := current.Log
 	start, end := log.LogStartOffset(), log.LogEndOffset()
-	if c.kind == isr.Truncate && (c.lost > 0 || c.ordered) && log.MayBeCompactedFrom(c.offset) {
-		c.kind, c.offset = isr.Restart, 0 // the rest of the log may lack the records that the removed ones had replaced
+	removesCommitted := c.lost > 0 || c.ordered
+	if c.kind == isr.Truncate && removesCommitted && log.MayBeCompactedFrom(c.offset) {
+		// Compaction may have removed a key's older record in favor of one that is truncated now. The remaining log would
+		// lack that key, so all of it is discarded.
+		c.kind = isr.Restart
+		c.offset = 0
 	}
 	switch c.kind {
 	case isr.Restart:
@@ -108,10 +116,11 @@ func (p *Partition) cutLog(c cut) (err error) {
 		return nil // no record was removed
 	}
 	p.changes.truncations.Add(1)
-	if now := log.LogEndOffset(); p.purged.Load() > now { // other records will get the offsets from there on
+	if now := log.LogEndOffset(); p.purged.Load() > now { // new records will reuse these offsets, and are not purged
 		p.purged.Store(now)
 	}
-	if err == nil && !c.restores && (c.kind != isr.Restart || start < end || c.offset < start) {
+	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
+	if err == nil && !c.restores && !onlyAdvancesEmptyLog {
 		p.logCut(c, start, end)
 	} else if err != nil && p.Role() != isr.Stopped {
 		p.logFailure(slog.LevelWarn, "failed to truncate the log; retrying", err)
@@ -121,7 +130,9 @@ func (p *Partition) cutLog(c cut) (err error) {
 
 // logCut logs the cut of a log that had the offsets from start to end.
 func (p *Partition) logCut(c cut, start, end int64) {
-	level, msg, reason := slog.LevelInfo, "truncated the log", "the log has diverged from the leader's"
+	level := slog.LevelInfo
+	msg := "truncated the log"
+	reason := "the log has diverged from the leader's"
 	if c.kind == isr.Restart {
 		msg = "discarded the log to continue at the leader's log start offset"
 	}
@@ -141,7 +152,8 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		"leader", c.leader, "reason", reason,
 	}
 	if c.lost > 0 && !c.ordered {
-		level, args = slog.LevelError, append(args, "committed_offsets_removed", c.lost)
+		level = slog.LevelError
+		args = append(args, "committed_offsets_removed", c.lost)
 	}
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)
 }
@@ -162,16 +174,20 @@ func (p *Partition) Conflicts() bool {
 	return p.replica.Conflicts()
 }
 
-// UncleanEpoch returns the leader epoch that began with the latest unclean election, or 0. What was known about an offset in
-// an earlier epoch may concern a record that is lost; see ReusedFrom.
+// UncleanEpoch returns the leader epoch that began with the latest unclean election, or 0. An offset that a group has
+// stored in an earlier epoch may refer to a record that is lost; see ReusedFrom.
 func (p *Partition) UncleanEpoch() int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return int32(p.replica.State().UncleanEpoch)
 }
 
-// ReusedFrom returns the first offset whose record, now or in future, the leader of an earlier epoch cannot have had. The result is at
-// least the log start offset. ReusedFrom may wait for the remote store, and fails unless the replica leads in the epoch current.
+// ReusedFrom returns the first offset that an unclean election may have given to another record since the epoch
+// earlier. Queues use it to rewind a group's progress. For example, if epoch 5 ends at offset 100 in this log, then
+// what a group consumed from offset 100 on in epoch 5 is not what the log holds there now.
+//
+// The result is at least the log start offset. ReusedFrom may wait for the remote store, and fails unless the replica
+// leads in the epoch current.
 func (p *Partition) ReusedFrom(earlier, current int32) (int64, error) {
 	_, end, err := p.findEpochEnd(earlier)
 	return max(end, p.LogStartOffset()), cmp.Or(err, p.CheckLeaderEpoch(current))

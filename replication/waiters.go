@@ -15,8 +15,8 @@ import (
 var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
 
 // Acker receives the outcome of an append. Appended is called exactly once for each append: with nil when the batch is
-// stored as the append asked for, and otherwise with the reason why the wait has ended. It may be called on any
-// goroutine, even before the append returns, and must not block.
+// stored as its acks require, and otherwise with the reason why the wait has ended. It may be called on any goroutine,
+// even before the append returns, and must not block.
 type Acker interface {
 	Appended(token int, err error)
 }
@@ -41,7 +41,8 @@ type waiters struct {
 	committed ackQueue // wait for the high watermark
 	watchers  []Watcher
 	triggers  triggers
-	// awaitingFollowers counts the watchers that must be notified after every event, because they wait for a report.
+	// awaitingFollowers counts the calls of AwaitLowWatermark in progress. They wait for the reports of followers, so
+	// the watchers must be notified after every event while there is one.
 	awaitingFollowers int32
 
 	// delivering is set while a goroutine delivers notifications. That goroutine continues until none is left, which
@@ -55,7 +56,7 @@ type notifications struct {
 	outcomes []outcome
 	calls    []func()
 	wake     bool      // the watchers must be notified
-	watchers []Watcher // those that triggers have returned; the others are added just before the delivery
+	watchers []Watcher // returned by triggers; if wake is set, waiters.watchers are added just before the delivery
 }
 
 type outcome struct {
@@ -66,6 +67,7 @@ type outcome struct {
 
 var notificationsPool = sync.Pool{New: func() any { return new(notifications) }}
 
+// due returns the pending notifications, for the caller to add to.
 func (w *waiters) due() *notifications {
 	if w.pending == nil {
 		w.pending = notificationsPool.Get().(*notifications)
@@ -111,7 +113,8 @@ func (p *Partition) unlock() {
 	w := &p.waiters
 	for w.pending != nil && !w.delivering {
 		n := w.pending
-		w.pending, w.delivering = nil, true
+		w.pending = nil
+		w.delivering = true
 		if n.wake {
 			n.watchers = append(n.watchers, w.watchers...)
 		}
@@ -125,7 +128,8 @@ func (p *Partition) unlock() {
 
 // deliver makes the calls and returns n to the pool.
 func (n *notifications) deliver(p *Partition) {
-	// Watchers come first, so that a share fetch that follows the response to a produce finds its partition marked.
+	// Watchers come first, for queues: a share fetch that a client sends after its produce response must find the
+	// partition already marked as changed.
 	for _, x := range n.watchers {
 		x.Advanced(p)
 	}

@@ -49,7 +49,9 @@ func (w *workers) next(dir *segment.Dir, q *workQueue) (job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(q.jobs) > 0 {
-		job, q.jobs[0], q.jobs = q.jobs[0], nil, q.jobs[1:]
+		job = q.jobs[0]
+		q.jobs[0] = nil
+		q.jobs = q.jobs[1:]
 		return job
 	}
 	if q.running--; q.running == 0 {

@@ -33,27 +33,27 @@ const (
 	// Truncate durably removes the records and leader epochs from Offset on. Offset may be the log end offset.
 	Truncate
 	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
-	// must not leave a log that ends below both Offset and the old log end offset. A follower takes the producers of the
+	// must not leave a log that ends below both Offset and the old log end offset. A follower takes the producer state of the
 	// records below Offset from its leader.
 	Restart
-	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged. It fails unless
-	// the leader can read its own copy of them, which may have become corrupt unnoticed.
+	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged. It fails
+	// unless the leader can read its own copy of those records, because that copy may have become corrupt unnoticed.
 	DiscardDamaged
 	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the metadata has the decision. If
 	// the replica then still follows in the same leader epoch, it goes on as DiscardDamaged, from the first corrupt record.
 	DiscardCorrupt
 	// DiscardCopy is like DiscardDamaged, but removes all records of a compacted log that must not be continued.
 	DiscardCopy
-	// Restore makes the log of an elected replica continue PartitionState.Tier: it then has no other records below Tier.End than
-	// the store, and ends at or above that offset.
+	// Restore serves tiered storage. It fills the log of an elected replica from the remote store
+	// (PartitionState.Tier). Afterwards the log agrees with the store below Tier.End, and ends at or above that offset.
 	Restore
 
 	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
 	AcceptDamage
-	// KeepCommitted must be logged as an error. The leader lacks Lost committed offsets from Offset on, although no
-	// unclean election has given them up. The follower keeps them, and so stays out of the ISR.
+	// KeepCommitted asks the caller to log an error: the leader lacks committed records from Offset on, although no
+	// unclean election has given them up. Lost is their number. The follower keeps them, and so stays out of the ISR.
 	KeepCommitted
-	// Scrub has the log check its batches from Offset on in the background, and become corrupt if one is.
+	// Scrub has the log verify its batches from Offset on in the background. A bad batch marks the log as corrupt.
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller calls Replica.LogAdvanced when that is durable.
 	AdvanceLogStart
@@ -90,7 +90,7 @@ type Action struct {
 	Acks        Acks
 	LeaderEpoch LeaderEpoch
 	Offset      int64
-	Lost        int64 // for Truncate and Restart, the committed offsets that an unclean election has given up
+	Lost        int64 // for Truncate and Restart, the number of committed offsets that an unclean election has given up
 	At          time.Duration
 	Err         error
 	Proposal    *AlterPartition

@@ -17,21 +17,25 @@ const (
 // leader does not propose it for the ISR.
 func (r *Replica) SetCorruption(dst []Action, now time.Duration, c Corruption) []Action {
 	r.begin(dst, now)
-	if r.corruption == Intact && c != Intact && r.role == Follower && r.follow.phase != unsubscribed {
-		r.dropSubscription() // the next one makes the leader forget the progress of this one
+	becomesCorrupt := r.corruption == Intact && c != Intact
+	if becomesCorrupt && r.role == Follower && r.follow.phase != unsubscribed {
+		r.dropSubscription() // a new subscription makes the leader forget the progress that was reported so far
 	}
 	r.corruption = c
 	return r.finish()
 }
 
-// advanceRepair runs on a corrupt follower whose subscription was accepted.
+// advanceRepair starts DiscardCorrupt if the log cannot be patched. It runs on a corrupt follower whose subscription
+// was accepted.
 //
-// The leader knows of no progress by now, so it makes no new proposal to add this replica. The report with which
-// DiscardCorrupt begins raises the partition epoch, which voids any older one. Only then may records be removed.
+// Records may be removed only when the replica cannot enter the ISR. It has reported no progress in this subscription,
+// so the leader makes no new proposal to add it. DiscardCorrupt begins with a report to the controller, which raises
+// the partition epoch and so invalidates any older proposal.
 func (r *Replica) advanceRepair() {
 	if r.corruption == Unpatchable && r.operation == noOperation {
 		r.sendToLeader(Message{Kind: Unsubscribe})
-		r.follow.phase, r.retry.due = unsubscribed, r.now
+		r.follow.phase = unsubscribed
+		r.retry.due = r.now
 		r.startOperation(discardingCorrupt, Action{Kind: DiscardCorrupt})
 	}
 }

@@ -33,11 +33,11 @@
 // Only the controller changes the ISR. The leader has at most one AlterPartition request under way, and learns the
 // outcome from the metadata alone: a reply could be lost, and a request that timed out could still succeed.
 //
-// A follower joins when it has reached both the high watermark and the start of the leader's epoch, and is not lagging.
-// It leaves at once if its stream is lost, and after Timeouts.SlowFollower if it is slow, provided that
-// min.insync.replicas members, and at least two, keep up. Otherwise it leaves after Timeouts.MaxLag, or after
-// Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is behind,
-// and stays out, while that many members with other disks keep up.
+// A follower joins the ISR when it has reached both the high watermark and the start of the leader's epoch, and is not
+// lagging. If min.insync.replicas members, and at least two, keep up, a follower that is behind leaves at once if its
+// stream is lost, and after Timeouts.SlowFollower if it is slow. Otherwise it leaves after Timeouts.MaxLag, or after
+// Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is
+// behind, and stays out, as long as enough members without a slow disk keep up.
 //
 // A partition that is idle and fully replicated sends nothing and has no timer, except on a slow or nearly full disk.
 //
@@ -67,11 +67,11 @@
 //   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
 //   - A follower appends, reports and takes over the leader's offsets only after the leader has accepted its log. It takes
 //     them over even if it cannot append.
-//   - A follower joins the ISR with an empty log only if this leader has told it where to begin, and with which producers.
+//   - A follower joins the ISR with an empty log only if this leader has given it its first offset and its producer state.
 //   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
 //     The exceptions are a damaged log and a compacted one that cannot be continued, which are copied again.
-//   - A leader's offsets never decrease. A replica obeys PartitionState.CutTo before it leads.
-//   - A leader's log continues what the remote store has (tier.go).
+//   - A leader's offsets never decrease. The failback of a mirror truncates a replica before it leads (PartitionState.CutTo).
+//   - With tiered storage, a leader's log agrees with the remote store and reaches at least its end (tier.go).
 //   - Appends that wait when a leadership ends are failed, before any truncation.
 //
 // # Differences from Kafka

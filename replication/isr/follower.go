@@ -26,7 +26,8 @@ type following struct {
 	reportedDisk                     Disk
 }
 
-// advanceFollower subscribes or reports, whichever is due.
+// advanceFollower takes a follower's next step. With an accepted subscription, it reports its progress or repairs its
+// log. Without one, it first removes the records that it must not keep, and then subscribes.
 func (r *Replica) advanceFollower() {
 	if r.follow.phase == streaming && r.operation == noOperation {
 		r.adoptLeaderOffsets()
@@ -36,7 +37,7 @@ func (r *Replica) advanceFollower() {
 		r.advanceRepair()
 	case r.follow.phase == streaming:
 		r.report()
-	case r.operation != noOperation || !r.reached(r.retry.due):
+	case r.operation != noOperation || !r.reached(r.retry.due): // wait for the log operation, or for the next retry
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
 		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
 	case r.mustCopyAgain():
@@ -49,8 +50,9 @@ func (r *Replica) advanceFollower() {
 	}
 }
 
-// Eligible reports whether the controller relies on this replica having every committed record. Until the replica has subscribed,
-// that cannot become true within a leader epoch, so its own metadata suffices.
+// Eligible reports whether the replica is in the ISR or the ELR, so that the controller relies on it having every
+// committed record. Within a leader epoch, a replica cannot become eligible before it has subscribed. Until then, a
+// result of false is reliable even if the replica's metadata is behind.
 func (r *Replica) Eligible() bool {
 	return slices.Contains(r.state.ISR, r.cfg.Broker) || slices.Contains(r.state.ELR, r.cfg.Broker)
 }
@@ -58,11 +60,13 @@ func (r *Replica) Eligible() bool {
 func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEndOffset() }
 
 // mustCopyAgain reports whether continuing a compacted log could give it other keys than the leader has. Compaction keeps
-// tombstones and abort markers for a replica that is out of sync, which is not enough in three cases.
+// tombstones and abort markers for a replica that is out of sync, which is not enough in three cases:
 //
-// A copy that began with an empty log needs all of its records from one leader, because each replica compacts at its own
-// pace. Nothing is kept for a replica between its removal and a later reassignment that adds it again. And after an unclean
-// election, either log may have removed a key's older record because of a newer one that the election has given up.
+//   - The log began empty and has not caught up. Such a copy needs all of its records from one leader, because each replica
+//     compacts at its own pace.
+//   - A reassignment is adding the replica again. Nothing was kept for it after its removal.
+//   - The log is older than an unclean election. Either log may have removed a key's older record in favor of a newer one
+//     that the election has given up.
 func (r *Replica) mustCopyAgain() bool {
 	s := &r.state
 	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.Eligible() {
@@ -72,15 +76,18 @@ func (r *Replica) mustCopyAgain() bool {
 	return r.copying() || slices.Contains(s.Adding, r.cfg.Broker) || predatesUncleanElection
 }
 
-// mustRestart reports whether an empty log must begin again where the leader says. It has no record that the leader could compare,
-// so nothing shows that it has deleted the same records as the leader, or that it still knows their producers. A log that begins
-// at offset 0 has deleted nothing, but need not copy what a remote store has (KIP-1023).
+// mustRestart reports whether an empty log must begin again at an offset that the leader names. An empty log has no
+// record that the leader could compare. So nothing shows that it has deleted the same records as the leader, or that it
+// still has their producer state. A log that begins at offset 0 has deleted nothing, and restarts only to skip the
+// records that are in tiered storage (KIP-1023).
 func (r *Replica) mustRestart() bool {
 	if r.matchedIn == r.state.LeaderEpoch || !r.isEmpty() {
 		return false
 	}
 	end := r.log.LogEndOffset()
-	return end > 0 && !r.Eligible() || end < r.state.Tier.skipTo()
+	unverifiedStart := end > 0 && !r.Eligible()
+	maySkipTiered := end < r.state.Tier.skipTo()
+	return unverifiedStart || maySkipTiered
 }
 
 // copying reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.
@@ -109,7 +116,7 @@ func (r *Replica) subscribe() {
 	}
 	r.sendToLeader(m)
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
-	r.reached(r.retry.due)
+	r.reached(r.retry.due) // sets the timer
 }
 
 // dropSubscription abandons the subscription. A new one follows after a pause.
@@ -121,15 +128,21 @@ func (r *Replica) dropSubscription() {
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
 }
 
+// report sends a Progress message if the stored offset, the log start offset or the condition of the disk has changed.
 func (r *Replica) report() {
 	f := &r.follow
-	offset, start, disk := r.storedOffset(), r.log.DurableStartOffset(), r.log.Disk()
+	offset := r.storedOffset()
+	start := r.log.DurableStartOffset()
+	disk := r.log.Disk()
 	if offset > f.reportedOffset || start > f.reportedLogStart || disk != f.reportedDisk {
-		f.reportedOffset, f.reportedLogStart, f.reportedDisk = offset, start, disk
+		f.reportedOffset = offset
+		f.reportedLogStart = start
+		f.reportedDisk = disk
 		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, Disk: disk})
 	}
 	if disk != (Disk{}) {
-		r.reached(r.now + r.cfg.SlowFollower) // the leader of an idle partition must learn of the recovery too
+		// Set a timer, so that the leader learns of the disk's recovery even if the partition is idle.
+		r.reached(r.now + r.cfg.SlowFollower)
 	}
 }
 
@@ -139,8 +152,9 @@ func (r *Replica) sendToLeader(m Message) {
 }
 
 func (r *Replica) stepFollower(m *Message) {
+	stale := r.follow.phase == unsubscribed || m.From != r.state.Leader || m.Subscription != r.follow.subscription
 	switch {
-	case r.follow.phase == unsubscribed || m.From != r.state.Leader || m.Subscription != r.follow.subscription:
+	case stale:
 	case r.operation != noOperation: // the caller did not wait for the previous append
 		r.dropSubscription()
 	case m.Kind == Frame:
@@ -149,7 +163,9 @@ func (r *Replica) stepFollower(m *Message) {
 		r.truncateDiverged(m)
 	case m.Kind == OutOfRange && r.follow.phase == subscribing:
 		r.restart(m.LogStartOffset, 0)
-	case m.Kind == OutOfRange: // the leader keeps its records only for a subscription that it has refused
+	case m.Kind == OutOfRange:
+		// Subscribe again instead of restarting now. Only when the leader refuses a subscription does it begin to keep its
+		// records for this follower (KeepFrom).
 		r.dropSubscription()
 	}
 }
@@ -159,8 +175,11 @@ func (r *Replica) acceptFrame(m *Message) {
 		r.dropSubscription()
 		return
 	}
-	r.follow.phase, r.follow.conflicts, r.matchedIn = streaming, false, r.state.LeaderEpoch
-	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, max(r.follow.leaderLogStart, m.LogStartOffset)
+	r.follow.phase = streaming
+	r.follow.conflicts = false
+	r.matchedIn = r.state.LeaderEpoch
+	r.follow.leaderHighWatermark = m.HighWatermark
+	r.follow.leaderLogStart = max(r.follow.leaderLogStart, m.LogStartOffset)
 	r.adoptLeaderOffsets() // before the append, which may need the space that a deletion frees
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
@@ -169,13 +188,15 @@ func (r *Replica) acceptFrame(m *Message) {
 	}
 }
 
-// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches. It deletes only
-// records that are on disk, because a crash would lose the producers of the others.
+// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches. It deletes
+// only records that are on disk, because a crash would lose the producer state of unflushed ones.
 func (r *Replica) adoptLeaderOffsets() {
-	f, end := &r.follow, r.log.LogEndOffset()
-	start, committed := min(f.leaderLogStart, r.log.DurableOffset()), f.leaderHighWatermark
+	f := &r.follow
+	end := r.log.LogEndOffset()
+	start := min(f.leaderLogStart, r.log.DurableOffset())
+	committed := f.leaderHighWatermark
 	if r.copying() && end < committed {
-		committed = start
+		committed = start // marks the copy as incomplete; see copying
 	}
 	r.setHighWatermark(max(r.highWatermark, min(committed, end)))
 	if start = min(start, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
@@ -187,8 +208,10 @@ func (r *Replica) adoptLeaderOffsets() {
 // truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
 // the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
 func (r *Replica) truncateDiverged(m *Message) {
-	// The leader's end of the epoch counts, not the follower's: compaction may have removed later epochs from the leader.
+	// lost is the number of committed offsets that the truncation would remove. It is measured from the leader's end of
+	// the epoch, not the follower's, because compaction may have removed later epochs from the leader.
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
+	// Only an unclean election may give up committed records: one that the topic allows, or one that came after them.
 	r.follow.conflicts = lost > 0 && !r.state.UncleanElection && r.positionAt(r.highWatermark).Epoch >= r.state.UncleanEpoch
 	if r.follow.conflicts {
 		r.dropSubscription()
@@ -218,7 +241,9 @@ func (r *Replica) Conflicts() bool { return r.follow.conflicts }
 
 // cutLog ends the subscription and starts a Truncate or Restart. A new subscription follows as soon as that is done.
 func (r *Replica) cutLog(op operation, a Action) {
-	r.follow.phase, r.follow.conflicts, r.retry.due = unsubscribed, false, r.now
+	r.follow.phase = unsubscribed
+	r.follow.conflicts = false
+	r.retry.due = r.now
 	r.setHighWatermark(min(r.highWatermark, a.Offset))
 	r.startOperation(op, a)
 }

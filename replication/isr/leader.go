@@ -71,9 +71,12 @@ func (r *Replica) assignFollowers() {
 		}
 		switch {
 		case slices.Contains(r.state.ISR, id):
-			f.membership, f.restartAt = inSync, unknownOffset
-		case f.membership == joining: // refused; do not fill the metadata log with refusals
-			f.membership, r.lead.joinAt = outOfSync, r.now+r.cfg.ProposalRetry
+			f.membership = inSync
+			f.restartAt = unknownOffset
+		case f.membership == joining:
+			// The controller has refused the proposal. Pause before the next one, so that refusals do not fill the metadata log.
+			f.membership = outOfSync
+			r.lead.joinAt = r.now + r.cfg.ProposalRetry
 		default:
 			f.membership = outOfSync
 		}
@@ -92,7 +95,9 @@ func (r *Replica) stepLeader(m *Message) {
 	case m.Kind == Subscribe && !current && !m.Subscription.before(f.subscription):
 		r.answerSubscription(f, m)
 	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
-		f.offset, f.logStart, f.disk = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset), m.Disk
+		f.offset = max(f.offset, m.Offset)
+		f.logStart = max(f.logStart, m.LogStartOffset)
+		f.disk = m.Disk
 	case m.Kind == Unsubscribe && current:
 		r.closeStream(f, streamLost)
 	case m.Kind == Corrupt && current:
@@ -100,9 +105,12 @@ func (r *Replica) stepLeader(m *Message) {
 	}
 }
 
-// before compares two subscriptions of one follower in one leader epoch.
+// before reports whether s is older than t. Both must belong to the same follower and leader epoch.
 func (s Subscription) before(t Subscription) bool {
-	return s.BrokerEpoch < t.BrokerEpoch || s.BrokerEpoch == t.BrokerEpoch && s.Number < t.Number
+	if s.BrokerEpoch != t.BrokerEpoch {
+		return s.BrokerEpoch < t.BrokerEpoch
+	}
+	return s.Number < t.Number
 }
 
 // answerSubscription accepts a subscription if the follower's log is a prefix of the leader's.
@@ -112,7 +120,8 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 	answer := Message{From: r.cfg.Broker, To: f.id, Subscription: m.Subscription, LogStartOffset: r.log.LogStartOffset()}
 	if r.outOfRange(m, answer.LogStartOffset) {
 		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
-			f.restartAt, f.behindSince = answer.LogStartOffset, never // its lag counts from now
+			f.restartAt = answer.LogStartOffset
+			f.behindSince = never // its lag counts from now
 		}
 		answer.Kind = OutOfRange
 		r.emit(Action{Kind: Send, Message: answer})
@@ -121,13 +130,16 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 	if m.LastEpoch != NoLeaderEpoch {
 		epoch, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
 		if LeaderEpoch(epoch) != m.LastEpoch || end < m.Offset {
-			answer.Kind, answer.LastEpoch, answer.EndOffset = Diverged, LeaderEpoch(epoch), end
+			answer.Kind = Diverged
+			answer.LastEpoch = LeaderEpoch(epoch)
+			answer.EndOffset = end
 			r.emit(Action{Kind: Send, Message: answer})
 			return
 		}
 	}
 	f.stream = streamOpen
-	answer.Kind, answer.Offset = Frame, m.Offset
+	answer.Kind = Frame
+	answer.Offset = m.Offset
 	r.emit(Action{Kind: StartSending, Message: answer})
 }
 
@@ -150,7 +162,8 @@ func (r *Replica) closeStream(f *follower, next streamState) {
 	if f.stream == streamOpen {
 		r.emit(Action{Kind: StopSending, Message: Message{To: f.id, Subscription: f.subscription}})
 	}
-	f.stream, f.offset, f.logStart = next, unknownOffset, unknownOffset
+	f.stream = next
+	f.offset, f.logStart = unknownOffset, unknownOffset
 }
 
 // Frame returns the header for the batches from offset to end, for the subscription that a StartSending action began.
@@ -165,7 +178,9 @@ func (r *Replica) Frame(to BrokerID, s Subscription, offset, end int64) (Message
 	}
 	m := Message{Kind: OutOfRange, From: r.cfg.Broker, To: to, Subscription: s, LogStartOffset: r.log.LogStartOffset()}
 	if offset >= m.LogStartOffset {
-		m.Kind, m.Offset, m.EndOffset, m.HighWatermark = Frame, offset, end, r.highWatermark
+		m.Kind = Frame
+		m.Offset, m.EndOffset = offset, end
+		m.HighWatermark = r.highWatermark
 	}
 	return m, true
 }
@@ -177,7 +192,8 @@ func (r *Replica) advanceLeader() {
 		r.lead.acknowledged = stored
 		r.emit(Action{Kind: AcknowledgeLocal, Offset: stored})
 	}
-	least, needed := stored, KeepNothing
+	least := stored       // the least stored offset in the maximal ISR
+	needed := KeepNothing // the first offset that a follower which is catching up still needs
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		f.trackLag(r.now, stored)
@@ -197,10 +213,14 @@ func (r *Replica) advanceLeader() {
 	r.reviewSuspension()
 }
 
-// isCatchingUp reports whether f was told to restart its log, and may still reach the leader. The log start offset of a queue moves
-// faster than a slow follower restarts, so that follower would otherwise be out of range again each time.
+// isCatchingUp reports whether f was told to restart its log, and has not lagged for twice MaxLag since. The leader
+// keeps its records for such a follower. That matters for a queue, whose log start offset can move faster than a slow
+// follower restarts, so that the follower would be out of range again each time.
 func (r *Replica) isCatchingUp(f *follower) bool {
-	return f.restartAt != unknownOffset && (f.behindSince == never || !r.reached(f.behindSince+2*r.cfg.MaxLag))
+	if f.restartAt == unknownOffset {
+		return false
+	}
+	return f.behindSince == never || !r.reached(f.behindSince+2*r.cfg.MaxLag)
 }
 
 func (r *Replica) keepFrom(offset int64) {

@@ -9,7 +9,8 @@ type Standing uint8
 const (
 	// Current means that the controller has recently confirmed a version of the metadata that the broker has applied.
 	Current Standing = iota
-	// Unconfirmed means that it has not, and that nothing suggests a newer version. The cluster may have no controller.
+	// Unconfirmed means that there is no recent confirmation, but also no sign of a newer version. The cluster may have no
+	// controller.
 	Unconfirmed
 	// Isolated is Unconfirmed while most brokers are out of reach. They may have gone on without this one, or be down.
 	Isolated
@@ -38,8 +39,12 @@ type Lease struct {
 	renewed  time.Duration // when the newest confirmed heartbeat was sent
 	pending  []answer      // oldest first, with rising versions above applied
 
-	applied, newest, fencedIn int64
-	unreachable, others       int // of the other active brokers
+	applied  int64 // the version that the broker's replicas act on
+	newest   int64 // the highest version that any node is known to have
+	fencedIn int64 // the highest version that is known to show this broker as fenced
+
+	others      int // the number of other active brokers
+	unreachable int // how many of them are out of reach
 }
 
 // answer is the controller's answer to a heartbeat.
@@ -60,11 +65,14 @@ func NewLease(now, duration time.Duration) *Lease {
 func (l *Lease) Answered(now, sent time.Duration, version int64, fenced bool) {
 	l.Heard(version, fenced)
 	last := len(l.pending) - 1
+	alreadyPending := last >= 0 && version <= l.pending[last].version
+	pendingIsFull := len(l.pending) == maxPendingAnswers
 	switch {
 	case version <= l.applied:
 		l.renewed = max(l.renewed, sent)
-	case last >= 0 && (version <= l.pending[last].version || last == maxPendingAnswers-1):
-		l.pending[last].sent, l.pending[last].version = sent, max(version, l.pending[last].version)
+	case alreadyPending || pendingIsFull:
+		l.pending[last].sent = sent
+		l.pending[last].version = max(version, l.pending[last].version)
 	default:
 		l.pending = append(l.pending, answer{sent, now, version})
 	}
@@ -82,7 +90,8 @@ func (l *Lease) Heard(version int64, fenced bool) {
 func (l *Lease) Applied(version int64) {
 	l.applied = max(l.applied, version)
 	for len(l.pending) > 0 && l.pending[0].version <= l.applied {
-		l.renewed, l.pending = max(l.renewed, l.pending[0].sent), l.pending[1:]
+		l.renewed = max(l.renewed, l.pending[0].sent)
+		l.pending = l.pending[1:]
 	}
 }
 
@@ -91,7 +100,8 @@ func (l *Lease) SetUnreachable(unreachable, others int) {
 	l.unreachable, l.others = unreachable, others
 }
 
-// maxLikelyDown is the largest number of brokers whose failure is a plausible reason for their being out of reach.
+// maxLikelyDown is the most brokers that are likely to be down at once. If more are out of reach, and they are the
+// majority, it is more likely that this broker is cut off from the network.
 const maxLikelyDown = 2
 
 // Renewed returns when the newest confirmed heartbeat was sent.
@@ -111,12 +121,13 @@ func (l *Lease) MetadataLag(now time.Duration) time.Duration {
 // Standing returns the broker's standing at the given time.
 func (l *Lease) Standing(now time.Duration) Standing {
 	inMinority := 2*l.unreachable > l.others
+	likelyCutOff := inMinority && l.unreachable > maxLikelyDown
 	switch {
 	case l.fencedIn > l.applied:
 		return Fenced
 	case now < l.Expiry():
 		return Current
-	case l.newest > l.applied || inMinority && l.unreachable > maxLikelyDown:
+	case l.newest > l.applied || likelyCutOff:
 		return Outdated
 	case inMinority:
 		return Isolated

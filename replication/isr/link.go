@@ -4,18 +4,19 @@ package isr
 const ProbesPerSession = 3
 
 const (
-	// MissesToCut is the number of intervals in a row without an answer after which a link is cut. They take longer than
-	// the session timeout, so a dead broker is fenced first.
+	// MissesToCut is the number of probe intervals in a row without an answer after which a link counts as cut. That
+	// many intervals take longer than the session timeout, so a dead broker is fenced before its links count as cut.
 	MissesToCut = 4
-	// intervalsToRestore keeps a link that fails again and again from being reported as restored in between.
+	// intervalsToRestore is the number of intervals for which a link still counts as cut once it answers again. A link
+	// that fails again and again is therefore not reported as restored in between.
 	intervalsToRestore = 6
 )
 
 // Link decides from the answers to probes whether a broker reaches another. It counts intervals, not time, so that a
 // pause of this process is not blamed on the other broker. The zero value is a link that works.
 type Link struct {
-	misses    int // in a row
-	restoreIn int // intervals
+	misses    int // intervals in a row without an answer
+	restoreIn int // intervals until the link no longer counts as cut
 }
 
 // Tick ends an interval, in which the other broker has answered or not.

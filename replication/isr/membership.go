@@ -98,13 +98,14 @@ type redundancy uint8
 const (
 	notRedundant         redundancy = iota
 	redundant                       // min.insync.replicas members, and at least two, keep up
-	redundantOnFastDisks            // that is so even without the followers that report a slow disk
+	redundantOnFastDisks            // enough members keep up even without the followers that report a slow disk
 )
 
 // redundancy counts the members of the ISR that keep up, the leader included. The limit is half of SlowFollower, so that
 // followers that stalled at about the same time do not count as evidence against each other.
 func (r *Replica) redundancy() redundancy {
-	keepingUp, slowDisks := 1, 0
+	keepingUp := 1 // the leader
+	slowDisks := 0
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		if f.membership == inSync && f.offset != unknownOffset && f.lag(r.now) < r.cfg.SlowFollower/2 {
@@ -132,7 +133,7 @@ func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 		if !avoided && r.mayJoin(f) && r.reached(r.lead.joinAt) {
 			return reasonCaughtUp
 		}
-	case f.behindSince == never:
+	case f.behindSince == never: // in sync and caught up
 	case level >= redundant && f.stream == streamLost:
 		return reasonStreamLost
 	case avoided:
@@ -170,7 +171,8 @@ func (r *Replica) propose(reason string, level redundancy) {
 		if changes && f.membership == outOfSync {
 			f.membership = joining
 		}
-		if f.membership == joining || f.membership == inSync && !changes {
+		staysInSync := f.membership == inSync && !changes
+		if f.membership == joining || staysInSync {
 			members = append(members, Member{f.id, f.subscription.BrokerEpoch})
 		}
 	}
@@ -187,13 +189,15 @@ func (r *Replica) propose(reason string, level redundancy) {
 func (r *Replica) sendProposal() {
 	r.emit(Action{Kind: Propose, Proposal: r.lead.proposal})
 	r.lead.resendAt = r.now + r.cfg.ProposalRetry
-	r.reached(r.lead.resendAt)
+	r.reached(r.lead.resendAt) // sets the timer
 }
 
-// FollowersAreFull reports whether the replica leads, and the high watermark depends on followers whose disks are nearly full. A
-// follower must take all earlier records before one that frees space, so producers must stop while it still has room.
+// FollowersAreFull reports whether the replica leads, and cannot reach min.insync.replicas without followers whose
+// disks are nearly full. Producers must then stop while those followers still have room: a follower appends in order,
+// so it must store all earlier records before it gets a record that lets it free space.
 func (r *Replica) FollowersAreFull() bool {
-	full, others := 0, 1
+	full := 0
+	others := 1 // members of the ISR with room, beginning with the leader
 	for i := range r.lead.followers {
 		if f := &r.lead.followers[i]; f.disk.NearlyFull {
 			full++

@@ -39,8 +39,8 @@ const (
 	noOperation operation = iota
 	beginningEpoch
 	appending
-	truncating // or discarding a copy
-	restarting // as a follower
+	truncating // Truncate, DiscardCopy, or the Restart of an elected replica
+	restarting // the Restart of a follower
 	discardingDamaged
 	discardingCorrupt
 	restoring
@@ -67,14 +67,15 @@ type Replica struct {
 	retry      backoff       // of BeginEpoch or Subscribe
 	timer      time.Duration // when the caller will call Tick, or never
 
-	lead   leadership // valid in role Leader
-	follow following  // valid in role Follower
-	led    endedLeadership
+	lead   leadership      // valid in role Leader
+	follow following       // valid in role Follower
+	led    endedLeadership // the replica's latest leadership that has ended, for Summary
 	// subscriptions counts the subscriptions made in all leader epochs.
 	subscriptions uint64
-	// matchedIn is the last leader epoch in which the log was found, or made, to continue that of the leader, or NoLeaderEpoch.
+	// matchedIn is the last leader epoch in which this log was known to be a prefix of the leader's, or NoLeaderEpoch.
+	// That is known when the leader has accepted a subscription, or the log was restarted at the leader's offset.
 	matchedIn LeaderEpoch
-	// restoredIn is the last leader epoch in which a Restore has succeeded.
+	// restoredIn is the last leader epoch in which a Restore from tiered storage has succeeded.
 	restoredIn LeaderEpoch
 
 	// The arguments of the current event.
@@ -116,7 +117,8 @@ func (r *Replica) Role() Role { return r.role }
 // only when its stored offset has risen.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
-// CountsUnflushed reports whether a leader needs LogAdvanced after each append, and not only when the log reports records as stored.
+// CountsUnflushed reports whether records count as stored before their flush, and the replica does not lead alone. A
+// leader then needs LogAdvanced after each append, and not only when the log reports a flush.
 func (r *Replica) CountsUnflushed() bool { return r.state.Durability != Flush && !r.LeadsAlone() }
 
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
@@ -135,7 +137,7 @@ func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Ac
 	r.begin(dst, now)
 	epoch, _ := r.cfg.Cluster.Broker(r.cfg.Broker)
 	switch {
-	case s.PartitionEpoch < r.state.PartitionEpoch:
+	case s.PartitionEpoch < r.state.PartitionEpoch: // stale metadata
 	case r.role == Stopped:
 		if epoch == r.cfg.BrokerEpoch {
 			r.state = s
@@ -201,7 +203,8 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	r.operation = noOperation
 	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
 	if done == discardingCorrupt {
-		r.corruption, r.matchedIn = min(r.corruption, Patching), NoLeaderEpoch // the caller decides again
+		r.corruption = min(r.corruption, Patching) // no longer Unpatchable, until the caller's next attempt says so
+		r.matchedIn = NoLeaderEpoch
 	}
 	switch {
 	case done == superseded:
@@ -226,7 +229,8 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	return r.finish()
 }
 
-// Tick is the call that SetTimer asks for, and that follows a change of the Standing. Other calls do no harm.
+// Tick is called when the time of a SetTimer action has come, and after a change of the Standing. Extra calls do no
+// harm.
 func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 	r.begin(dst, now)
 	r.timer = never
@@ -289,9 +293,11 @@ func (r *Replica) prepareToLead() {
 		r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
 		return
 	}
+	// The failback of a mirror has given up the records from CutTo on.
 	cut := Action{Kind: Truncate, Offset: *to, Lost: max(r.highWatermark-*to, 0)}
 	if *to < r.log.LogStartOffset() {
-		cut.Kind, cut.Offset = Restart, 0
+		cut.Kind = Restart
+		cut.Offset = 0
 	}
 	r.led = endedLeadership{epoch: NoLeaderEpoch}
 	r.setHighWatermark(min(r.highWatermark, cut.Offset))
@@ -315,7 +321,9 @@ func (r *Replica) resign(err error) {
 	if r.operation != noOperation {
 		r.operation = superseded
 	}
-	r.lead, r.follow, r.retry = leadership{}, following{}, backoff{}
+	r.lead = leadership{}
+	r.follow = following{}
+	r.retry = backoff{}
 	roleTransitions.Move(&r.role, Inactive)
 }
 
@@ -363,10 +371,11 @@ func (r *Replica) reached(t time.Duration) bool {
 
 // storedOffset returns the offset below which this replica has all records, as the durability policy defines it.
 func (r *Replica) storedOffset() int64 {
+	aloneInISR := r.role == Leader && len(r.state.ISR) == 1
 	switch d := r.state.Durability; {
 	case d == Async:
 		return r.log.AsyncOffset()
-	case d == Flush || r.role == Leader && len(r.state.ISR) == 1:
+	case d == Flush || aloneInISR:
 		return r.log.DurableOffset()
 	}
 	end := r.log.LogEndOffset() // first, because a batch that needs a flush may be appended meanwhile

@@ -24,7 +24,10 @@ func (r *Replica) CheckLeader(known LeaderEpoch) error {
 // goes on replicating, so that its followers can restore the proof.
 // A replica that is still becoming the leader, perhaps on a frozen disk, counts too once its broker is isolated.
 func (r *Replica) Suspended() bool {
-	return r.lead.suspended || r.role == BecomingLeader && r.cfg.Cluster.Standing() >= Isolated
+	if r.lead.suspended {
+		return true
+	}
+	return r.role == BecomingLeader && r.cfg.Cluster.Standing() >= Isolated
 }
 
 // reviewSuspension suspends or resumes a leader. Waiting appends fail, so that their producers look for the successor.
@@ -36,9 +39,12 @@ func (r *Replica) reviewSuspension() {
 	r.lead.suspended = suspended
 }
 
-// provenUntil returns until when the broker's lease or the followers show that the leader has no successor, unless the
-// Standing changes. It returns 0 if they do not show it.
-// A successor comes from the maximal ISR and unsubscribes before it leads, or from the ELR of an ISR below the minimum.
+// provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
+// first. It returns 0 if there is no proof.
+//
+// The proof is the broker's lease, or else the followers. A successor from the maximal ISR unsubscribes before it
+// leads, so followers that keep up have not taken over. A successor from the ELR need not be subscribed, so the
+// followers prove nothing while the ISR is below the minimum.
 func (r *Replica) provenUntil() time.Duration {
 	maySucceed := func(f follower) bool { return f.membership != outOfSync }
 	switch standing := r.cfg.Cluster.Standing(); {
@@ -74,20 +80,25 @@ func (r *Replica) CheckLogEnd() error {
 	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
 		return err
 	}
-	if len(r.state.Replicas) > 1 && !(r.cfg.Cluster.InSession() && r.now < r.followersKeepUpUntil()) {
+	if len(r.state.Replicas) <= 1 {
+		return nil // no other replica can be the successor
+	}
+	surelyLeads := r.cfg.Cluster.InSession() && r.now < r.followersKeepUpUntil()
+	if !surelyLeads {
 		return ErrNotLeader
 	}
 	return nil
 }
 
 // ServesAsFollower reports whether the replica is a follower from which a consumer can expect new records (KIP-392).
-// Any other follower must send the consumer back to the leader, because it would wait there without an error.
+// Any other follower must send the consumer back to the leader, or the consumer would wait for records that never come.
 func (r *Replica) ServesAsFollower() bool {
 	if r.role != Follower || !slices.Contains(r.state.ISR, r.cfg.Broker) {
 		return false
 	}
 	standing := r.cfg.Cluster.Standing()
-	return standing == Current || standing == Unconfirmed && r.follow.phase == streaming
+	unconfirmedButStreaming := standing == Unconfirmed && r.follow.phase == streaming
+	return standing == Current || unconfirmedButStreaming
 }
 
 // CheckAppend returns the leader epoch in which a producer's batch may be appended, and the acknowledgement that the

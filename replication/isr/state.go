@@ -62,19 +62,20 @@ type PartitionState struct {
 	UncleanElection bool
 	// Compacted is set if cleanup.policy includes compact.
 	Compacted bool
-	// CutTo, if not nil, is an offset from which an operator has given up the records, although they are committed. A replica
-	// removes them before it leads, and its followers then truncate as after an unclean election. It is set together with
-	// UncleanEpoch, and the caller must append nothing while it is set.
+	// CutTo serves the failback of a mirror. If it is not nil, an operator has given up the records from that offset
+	// on, although they are committed. A replica removes them before it leads, and its followers then truncate as after
+	// an unclean election. CutTo is set together with UncleanEpoch, and the caller must append nothing while it is set.
 	CutTo *int64
-	// Tier is nil unless the partition uses a remote store.
+	// Tier is nil unless the partition uses tiered storage.
 	Tier *Tier
 }
 
 // ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
 func (s *PartitionState) ReplicationFactor() int { return len(s.Replicas) - len(s.Adding) }
 
-// EffectiveMinISR returns MinISR limited to the replication factor, so that a partition with one replica stays writable,
-// also while further replicas are being copied. A default is limited to one less, so that any broker can be restarted.
+// EffectiveMinISR returns MinISR limited to the replication factor, so that a partition with one replica stays
+// writable, also while further replicas are being copied. If MinISR is only the default, it is limited to the
+// replication factor minus one, so that any one broker can be restarted. The result is at least 1.
 func (s *PartitionState) EffectiveMinISR() int {
 	most := s.ReplicationFactor()
 	if s.MinISRIsDefault {
@@ -109,8 +110,9 @@ type Log interface {
 
 // Disk is the condition of a replica's disk. The zero value is healthy.
 type Disk struct {
-	Slow bool // it keeps pausing
-	// NearlyFull means that the remaining space is needed for the records that let the log delete others.
+	Slow bool // the disk keeps pausing
+	// NearlyFull means that the remaining space is reserved for the records that must be written before others can be
+	// deleted.
 	NearlyFull bool
 }
 
@@ -128,7 +130,7 @@ type Cluster interface {
 	// Broker returns the epoch of a broker's registration, or NoBrokerEpoch, and whether the broker is neither fenced
 	// nor stopping. During Replica.Update it must answer from the metadata image that the PartitionState came from.
 	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
-	// Standing returns that of the broker's Lease at this moment. When it has changed, the caller must call Tick on every leader.
+	// Standing returns the current Standing of the broker's Lease. After a change, the caller must call Tick on every leader.
 	Standing() Standing
 	// InSession reports whether the broker is Current, and was confirmed so recently that the controller cannot have fenced
 	// it for missed heartbeats. A Lease lasts longer than that.
@@ -147,7 +149,8 @@ type Config struct {
 type Timeouts struct {
 	// SlowFollower is how long a follower may hold the high watermark back while enough others keep up.
 	SlowFollower time.Duration
-	// LastFollower is how long it may do so if the leader is then alone in the ISR, which min.insync.replicas=1 allows.
+	// LastFollower is how long a follower may hold the high watermark back if min.insync.replicas is 1, even if its
+	// removal leaves the leader alone in the ISR.
 	LastFollower time.Duration
 	// MaxLag is replica.lag.time.max.ms: a follower that is behind for this long always leaves the ISR.
 	MaxLag time.Duration

@@ -31,13 +31,15 @@ type Summary struct {
 	Committed *Position
 }
 
-// Summary describes the log for an election in the given epoch, in which the partition has no leader.
+// Summary describes the log for an election. leaderless is the current leader epoch, in which the partition has no
+// leader.
 func (r *Replica) Summary(leaderless LeaderEpoch) Summary {
 	s := Summary{LastEpoch: LastEpoch(r.log), EndOffset: r.log.LogEndOffset(), HighWatermark: r.highWatermark}
 	if !r.damaged && r.corruption == Intact && r.operation == noOperation {
 		s.StoredOffset = r.storedOffset()
 	}
-	if r.led.epoch >= 0 && r.led.epoch == leaderless-1 {
+	wasLastLeader := r.led.epoch >= 0 && r.led.epoch == leaderless-1
+	if wasLastLeader {
 		s.Committed = new(r.led.committed)
 	}
 	return s

@@ -1,12 +1,13 @@
 package isr
 
-// Tier says which committed records of a partition are in a remote store. It changes only in the epoch of the leader that has
-// uploaded them, so a newly elected replica has the latest one. A change replaces the value; it is never modified in place.
+// Tier is a partition's state in tiered storage: it says which committed records are in the remote store. It changes
+// only in the epoch of the leader that has uploaded the records, so a newly elected replica has the latest value. A
+// change replaces the value; it is never modified in place.
 type Tier struct {
 	// The store has the offsets [Start, End), and Manifest names the list of their objects.
 	Manifest   string
 	Start, End int64
-	// LastEpoch is that of the record before End, or NoLeaderEpoch if that is deleted.
+	// LastEpoch is the leader epoch of the record before End, or NoLeaderEpoch if that record is deleted.
 	LastEpoch    LeaderEpoch
 	MaxTimestamp int64
 	// Serves means that the store serves consumers, and is not only a backup: Start is the partition's log start offset, and the
@@ -18,8 +19,9 @@ type Tier struct {
 	SkipTo int64
 	// LocalFrom is the first offset that a Restore downloads into the local log.
 	LocalFrom int64
-	// Restoring means that the partition comes from a backup, and that no replica is known to have its records yet. It may have
-	// the further offsets [End, TailEnd), which the manifest Tail lists, and which become local records.
+	// Restoring means that the partition comes from a backup, and that no replica is known to have its records yet. The
+	// backup may also have the offsets [End, TailEnd), whose objects the manifest Tail lists. A Restore downloads those
+	// into the local log.
 	Restoring bool
 	Tail      string
 	TailEnd   int64
@@ -32,12 +34,18 @@ type Tier struct {
 func (r *Replica) mustRestore() bool {
 	t := r.state.Tier
 	switch {
-	case t == nil || r.restoredIn == r.state.LeaderEpoch || !t.Serves && !t.Restoring:
+	case t == nil || r.restoredIn == r.state.LeaderEpoch:
 		return false
-	case t.Restoring || r.log.LogEndOffset() < t.End:
+	case t.Restoring:
+		return true
+	case !t.Serves: // the store is only a backup
+		return false
+	case r.log.LogEndOffset() < t.End:
 		return true
 	}
-	return t.LastEpoch != NoLeaderEpoch && r.log.LogStartOffset() < t.End && LeaderEpoch(r.log.EpochForOffset(t.End-1)) != t.LastEpoch
+	// The log has diverged from the store if the last tiered record has different epochs in the two.
+	canCompare := t.LastEpoch != NoLeaderEpoch && r.log.LogStartOffset() < t.End
+	return canCompare && LeaderEpoch(r.log.EpochForOffset(t.End-1)) != t.LastEpoch
 }
 
 // skipTo returns SkipTo, or 0 if t is nil.

@@ -5,28 +5,29 @@ import (
 	"time"
 )
 
-// How "auto" recognizes that the link is the bottleneck.
+// How the compression setting "auto" recognizes that the link is the bottleneck.
 //
 // A writer that is blocked on its socket proves nothing: the follower may be short of CPU. A writer that is not blocked
 // proves nothing either: socket buffers can hold all the data that the producers have in flight. The evidence is on the
 // follower, which waits in the middle of a frame although the leader has handed the frame to its kernel. The follower
 // reports those waits. The leader subtracts the time for which it may have caused them itself.
 
-// maxStarvedBurst is the most that may arrive after a wait that is attributed to the link. A reader that finds more was
-// probably waiting for a CPU.
+// maxStarvedBurst is the most bytes that may be read in one go after a wait, if that wait is to be blamed on the
+// network link. A reader that finds more was probably waiting for a CPU.
 const maxStarvedBurst = 1 << 20
 
 // starvationMeter measures how long a reader waits for the link. A wait counts if it began in the middle of a record
 // and the data that ended it also ended in the middle of a record. A reader that was merely scheduled late finds the
 // whole write of its peer.
 type starvationMeter struct {
-	total atomic.Int64 // not yet reported; the other fields belong to the reader
+	total atomic.Int64 // nanoseconds of waiting that are not reported yet; the other fields belong to the reader
 
-	began    time.Time     // of the current wait, or zero if it began between records
+	began    time.Time     // the start of the current wait, or zero if it began between records
 	lastWait time.Duration // counts if the next wait also begins in the middle of a record
 	burst    int           // bytes read since that wait
 }
 
+// drained begins a wait, because the socket is empty. It also decides whether the previous wait counts.
 func (m *starvationMeter) drained(now time.Time, midRecord bool) {
 	m.began = time.Time{}
 	if midRecord {
@@ -35,9 +36,11 @@ func (m *starvationMeter) drained(now time.Time, midRecord bool) {
 			m.total.Add(int64(m.lastWait))
 		}
 	}
-	m.lastWait, m.burst = 0, 0
+	m.lastWait = 0
+	m.burst = 0
 }
 
+// resumed ends a wait, because data has arrived.
 func (m *starvationMeter) resumed(now time.Time) {
 	if !m.began.IsZero() {
 		m.lastWait = now.Sub(m.began)
@@ -49,18 +52,20 @@ func (m *starvationMeter) received(n int) { m.burst += n }
 const (
 	// stepUpPeriods is the number of consecutive periods with a saturated link after which compression gets stronger.
 	stepUpPeriods = 2
-	// stepDownPeriods is the number without one after which it gets weaker. It is large because successful compression
-	// removes the evidence, and only trying less of it shows whether it is still needed.
+	// stepDownPeriods is the number of consecutive periods without a saturated link after which compression gets
+	// weaker. It is large because successful compression ends the saturation, and only trying a weaker codec shows
+	// whether compression is still needed.
 	stepDownPeriods = 20
-	// maxCarriedPeriods bounds the waits that are carried over. Reports arrive less often than periods end.
+	// maxCarriedPeriods bounds codecSelector.carried. The follower's reports arrive less often than periods end, so one
+	// report is spread over several periods.
 	maxCarriedPeriods = 4
 )
 
 // codecSelector chooses the codec for "auto": none, then s2, then zstd, for as long as the link stays saturated.
 type codecSelector struct {
 	codec                  codec
-	carried                time.Duration
-	saturated, unsaturated int // consecutive periods
+	carried                time.Duration // reported waiting time that no period has used yet
+	saturated, unsaturated int           // consecutive periods
 }
 
 // observe takes the measurements of one period, and returns the codec for the next. starved is how long the follower
@@ -70,16 +75,20 @@ func (s *codecSelector) observe(period, starved, compressing time.Duration) code
 	share := min(max(s.carried, -period), period)
 	s.carried -= share
 	if share > period*3/5 {
-		s.saturated, s.unsaturated = s.saturated+1, 0
+		s.saturated++
+		s.unsaturated = 0
 	} else {
-		s.saturated, s.unsaturated = 0, s.unsaturated+1
+		s.saturated = 0
+		s.unsaturated++
 	}
 	switch {
 	// zstd takes several times as long as s2, and must not become the bottleneck itself.
 	case s.saturated >= stepUpPeriods && s.codec < codecZstd && compressing < period/5:
-		s.codec, s.saturated = s.codec+1, 0
+		s.codec++
+		s.saturated = 0
 	case s.unsaturated >= stepDownPeriods && s.codec > codecNone:
-		s.codec, s.unsaturated = s.codec-1, 0
+		s.codec--
+		s.unsaturated = 0
 	}
 	return s.codec
 }

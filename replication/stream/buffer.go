@@ -31,8 +31,8 @@ func getBuffer(n int) *buffer {
 	return b
 }
 
-// bufferBytes returns the most memory that a buffer of length n takes. One that is too large for the pools is copied as it
-// grows.
+// bufferBytes returns the most memory that a buffer of length n takes. A buffer that is too large for the pools counts
+// twice, because it is copied as it grows.
 func bufferBytes(n int) int64 {
 	if n > maxPooledBytes {
 		return 2 * int64(n)

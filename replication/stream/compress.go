@@ -58,7 +58,7 @@ var (
 // compressor compresses the frames of one connection. Any goroutine may call compress.
 type compressor struct {
 	setting codec
-	memory  *fair.Semaphore // of the compressed frames of all connections; nil without a bound
+	memory  *fair.Semaphore // bounds the compressed frames of all connections; nil without a bound
 	current atomic.Uint32   // the codec in use
 
 	// For codecAuto. The durations are those since the last tick.
@@ -68,7 +68,8 @@ type compressor struct {
 }
 
 func (c *compressor) init(setting codec) {
-	c.setting, c.lastTick = setting, time.Now()
+	c.setting = setting
+	c.lastTick = time.Now()
 	if setting != codecAuto {
 		c.current.Store(uint32(setting))
 	}
@@ -81,7 +82,9 @@ func (c *compressor) tick(writerDelay time.Duration) {
 	}
 	now := time.Now()
 	starved := time.Duration(c.starved.Swap(0)) - writerDelay
-	c.current.Store(uint32(c.selector.observe(now.Sub(c.lastTick), starved, time.Duration(c.compressing.Swap(0)))))
+	compressing := time.Duration(c.compressing.Swap(0))
+	next := c.selector.observe(now.Sub(c.lastTick), starved, compressing)
+	c.current.Store(uint32(next))
 	c.lastTick = now
 }
 
@@ -120,7 +123,9 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 		packed.Release()
 		return batches
 	}
-	r.codec, r.wireSize = use, len(packed.bytes)
+	r.codec = use
+	r.wireSize = len(packed.bytes)
+	// The buffer takes over the reservation, so the deferred release does nothing.
 	packed.memory, memory = memory, reservation{}
 	return append(release(batches), segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
 }

@@ -3,7 +3,7 @@
 //
 // # Streams
 //
-// A stream joins one follower to one leader, and carries all partitions that the one copies from the other. The two
+// A stream joins one follower to one leader, and carries all partitions that this follower copies from it. The two
 // directions between a pair of brokers are separate streams. The follower dials when it has a subscription to send.
 //
 // A stream has two connections, and ends as a whole when either fails:
@@ -20,8 +20,9 @@
 // have new batches. The follower appends those that arrive together before it wakes the log dir's writer, and one write carries
 // the reports of a whole commit group.
 //
-// Every frame has the high watermark. One that no batch has carried is sent within 50 ms, or at once if consumers
-// read from the partition's followers. A new log start offset is sent at once, because DeleteRecords waits for the followers.
+// Every frame carries the high watermark. If there are no new batches to send, a new high watermark gets an empty frame
+// within 50 ms, or at once if consumers read from the partition's followers. A new log start offset is sent at once,
+// because DeleteRecords waits for the followers.
 //
 // # Flow control
 //
@@ -61,8 +62,8 @@
 // A stream has one goroutine that supervises it, and a reader and a writer for each connection. The leader reads each
 // catch-up frame on a goroutine of its own, and the credit bounds their number.
 //
-// The follower's reader appends a small frame itself, if the lane is idle. It never waits for the log: what the log does not take
-// at once goes to another goroutine.
+// The follower's reader appends a small frame itself, if the lane is idle. It never waits for the log: if the append
+// would block, another goroutine finishes it.
 //
 // Transport.Send, Transport.StartSending and the methods of Sender may be called on event loops under a replica's lock.
 // The locks that they take are never held during I/O or during a call of a Broker or Replica.

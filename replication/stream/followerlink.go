@@ -48,7 +48,7 @@ type receiveLane struct {
 
 	queue wait.Queue[receivedFrame]
 
-	finishing sync.WaitGroup // a delivery that the reader has begun, and which precedes the queue
+	finishing sync.WaitGroup // counts a delivery that deliverInPlace could not finish; the queue waits for it
 
 	received            int64 // belongs to the reader
 	processed, returned atomic.Int64
@@ -60,6 +60,7 @@ type receivedFrame struct {
 	batches *buffer // as on the wire; nil if there are none
 }
 
+// read handles the leader's records until the connection fails.
 func (l *followerLink) read() error {
 	defer l.dropFrames()
 	defer l.endScope()
@@ -75,7 +76,7 @@ func (l *followerLink) read() error {
 			l.requestCredit(r.lane)
 		case r.typ != messageRecord || fromFollower(r.message.Kind):
 			err = r.unexpected()
-		case r.lane == noLane:
+		case r.lane == noLane: // a refusal, which has no batches
 			l.deliver(&r, nil)
 		default:
 			err = l.receiveFrame(&r)
@@ -86,7 +87,8 @@ func (l *followerLink) read() error {
 	}
 }
 
-// endScope wakes the writers that the reader has given work. The reader must call it before it waits.
+// endScope wakes the goroutines to which the reader has given work, such as a log dir's writer. The reader must call it
+// before it waits.
 func (l *followerLink) endScope() {
 	l.scope.Wake()
 	l.scope = nil
@@ -117,8 +119,8 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 	return nil
 }
 
-// deliverInPlace delivers a frame straight from the input buffer. If the append has to wait, another goroutine finishes it with a
-// copy. A lane has at most one such copy, so it needs no reservation.
+// deliverInPlace delivers a frame straight from the input buffer. If the append has to wait, another goroutine finishes
+// it with a copy of the batches. A lane has at most one such copy, so the copy needs no memory reservation.
 func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 	if l.socket.input.reader.Buffered() < r.size {
 		l.endScope()
@@ -181,6 +183,8 @@ func (l *followerLink) lane(id uint8) *receiveLane {
 	return lane
 }
 
+// requestCredit handles a creditRequestRecord: the credit of the frames received so far is returned as soon as they are
+// processed.
 func (l *followerLink) requestCredit(id uint8) {
 	lane := l.lane(id)
 	lane.requested.Store(lane.received)
@@ -306,6 +310,7 @@ func (l *followerLink) laneOf(id election.PartitionID) uint8 {
 	return l.laneOfDir[dir]
 }
 
+// addCredit returns the credit of the processed frames to the leader, with the next write.
 func (l *followerLink) addCredit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

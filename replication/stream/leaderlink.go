@@ -12,8 +12,8 @@ import (
 	"millrace/segment"
 )
 
-// A write on the tail connection takes no more frames once it has this many, or this many bytes of batches. The limits
-// bound the slabs that a blocked write holds.
+// One write on the tail connection carries at most about this many frames and bytes of batches. The limits bound the
+// log's memory (slabs) that a blocked write keeps in use.
 const (
 	maxWriteFrames = 256
 	maxWriteBytes  = 1 << 20
@@ -37,13 +37,14 @@ type leaderLink struct {
 	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
 	// its write, so frames are written in the order of their credit.
 	writeMu sync.Mutex
-	coldOut output          // guarded by writeMu
+	coldOut output          // for catch-up frames; guarded by writeMu
 	ranges  []segment.Range // belongs to the writer
 }
 
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
 	l := &leaderLink{link: link{socket: sock, wake: newWriterSignal()}, stream: s, queue: queue}
-	queue.wake, queue.window = l.wake, hello.bytes
+	queue.wake = l.wake
+	queue.window = hello.bytes
 	l.compressor.init(hello.codec)
 	l.compressor.memory = s.transport.memory.compressed
 	return l
@@ -68,7 +69,8 @@ func (l *leaderLink) read() error {
 	}
 }
 
-// handleBuffered handles r and the records that have arrived with it. An event loop is woken once for all that they commit.
+// handleBuffered handles r and the records that have arrived with it. Their progress reports may commit many appends,
+// and each event loop is woken only once for all of them.
 func (l *leaderLink) handleBuffered(r *record) error {
 	defer handoff.Begin().Wake()
 	for {
@@ -126,15 +128,16 @@ func (l *leaderLink) addTailFrames() {
 		}
 		f := frame{turn: t, batches: l.ranges}
 		f.read(false)
-		if errors.Is(f.err, segment.ErrWouldBlock) || slices.ContainsFunc(f.batches, isFileRange) ||
-			t.first && f.err == nil && f.end < t.logEndOffset {
+		notInMemory := errors.Is(f.err, segment.ErrWouldBlock) || slices.ContainsFunc(f.batches, isFileRange)
+		startsFarBehind := t.first && f.err == nil && f.end < t.logEndOffset
+		if notInMemory || startsFarBehind {
 			scheduler.divert(t)
 		} else if l.prepare(&f) {
 			l.commit(&f, &l.out)
 		}
 		l.ranges = release(f.batches)
 	}
-	l.wake.raise()
+	l.wake.raise() // the write is full, and more frames may be ready
 }
 
 // startCatchUpFrames starts a goroutine for each frame that there is credit for. A read that waits for the disk thus
@@ -211,7 +214,8 @@ func (f *frame) read(block bool) {
 	}
 	var err error
 	f.batches, f.end, err = f.sender.replica.Read(f.batches, f.offset, frameBytes, block)
-	if err == nil && (len(f.batches) == 0 || f.end <= f.offset) {
+	readNothing := len(f.batches) == 0 || f.end <= f.offset
+	if err == nil && readNothing {
 		err = errNoBatches
 	}
 	if err != nil {
@@ -233,6 +237,11 @@ func (f *frame) load() {
 	}
 }
 
-func (f *frame) discard(err error) { f.batches, f.end, f.err = release(f.batches), f.offset, err }
+// discard makes the frame empty after a failed read.
+func (f *frame) discard(err error) {
+	f.batches = release(f.batches)
+	f.end = f.offset
+	f.err = err
+}
 
 func isFileRange(r segment.Range) bool { return r.Mem == nil }

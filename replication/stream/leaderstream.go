@@ -65,7 +65,8 @@ func (t *Transport) admit(c *peer.Conn) {
 // attach adds a connection to the stream that hello names. A new stream ends the follower's previous one.
 func (t *Transport) attach(sock *socket, hello *record) error {
 	follower, purpose := sock.conn.Remote.NodeID, sock.conn.Purpose
-	if hello.typ != helloRecord || purpose != peer.ReplicaTail && purpose != peer.ReplicaCatchUp {
+	forReplication := purpose == peer.ReplicaTail || purpose == peer.ReplicaCatchUp
+	if hello.typ != helloRecord || !forReplication {
 		return hello.unexpected()
 	}
 	t.mu.Lock()
@@ -95,7 +96,8 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	return nil
 }
 
-// run serves the stream from the end of the previous one, which may be nil, to its own end.
+// run ends the follower's previous stream, which may be nil, and waits for both connections of this one. It then serves
+// this stream until it fails.
 func (s *leaderStream) run(previous *leaderStream) {
 	if previous != nil {
 		previous.fail(errReplaced)

@@ -18,7 +18,7 @@ type link struct {
 // writerSignal wakes the writer of a connection. It implements handoff.Target.
 type writerSignal struct {
 	signal
-	notified atomic.Bool // the writer will look for work again
+	notified atomic.Bool // a wake-up is already on its way, so notify need not send another
 }
 
 func newWriterSignal() *writerSignal { return &writerSignal{signal: newSignal()} }

@@ -32,7 +32,8 @@ type memory struct {
 }
 
 func (m *memory) init(bounds Memory) {
-	m.Memory, m.received = bounds, map[any]*fair.Semaphore{}
+	m.Memory = bounds
+	m.received = map[any]*fair.Semaphore{}
 	if m.Compressed > 0 {
 		m.compressed = fair.NewSemaphore(m.Compressed, m.Compressed)
 	}
@@ -44,7 +45,7 @@ func (m *memory) windows(l limits) (tail, catchUp int64) {
 	if m.ReceivedPerDir == 0 {
 		return l.tailWindow, l.catchUpWindow
 	}
-	both := m.ReceivedPerDir / 2
+	both := m.ReceivedPerDir / 2 // the sum of the two windows, of which the tail connection gets two thirds
 	if m.Leaders != nil {
 		both /= int64(max(m.Leaders(), 1))
 	}
@@ -64,7 +65,7 @@ func (m *memory) receivedFor(dir any) *fair.Semaphore {
 	return m.received[dir]
 }
 
-// reservation is the part of a bound that a buffer holds. A reservation without a semaphore costs nothing.
+// reservation is the memory that a buffer has taken from a semaphore. If the semaphore is nil, there is no bound.
 type reservation struct {
 	of    *fair.Semaphore
 	bytes int64

@@ -25,7 +25,7 @@ const (
 	creditRecord
 	// creditRequestRecord asks the follower to return a lane's credit as soon as it has processed the earlier frames.
 	creditRequestRecord
-	// starvedRecord reports for how much longer the follower has waited for the link; see starvationMeter.
+	// starvedRecord reports how long the follower has waited for the link since its last report; see starvationMeter.
 	starvedRecord
 )
 
@@ -80,7 +80,8 @@ func (r *record) appendTo(b []byte) []byte {
 	case helloRecord:
 		b = appendVarints(b, int64(r.streamID), int64(r.codec), r.bytes)
 	case messageRecord:
-		m, s, highWatermark := &r.message, &r.message.Subscription, r.message.HighWatermark
+		m, s := &r.message, &r.message.Subscription
+		highWatermark := m.HighWatermark
 		if m.Disk.NearlyFull {
 			highWatermark = progressNearlyFull
 		}
@@ -124,7 +125,8 @@ func (r *record) parse(typ recordType, body []byte) error {
 	case messageRecord:
 		r.parseMessage(&f)
 	case creditRecord:
-		r.lane, r.bytes = uint8(f.between(1, math.MaxUint8)), f.between(1, maxCreditBytes)
+		r.lane = uint8(f.between(1, math.MaxUint8))
+		r.bytes = f.between(1, maxCreditBytes)
 	case creditRequestRecord:
 		r.lane = uint8(f.between(1, math.MaxUint8))
 	case starvedRecord:
@@ -140,17 +142,24 @@ func (r *record) parse(typ recordType, body []byte) error {
 
 func (r *record) parseMessage(f *fields) {
 	m, s := &r.message, &r.message.Subscription
-	f.rest = f.rest[copy(r.partition.Topic[:], f.rest):] // if it is cut short, the next field is missing
+	f.rest = f.rest[copy(r.partition.Topic[:], f.rest):] // if the topic ID is cut short, reading the next field fails
 	r.partition.Index = int32(f.between(0, math.MaxInt32))
 	r.lane = uint8(f.between(0, math.MaxUint8))
 	m.Kind = isr.MessageKind(f.between(int64(isr.Subscribe), int64(isr.OutOfRange)))
-	s.LeaderEpoch, s.BrokerEpoch, s.Number = f.leaderEpoch(), isr.BrokerEpoch(f.int64()), uint64(f.int64())
+	s.LeaderEpoch = f.leaderEpoch()
+	s.BrokerEpoch = isr.BrokerEpoch(f.int64())
+	s.Number = uint64(f.int64())
 	m.LastEpoch = f.leaderEpoch()
-	m.Offset, m.EndOffset = f.between(0, math.MaxInt64), f.between(-1, math.MaxInt64)
-	m.HighWatermark, m.LogStartOffset = f.between(0, math.MaxInt64), f.between(0, math.MaxInt64)
-	f.require(r.lane != noLane || m.Kind != isr.Subscribe && m.Kind != isr.Frame)
+	m.Offset = f.between(0, math.MaxInt64)
+	m.EndOffset = f.between(-1, math.MaxInt64)
+	m.HighWatermark = f.between(0, math.MaxInt64)
+	m.LogStartOffset = f.between(0, math.MaxInt64)
+	if m.Kind == isr.Subscribe || m.Kind == isr.Frame {
+		f.require(r.lane != noLane)
+	}
 	if m.Kind == isr.Progress {
-		if m.Disk.NearlyFull = m.HighWatermark == progressNearlyFull; m.Disk.NearlyFull {
+		m.Disk.NearlyFull = m.HighWatermark == progressNearlyFull
+		if m.Disk.NearlyFull {
 			m.HighWatermark = 0
 		}
 		m.Disk.Slow = len(f.rest) > 0 && f.between(progressSlowDisk, progressSlowDisk) != 0
@@ -159,8 +168,10 @@ func (r *record) parseMessage(f *fields) {
 		return
 	}
 	r.codec = codec(f.between(0, int64(codecZstd)))
-	r.size, r.wireSize = int(f.between(0, maxFrameBytes)), int(f.between(0, maxFrameBytes))
-	f.require(m.EndOffset >= m.Offset && (m.EndOffset > m.Offset) == (r.size > 0))
+	r.size = int(f.between(0, maxFrameBytes))
+	r.wireSize = int(f.between(0, maxFrameBytes))
+	hasOffsets, hasBatches := m.EndOffset > m.Offset, r.size > 0
+	f.require(m.EndOffset >= m.Offset && hasOffsets == hasBatches)
 	if r.codec == codecNone {
 		f.require(r.wireSize == r.size)
 	} else {
@@ -176,6 +187,8 @@ type fields struct {
 
 func (f *fields) require(holds bool) { f.invalid = f.invalid || !holds }
 
+// between reads the next varint, which must lie from least to most. Otherwise it marks the record as invalid and
+// returns 0.
 func (f *fields) between(least, most int64) int64 {
 	v, n := binary.Varint(f.rest)
 	if n <= 0 || v < least || v > most {

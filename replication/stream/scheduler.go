@@ -23,7 +23,7 @@ type sendLane struct {
 	queue          *sendQueue
 	ready, moving  senderList
 	sent, returned int64
-	reserved       int64 // for the senders in state sending
+	reserved       int64 // credit that is set aside for the senders in state sending
 	requestCredit  bool  // a creditRequestRecord is due
 }
 
@@ -49,7 +49,7 @@ type scheduler struct {
 	delayed       senderList
 	announceDelay time.Duration
 	timerSet      bool  // endDelay will be called
-	subscribeLane uint8 // of the Subscribe message that is being delivered
+	subscribeLane uint8 // the lane of the Subscribe message that is being delivered
 }
 
 // turn is a sender's permission to prepare one frame. It must end with commit, divert, postpone or stop.
@@ -71,8 +71,11 @@ func (c *scheduler) expectSubscription(lane uint8) {
 func (c *scheduler) add(s *Sender) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.scheduler, s.lane = c, c.tail.lane(max(c.subscribeLane, 1))
-	s.leader, s.announced, s.backlog.target = s.notified, Offsets{HighWatermark: -1}, s.notified.LogEndOffset
+	s.scheduler = c
+	s.lane = c.tail.lane(max(c.subscribeLane, 1))
+	s.leader = s.notified
+	s.announced = Offsets{HighWatermark: -1}
+	s.backlog.target = s.notified.LogEndOffset
 	c.schedule(s)
 }
 
@@ -98,13 +101,15 @@ func (c *scheduler) stop(s *Sender) {
 
 // schedule queues an idle or delayed sender if it has something to send.
 func (c *scheduler) schedule(s *Sender) {
-	committed := s.leader.HighWatermark > s.announced.HighWatermark
+	newBatches := s.offset < s.leader.LogEndOffset
+	newLogStart := s.leader.LogStartOffset > s.announced.LogStartOffset
+	newHighWatermark := s.leader.HighWatermark > s.announced.HighWatermark
+	consumersWait := newHighWatermark && s.leader.FollowerReads
 	switch {
-	case s.offset < s.leader.LogEndOffset, !s.hasSentFrame(),
-		s.leader.LogStartOffset > s.announced.LogStartOffset, committed && s.leader.FollowerReads:
+	case newBatches || newLogStart || consumersWait || !s.hasSentFrame():
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.notify()
-	case committed && s.state == idle:
+	case newHighWatermark && s.state == idle:
 		if !c.timerSet {
 			c.timerSet = true
 			time.AfterFunc(c.announceDelay, c.endDelay)
@@ -162,7 +167,8 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 		s.enter(stopped, nil)
 		return true
 	}
-	s.position, s.offset = lane.sent, m.EndOffset
+	s.position = lane.sent
+	s.offset = m.EndOffset
 	s.announced = Offsets{LogStartOffset: m.LogStartOffset, HighWatermark: m.HighWatermark}
 	s.backlog.sent(r.size, s.offset, s.leader.LogEndOffset)
 	if readFailed {
@@ -171,7 +177,9 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 		return true
 	}
 	s.readErrors = 0
-	if lane.queue == &c.tail && s.backlog.bytes > maxTailBacklog || lane.queue == &c.catchUp && s.offset >= t.logEndOffset {
+	fellBehind := lane.queue == &c.tail && s.backlog.bytes > maxTailBacklog
+	caughtUp := lane.queue == &c.catchUp && s.offset >= t.logEndOffset
+	if fellBehind || caughtUp {
 		c.move(s)
 	} else {
 		c.resume(s)
@@ -227,7 +235,8 @@ func (c *scheduler) move(s *Sender) {
 	if s.lane.queue == other {
 		other = &c.catchUp
 	}
-	s.lane, s.position = other.lane(s.lane.id), 0
+	s.lane = other.lane(s.lane.id)
+	s.position = 0
 	c.schedule(s)
 }
 

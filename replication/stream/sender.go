@@ -11,7 +11,7 @@ import (
 type senderState uint8
 
 const (
-	idle       senderState = iota // the follower knows everything
+	idle       senderState = iota // has nothing to send
 	delayed                       // only the high watermark has changed; in scheduler.delayed
 	ready                         // has a frame to send; in its lane's ready list
 	sending                       // a goroutine is preparing its frame, and its lane has reserved credit for that
@@ -35,7 +35,7 @@ type Sender struct {
 	replica      Replica
 	subscription isr.Subscription
 	scheduler    *scheduler // nil if the stream had already ended
-	notified     Offsets    // guarded by the replica's lock
+	notified     Offsets    // the argument of the last Notify; guarded by the replica's lock
 	exemption    exemption  // belongs to the goroutine that has the sender's turn
 
 	// The remaining fields are guarded by scheduler.mu.
@@ -44,7 +44,7 @@ type Sender struct {
 	list  *senderList
 	wait.Links[Sender]
 
-	leader     Offsets
+	leader     Offsets // the scheduler's copy of notified
 	offset     int64   // of the next frame
 	announced  Offsets // the high watermark and log start offset in the last frame, or -1 before the first
 	position   int64   // lane.sent after the last frame
@@ -88,7 +88,9 @@ func (s *Sender) enter(state senderState, list *senderList) {
 
 func (s *Sender) hasSentFrame() bool { return s.announced.HighWatermark >= 0 }
 
-// backlog measures how far a sender is behind, as the bytes that it sends on the way to an earlier log end offset.
+// backlog measures how far a sender is behind. target is a log end offset that the leader had earlier, and bytes is how
+// much the sender has sent since then without reaching it. When it reaches the target, the count begins again with the
+// current log end offset.
 type backlog struct {
 	target int64
 	bytes  int

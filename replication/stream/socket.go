@@ -42,7 +42,8 @@ func newSocket(c *peer.Conn, n *counters) (*socket, error) {
 	}
 	s := &socket{conn: c, raw: raw, counters: n}
 	s.input.init(s)
-	s.reader.input, s.reader.attempt = &s.input, s.reader.try
+	s.reader.input = &s.input
+	s.reader.attempt = s.reader.try
 	s.writer.attempt = s.writer.try
 	if c.Encrypted() {
 		s.tls = newTLSLayer(s)
@@ -104,7 +105,9 @@ func (s *socket) flush(out *output) (err error) {
 // send writes to the TCP connection. It modifies ranges.
 func (s *socket) send(ranges []segment.Range) error {
 	w := &s.writer
-	w.rest, w.written, w.err = ranges, 0, nil
+	w.rest = ranges
+	w.written = 0
+	w.err = nil
 	began := time.Now()
 	w.backlogged = 0
 	err := s.raw.Write(w.attempt)
@@ -161,7 +164,7 @@ type socketWriter struct {
 	written    int
 	err        error
 	waitBegan  time.Time
-	backlogged time.Duration // of this write, spent waiting while the socket had unsent data
+	backlogged time.Duration // how long this write has waited while the socket had unsent data
 }
 
 // try writes as much as possible, and reports false if the socket is full.
@@ -222,7 +225,8 @@ func (w *socketWriter) advance(n int) {
 	}
 	if n > 0 {
 		r := &w.rest[0]
-		r.Off, r.Len = r.Off+int64(n), r.Len-n
+		r.Off += int64(n)
+		r.Len -= n
 		if r.Mem != nil {
 			r.Mem = r.Mem[n:]
 		}

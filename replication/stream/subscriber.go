@@ -23,7 +23,7 @@ var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.M
 type subscriber struct {
 	transport *Transport
 	leader    isr.BrokerID
-	wake      *writerSignal // of the writer of the tail connection
+	wake      *writerSignal // wakes the writer of the tail connection
 
 	mu          sync.Mutex
 	outbox      outbox
@@ -37,7 +37,9 @@ func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	defer s.mu.Unlock()
 	if m.Kind == isr.Subscribe {
 		s.wantedUntil = time.Now().Add(subscriptionExpiry)
-		s.running = s.running || s.transport.spawn(s.run)
+		if !s.running {
+			s.running = s.transport.spawn(s.run)
+		}
 	}
 	if s.running {
 		s.outbox.put(id, m)
@@ -59,7 +61,8 @@ func (s *subscriber) run() {
 		switch {
 		case err == nil:
 			s.serve(tail, catchUp)
-			n, s.unreachable = 0, false
+			n = 0
+			s.unreachable = false
 		case !s.unreachable && t.ctx.Err() == nil:
 			s.unreachable = true
 			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
@@ -71,7 +74,8 @@ func (s *subscriber) run() {
 func (s *subscriber) keepRunning() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running = s.transport.ctx.Err() == nil && time.Now().Before(s.wantedUntil); !s.running {
+	s.running = s.transport.ctx.Err() == nil && time.Now().Before(s.wantedUntil)
+	if !s.running {
 		s.outbox = outbox{}
 	}
 	return s.running
@@ -107,7 +111,8 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	memoryOfLane := new(laneMemory)
 	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
-		l.laneOfDir, l.memoryOfLane = make(map[any]uint8), memoryOfLane
+		l.laneOfDir = make(map[any]uint8)
+		l.memoryOfLane = memoryOfLane
 		hello.bytes = window
 		l.out.add(&hello, nil)
 		wake.raise()
@@ -125,7 +130,8 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	writers.Wait()
 
 	s.mu.Lock()
-	s.outbox, s.wantedUntil = outbox{}, time.Time{}
+	s.outbox = outbox{}
+	s.wantedUntil = time.Time{}
 	s.mu.Unlock()
 	t.noteLost("leader", s.leader, err)
 	t.opts.Broker.LeaderLost(s.leader)

@@ -42,16 +42,29 @@ type waitMarker struct {
 }
 
 // begin marks the start of a wait, and reports false if one is already in progress.
-func (m *waitMarker) begin() bool { return m.changes.Load()%2 == 0 && m.changes.Add(1) > 0 }
+func (m *waitMarker) begin() bool {
+	if m.changes.Load()%2 == 1 {
+		return false
+	}
+	m.changes.Add(1)
+	return true
+}
 
 // end marks the end of a wait, and reports false if none is in progress.
-func (m *waitMarker) end() bool { return m.changes.Load()%2 == 1 && m.changes.Add(1) > 0 }
+func (m *waitMarker) end() bool {
+	if m.changes.Load()%2 == 0 {
+		return false
+	}
+	m.changes.Add(1)
+	return true
+}
 
 // tick returns the number of ticks that the current wait has lasted.
 func (m *waitMarker) tick() int {
 	now := m.changes.Load()
 	if now != m.seen {
-		m.seen, m.ticks = now, 0
+		m.seen = now
+		m.ticks = 0
 	}
 	m.ticks += int(now % 2)
 	return m.ticks

@@ -23,16 +23,18 @@ const Unlimited = math.MaxInt64
 type Throttle struct {
 	// LeaderRate is shared by all throttled subscriptions of this broker, and FollowerRate by those of one follower.
 	LeaderRate, FollowerRate int64
-	// BacklogOnly exempts as many records as are appended during the subscription, so that the follower catches up
-	// however fast the partition is written. Such subscriptions share their rates only with each other.
+	// BacklogOnly applies the rates only to the records that the follower lacked when it subscribed. For every record
+	// that is appended later, one record may be sent without a limit, so the follower catches up however fast the
+	// partition is written. Such subscriptions share their rates only with each other.
 	BacklogOnly bool
 }
 
-// budget is the account of one rate.
+// budget tracks how much has been sent under one rate.
 type budget struct {
-	debt float64 // bytes that were sent ahead of the rate
-	at   time.Time
-	// awaitedUntil is when a sender will be back to use the budget. Other senders need not hurry.
+	debt float64   // bytes that were sent ahead of the rate
+	at   time.Time // when debt was last updated
+	// awaitedUntil is when a waiting sender will return to use the budget. Until then, other senders pause for
+	// throttleRecheck, so that they do not all wake at the same moment.
 	awaitedUntil time.Time
 }
 
@@ -46,7 +48,8 @@ const anyFollower isr.BrokerID = -1
 // wait returns how long a sender must pause before it asks again, or 0 if it may send. A new rate also applies to the
 // debt, so that a rate that was set too low by mistake has no effect once it is corrected.
 func (b *budget) wait(now time.Time, rate float64) time.Duration {
-	b.debt, b.at = max(0, b.debt-rate*now.Sub(b.at).Seconds()), now
+	b.debt = max(0, b.debt-rate*now.Sub(b.at).Seconds())
+	b.at = now
 	switch {
 	case rate > 0 && b.debt <= rate*throttleBurst.Seconds():
 		return 0
@@ -64,7 +67,7 @@ type budgets struct {
 	byKey map[budgetKey]*budget
 }
 
-// charge names the budgets that have paid for a frame. Either may be nil.
+// charge names the budgets that have paid for a frame: the follower's and the leader's. Either may be nil.
 type charge [2]*budget
 
 // take charges a full frame to the budgets of a throttle, or returns how long to wait.
@@ -105,11 +108,11 @@ func (c charge) add(bytes int) {
 
 // exemption counts the offsets that a subscription may send in spite of a Throttle with BacklogOnly.
 type exemption struct {
-	usedUpTo     int64 // the appends below this offset have been made up for
-	frameOffsets int64 // of the last catch-up frame
+	usedUpTo     int64 // the appends below this offset have been matched by frames without a limit
+	frameOffsets int64 // the number of offsets in the last catch-up frame
 }
 
-// coversFrame reports whether about a frame's worth of appends has not been made up for.
+// coversFrame reports whether enough records have been appended since usedUpTo to send the next frame without a limit.
 func (e *exemption) coversFrame(logEndOffset int64) bool {
 	return e.frameOffsets > 0 && logEndOffset-e.usedUpTo >= e.frameOffsets
 }
@@ -117,7 +120,8 @@ func (e *exemption) coversFrame(logEndOffset int64) bool {
 // readThrottled reads a catch-up frame if the throttle allows it. Otherwise it ends the turn and reports false. A sender
 // that waits holds no credit, so it delays no other subscription.
 func (l *leaderLink) readThrottled(f *frame) bool {
-	s, budgets := f.sender, &l.stream.transport.budgets
+	s := f.sender
+	budgets := &l.stream.transport.budgets
 	throttle, throttled := s.replica.Throttle(l.stream.follower)
 	exempt := throttle.BacklogOnly && s.exemption.coversFrame(f.logEndOffset)
 	var paid charge

@@ -55,8 +55,9 @@ type Options struct {
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
 	// Compression is what this broker asks its leaders for: "auto" (the default), "none", "s2" or "zstd".
 	Compression string
-	// SilenceTimeout is how long a connection may deliver nothing before its stream ends. The default and the minimum is two
-	// seconds. A write may make no progress for as long, and for at least five seconds.
+	// SilenceTimeout is how long a connection may deliver nothing before its stream ends. The default and the minimum
+	// is two seconds. A stream also ends when a write makes no progress for that time, or for five seconds if that is
+	// longer.
 	SilenceTimeout time.Duration
 	Memory         Memory
 	Logger         *slog.Logger
@@ -89,7 +90,7 @@ type limits struct {
 	tailWindow, catchUpWindow int64 // bytes of credit for each lane
 	tick                      time.Duration
 	silenceTicks              int
-	announceDelay             time.Duration // the longest that a new high watermark waits for batches to travel with
+	announceDelay             time.Duration // how long a new high watermark waits for a frame with batches, before it is sent alone
 }
 
 var defaultLimits = limits{
