@@ -28,7 +28,8 @@ import (
 // B.log.swap exists, it repeats steps 2 and 3. Otherwise B.log is the new file, and any .swap indexes belong to it.
 //
 // In memory the new segment enters the log between steps 1 and 2, with its file already open. A goroutine that wants to
-// open one of these files by name meanwhile waits for openMu. One that has an old file open goes on reading it.
+// open one of these files by name meanwhile waits for the segment's openMu. A goroutine that has an old file open goes on
+// reading it.
 
 // commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
 var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffix, logSuffix}
@@ -41,9 +42,9 @@ type swap struct {
 	committed bool     // its files have the suffix .swap
 }
 
-// Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed or the
-// log is no longer compacted. After that error and after ErrNoSpace the log is unchanged. Other errors may take the log
-// dir offline. If the disk fills up after the commit point, Replace waits for space until ctx is done.
+// Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed, or if the
+// log may not be compacted any more. After that error and after ErrNoSpace the log is unchanged. Other errors may take
+// the log dir offline. If the disk fills up after the commit point, Replace waits for space until ctx is done.
 func (c *Cleaned) Replace(ctx context.Context) error {
 	defer c.Discard()
 	if err := c.finish(); err != nil {
@@ -51,6 +52,8 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	c.close()
 	l := c.log
+	// Recovery must not write old data of the group over the new segment. So the journal must hold none of that data, and
+	// the recovery point, which is above the group, must be on disk.
 	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
@@ -63,7 +66,9 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 		return c.wrapError(err)
 	}
 	if err := c.install(ctx); vfs.IsNoSpace(err) && l.isClosed() {
-		return ErrClosed // the log was deleted; during a shutdown the error must prevent a clean stop
+		// The log was deleted while install waited for space, so the unfinished swap does not matter. In a shutdown the log
+		// is only closing. That case takes the next branch, whose failure prevents the shutdown from counting as clean.
+		return ErrClosed
 	} else if err != nil {
 		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
 		l.dir.failSoon(err)
@@ -72,14 +77,17 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	return nil
 }
 
-// awaitUnjournaled waits until the journal holds no data of the group. Recovery could otherwise replay that data over
-// the new segment.
+// awaitUnjournaled takes checkpoints until the journal holds no data of the group. Recovery could otherwise replay that
+// data over the new segment. It gives up if the log is closing or the log dir is offline, and begin then refuses the
+// swap.
 func (w *swap) awaitUnjournaled() {
 	for l := w.log; w.isJournaled() && !l.isClosing() && l.dir.offline() == nil; {
 		l.dir.checkpointer.recycle()
 	}
 }
 
+// isJournaled reports whether a journal file that is not recycled yet holds data of the group. Journal files are numbered
+// by generation: Live is the oldest such file, and segment.journaled is the last file with data of a segment.
 func (w *swap) isJournaled() bool {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
@@ -100,10 +108,10 @@ func (w *swap) begin() bool {
 		return false
 	}
 	if group[0].truncations != l.truncations.Load() {
-		return false // the records that superseded those of the group may be gone
+		return false // a truncation may have removed the newer records for which the pass has dropped those of the group
 	}
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
-		return false
+		return false // only segments below the recovery point may be replaced
 	}
 	l.swapping = true
 	return true
@@ -133,7 +141,7 @@ func (w *swap) commit() error {
 		for _, suffix := range commitOrder {
 			err := disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix)
 			if isTxnFile(suffix) && errors.Is(err, fs.ErrNotExist) {
-				continue
+				continue // a segment without aborted transactions has no transaction index
 			}
 			if err != nil {
 				return err
@@ -146,16 +154,18 @@ func (w *swap) commit() error {
 		w.committed = true
 		return nil
 	}
+	// Remove the renamed files in reverse order, so that the .log.swap file, which commits the swap, goes first.
 	for i := len(done) - 1; i >= 0; i-- {
 		_ = disk.Remove(path + done[i] + swapSuffix)
 	}
 	return err
 }
 
-// install updates the log in memory and performs steps 2 and 3. The swap cannot be undone, so an error takes the log
-// dir offline. A lack of descriptors or disk space is therefore retried.
+// install updates the log in memory and performs steps 2 and 3. The swap cannot be undone any more, so Replace takes the
+// log dir offline after an error. To avoid that, install retries when it lacks file descriptors or disk space.
 func (w *swap) install(ctx context.Context) error {
 	l, seg := w.log, w.seg
+	// Open the new file under its .swap name, so that it can be read before it has its final name.
 	var read *filecache.File
 	err := l.dir.retryOnEMFILE(func() (err error) {
 		read, err = l.dir.files.Open(seg.path + logSuffix + swapSuffix)
@@ -165,40 +175,46 @@ func (w *swap) install(ctx context.Context) error {
 		return err
 	}
 	l.dir.files.Put(&seg.handle, read)
-	seg.timesKnown = true
+	seg.timesKnown = true // Cleaned.Append has tracked the timestamps
 	seg.markRecoveredSealed()
+
+	// Exchange the segments in memory. The new segment's openMu is held until its files have their final names. The old
+	// segments' are held until they are marked as replaced, after which their files are never opened by name again.
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	for _, s := range w.group {
 		s.seg.openMu.Lock()
 	}
 	l.mu.Lock()
-	i := w.position()
+	i := w.position() // the group is still there, because begin has given this swap the exclusive right
 	l.segments = slices.Concat(l.segments[:i], segmentList{seg}, l.segments[i+len(w.group):])
-	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset))
-	l.aborts.replacements.Add(1)
+	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset)) // the new segment may have empty batches; see PlainFrom
+	l.aborts.replacements.Add(1)                               // a read that is collecting aborted transactions starts over
 	for _, s := range w.group {
 		s.seg.replaced.Store(true)
 		s.seg.dropped = true
 	}
-	keep := l.checkpoint.snapshotPath
+	newestSnapshot := l.checkpoint.snapshotPath
 	delay := l.cfg.deleteDelay()
 	l.mu.Unlock()
 	for _, s := range w.group {
 		s.seg.openMu.Unlock()
 	}
+
+	// Close the old segments, and exchange the files. Those that were renamed to .deleted are deleted even after an error.
 	for _, s := range w.group {
 		s.seg.indexes.Swap(nil).release()
 		s.seg.handle.Close()
 	}
-	first, rest, err := w.renameFiles(ctx, keep)
+	first, rest, err := w.renameFiles(ctx, newestSnapshot)
 	l.dir.deleter.Schedule(0, first...)
 	l.dir.deleter.Schedule(delay, rest...)
 	return err
 }
 
-// renameFiles performs steps 2 and 3, and returns the files to delete. first are those of the first old segment, whose
-// names the next compaction needs again, and rest are those of the others.
+// renameFiles performs steps 2 and 3, and returns the files to delete. first are those of the first old segment. They
+// must be deleted without delay, because the next compaction needs the same .deleted names. rest are those of the other
+// segments. keepSnapshot is the path of a producer snapshot that must not be removed.
 func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, rest []string, err error) {
 	l, disk, path := w.log, w.log.dir.disk, w.seg.path
 	try := func(f func() error) error { return w.retryUntilSpace(ctx, f) }
@@ -219,14 +235,18 @@ func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, res
 	return first, rest, renameSwapped(disk, path, try)
 }
 
-// removeSnapshots removes the producer snapshots below the end of the new segment, because compaction may remove the marker of a
-// transaction that is open in one. A recovery from that snapshot would never end the transaction. The oldest snapshot stays if it has no
-// open transaction, because it alone may know the producers of deleted segments. After a failure, the next swap tries again.
+// removeSnapshots removes the producer snapshots below the end of the new segment. Compaction may remove the marker of a
+// transaction that is open in such a snapshot, and a recovery from that snapshot would then never end the transaction.
+//
+// Two snapshots stay. One is the file at the path keep. The other is the oldest snapshot, if it is at or below the new
+// segment's base offset and shows no open transaction, because it alone may know the producers of deleted segments.
+//
+// Errors are ignored, because the next swap tries again.
 func (w *swap) removeSnapshots(keep string) {
-	offsets, _ := w.log.files.snapshotOffsets()
+	offsets, _ := w.log.files.snapshotOffsets() // newest first
 	for i, at := range offsets {
 		path := w.log.files.snapshotPath(at)
-		state := producer.New(0)
+		state := producer.New(0) // only for reading the snapshot, so the expiration time does not matter
 		if at >= w.seg.nextOffset || path == keep {
 			continue
 		}
@@ -249,14 +269,15 @@ func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
 		}
-		l.dir.deleter.Expedite()
+		l.dir.deleter.Expedite() // frees space by removing deleted files without their delay
 		if !wait.Sleep(ctx.Done(), memoryPollInterval) {
 			return err
 		}
 	}
 }
 
-// renameSwapped performs step 3 for the segment at path.
+// renameSwapped performs step 3 for the segment at path. Each operation runs through try, which may retry it on a full
+// disk. Only the .log.swap file must exist.
 func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		err := try(func() error { return disk.Rename(path+suffix+swapSuffix, path+suffix) })
@@ -279,15 +300,15 @@ func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
 		stem, suffix := splitName(name)
 		base, err := strconv.ParseInt(stem, 10, 64)
 		if err != nil || base < 0 || stem != baseName(base) || !strings.HasSuffix(suffix, swapSuffix) {
-			continue
+			continue // not a .swap file of a segment
 		}
 		path := filepath.Join(r.path, stem)
 		switch kind := strings.TrimSuffix(suffix, swapSuffix); {
-		case kind == logSuffix:
+		case kind == logSuffix: // the swap was committed; in all other cases the file is an index
 			if err := r.redoSwap(path, base, entries); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
-		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
+		case have[stem+logSuffix+swapSuffix]: // redoSwap renames this index together with the .log.swap file
 		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]: // the swap was not committed, or the segment is gone
 			if err := disk.Remove(filepath.Join(r.path, name)); err != nil {
 				return err
@@ -315,6 +336,8 @@ func (r *logRecovery) redoSwap(path string, base int64, entries []os.DirEntry) e
 	}
 	r.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
 	disk := r.dir.disk
+	// Step 2: the group consisted of the segments whose offsets the new file covers. The old .log file of the first one
+	// needs no removal, because step 3 renames the new file over it.
 	for _, at := range offsetsIn(entries, logSuffix) {
 		if at > base && at < next {
 			if err := removeSegmentFiles(disk, filepath.Join(r.path, baseName(at))); err != nil {
@@ -331,15 +354,17 @@ func (r *logRecovery) redoSwap(path string, base int64, entries []os.DirEntry) e
 	return renameSwapped(disk, path, r.dir.space.RetryWithReserve)
 }
 
-// nextOffsetOfFile returns the offset after the last batch in a segment file.
+// nextOffsetOfFile returns the offset after the last batch in a segment file. base is the segment's base offset, and is
+// the result if the file has no batch. It reads only the headers of the batches.
 func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
 	s, err := r.dir.scanPath(path)
 	if err != nil {
 		return 0, err
 	}
 	defer s.Close()
+	const anyLeaderEpoch = -1 << 31
 	for pos := int64(0); ; {
-		b, err := s.BatchAt(pos, base, -1<<31, false)
+		b, err := s.BatchAt(pos, base, anyLeaderEpoch, false)
 		if err != nil || b == nil { // the end of the file, or corruption, which recovery of the segment reports
 			return base, err
 		}
