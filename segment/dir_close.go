@@ -20,7 +20,9 @@ func (d *Dir) Close() error {
 	}
 	d.closed.Store(true)
 	d.mu.Unlock()
-	failed := d.Err() != nil // that failure has already been reported
+	offlineBefore := d.Err() != nil // such a failure has already been reported
+
+	// Stop the background work, and wait until everything that was appended is in the segment files.
 	d.scrubber.close()
 	d.housekeeping.close()
 	d.deleter.Close()
@@ -38,6 +40,9 @@ func (d *Dir) Close() error {
 			}
 		}
 	}
+
+	// Stop the goroutines that serve the writes. Then bring the damage, the leader epochs and the high watermarks up to
+	// date, while the logs are still open.
 	d.ends.stop()
 	d.checkpointer.stop()
 	d.preallocator.stop()
@@ -50,13 +55,19 @@ func (d *Dir) Close() error {
 		}
 	}
 	if d.space.Low() {
-		d.space.Release() // snapshots speed up the next start, which recreates the reserve
+		// Give up the disk space reserve to make room for the producer snapshots, which speed up the next start. That start
+		// recreates the reserve.
+		d.space.Release()
 	}
+
+	// Close the logs, and make all of them durable with one sync of the file system.
 	errs = append(errs, vfs.Parallel(len(logs), func(i int) error { return logs[i].close() }))
 	d.writer.Close()
 	if err := d.syncfs(); err != nil {
 		errs = append(errs, fmt.Errorf("syncfs: %w", err))
 	}
+	// Advance the recovery points, unless anything has failed. A log is abandoned if it was closed while batches waited for
+	// disk space. Such a log keeps its recovery point, and the next start recovers it as after a crash.
 	abandoned := false
 	for _, l := range logs {
 		if l.lifecycle == logAbandoned {
@@ -66,7 +77,10 @@ func (d *Dir) Close() error {
 		}
 	}
 	d.locator.Close()
-	d.fileWorker.Close()
+	d.fileWorker.Close() // also saves the recovery points
+
+	// Write the other checkpoint files. The high watermarks and end offsets are written only if the damage is on disk,
+	// because their old values are the evidence of lost records.
 	errs = append(errs, d.RetryWithReserve(d.startOffsets.Write))
 	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
@@ -74,9 +88,13 @@ func (d *Dir) Close() error {
 		d.log.Warn("failed to write the high watermarks or the end offsets", "dir", d.opts.Path, "err", err)
 	}
 	errs = append(errs, d.RetryWithReserve(d.compaction.write))
-	// If these two could not be written above, a late retry through a Log must not write them once the log dir is unlocked.
+	// If a write above has failed, a late call of a Log method could still retry it. Closing the two files prevents such a
+	// write after the log dir is unlocked.
 	d.startOffsets.Close()
 	d.damage.Close()
+
+	// Remove the journal, unless the next start must replay it. The file of end offsets lists the journal's files, so they
+	// are taken off that list first. Otherwise the next start would report them as lost.
 	keepJournal := func() bool { return abandoned || errors.Join(errs...) != nil || d.Err() != nil }
 	if !keepJournal() {
 		errs = append(errs, d.unlistJournal())
@@ -84,20 +102,27 @@ func (d *Dir) Close() error {
 	d.ends.Close()
 	errs = append(errs, d.journal.Close(keepJournal()))
 	err := errors.Join(errs...)
-	if err == nil && !failed {
+	if err == nil && !offlineBefore {
 		err = d.Err() // something failed after the logs were drained
 	}
+
+	// Mark the shutdown as clean.
 	if err == nil && d.Err() == nil {
 		d.replayed.prune(d)
-		// Apache Kafka refuses a log dir with a directory that is not a partition. After a crash that is wanted,
-		// because the journal then holds data that Kafka would miss.
+		// Apache Kafka refuses a log dir that has a directory other than a partition, so the journal's directory must go.
+		// After a crash that refusal is useful, because the journal then holds data that Kafka would miss.
 		if d.preallocator.hasDir {
 			err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		}
-		if d.clean || d.allOpened() { // otherwise Kafka would skip the recovery of crashed logs
+		// If the last process crashed, the marker is written only if every log has been recovered since. Kafka would skip
+		// the recovery of the other logs.
+		if d.clean || d.allOpened() {
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}
 	}
+
+	// Release memory and files. A writer is dead if its I/O engine has failed. Its writes in flight then never finish, so
+	// their memory must not be freed.
 	if !d.writer.Dead() {
 		d.pool.Close()
 	}
