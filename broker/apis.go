@@ -17,11 +17,33 @@ import (
 )
 
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
+//
+// A row names the API key, the lowest and the highest supported version, the authorization rule and the handler. The
+// constructor says how the handler is called:
+//   - Hot: the handler starts on the event loop, and decodes and authorizes the request itself, so the row has no rule.
+//   - Sync: the handler runs on the connection's goroutine and returns the response.
+//   - Async: like Sync, but the handler passes the response to a callback, possibly later.
+//   - OnConnection: like Async, for a handler that needs the client's connection.
+//   - forwardedAPI: the request is forwarded to the active controller.
+//
+// The methods that follow a constructor add properties to the row:
+//   - ReadOnly: the request changes nothing, so it is skipped if its connection has closed.
+//   - BetweenBrokers: other brokers may call the handler too, through package call. The rule does not apply to their
+//     calls.
+//   - ForBrokers: like BetweenBrokers, but the calls go to the handler of the given row.
+//   - Blocking: the connection's next request waits for the response of an Async handler.
+//   - Costs: the limits on the size of the request and the response. That(...) adds whether the handler blocks (Waits),
+//     replies after a write (Defers), or builds a response of unknown size (Lists). Collecting is for a handler that
+//     waits while data on all partitions or ACLs is collected.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
+	// guide answers Metadata and FindCoordinator. In the rows that guide.Guard wraps, a broker that is cut off from the
+	// cluster closes the connection if it cannot refer the client to another broker, so that the client asks elsewhere.
 	guide := directions.Guide{
 		Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin, Image: b.meta.Image,
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
 	}
+	// These two rows serve only brokers. Brokers produce dead letters and audit events, and a share coordinator sends a
+	// ShareFetch to make a leader load or forget the state of a share partition.
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
 	tokens := admin.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
@@ -113,6 +135,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 // APIBounds returns the cost bound of each API that a broker serves, by key.
 func APIBounds() map[int16]cost.Bound {
 	bounds := map[int16]cost.Bound{}
+	// No handler is called, so a Broker without components is enough to build the table.
 	for _, a := range (&Broker{config: &config.Broker{}}).table(nil) {
 		bounds[a.Key] = a.Bound
 	}
@@ -131,7 +154,8 @@ func ControllerAPIs() (keys []int16) {
 // newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.
 var newRequest = kmsg.RequestForKey
 
-// newDispatcher returns a dispatcher with the node's logins, authorizer, audit log and quotas.
+// newDispatcher returns a dispatcher with the node's logins, authorizer, audit log and quotas. servesNodes reports whether
+// other nodes, and not only clients, connect to a listener.
 func (b *Broker) newDispatcher(image *meta.Image, servesNodes func(*server.Listener) bool) *dispatch.Dispatcher {
 	return dispatch.New(dispatch.Options{
 		ClusterID: image.ClusterID, NodeID: image.Config.NodeID, Budget: b.memory.Requests, DecodeBytes: b.memory.Decode,
@@ -140,7 +164,8 @@ func (b *Broker) newDispatcher(image *meta.Image, servesNodes func(*server.Liste
 	})
 }
 
-// forwardedAPI returns the API table entry for a request that this broker forwards to the active controller.
+// forwardedAPI returns the row of a request that this broker forwards to the active controller. It panics if package
+// cluster cannot build an error response for that API.
 func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *dispatch.API {
 	if !cluster.Forwardable(key.Int16()) {
 		panic(key.Name() + " lacks its case in cluster.ErrorResponse")

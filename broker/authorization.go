@@ -16,20 +16,25 @@ import (
 // auditCloseTimeout bounds the wait for the last audit events at shutdown.
 const auditCloseTimeout = 3 * time.Second
 
-// startAuthorization makes the audit log and the authorizer. It precedes every listener. The authorizer allows only
-// super users until joinQuorum has brought the metadata up to date.
+// startAuthorization creates the audit log and the authorizer. Both stay nil if neither auditing nor authorization is
+// configured. It must run before any listener opens. The authorizer allows only super users until joinQuorum has brought
+// the metadata up to date.
 func (b *Broker) startAuthorization(ctx context.Context) error {
 	c := b.config.Audit
 	if c.File == "" && !c.Topic && !b.config.Authorization.Enabled {
 		return nil
 	}
+	// Check must write nothing, so it only examines the audit file.
 	if b.checkOnly {
 		return preflight.CheckAuditFile(c.File)
 	}
 	b.audit = audit.New(b.config.NodeID, b.config.Table(), b.extensions, b.log)
 	b.authorizer = auth.New(b.config.Authorization, b.audit)
+	// The events go to the audit file, to the audit topic, or else to the server log. Only a broker can write to the topic,
+	// and it begins to do so later, in startAuditTopic.
 	switch {
 	case c.File != "":
+		// Writing no events shows whether the file can be opened.
 		if err := audit.File(c.File).Write(ctx, nil); err != nil {
 			return fmt.Errorf("audit.log.file: %w", err)
 		}
@@ -48,17 +53,19 @@ func (b *Broker) loadACLs() {
 	}
 }
 
+// closeAudit writes the queued audit events and closes the audit log.
 func (b *Broker) closeAudit() {
 	ctx, cancel := context.WithTimeout(context.Background(), auditCloseTimeout)
 	defer cancel()
 	b.audit.Close(ctx)
 }
 
-// startAuditTopic starts to write the audit log if it goes to the topic. Until then the events are queued.
+// startAuditTopic starts to write the audit log if its destination is the audit topic. Until then the events are queued.
 func (b *Broker) startAuditTopic() {
 	if !b.config.Audit.Topic {
 		return
 	}
+	// The topic is created with one partition, and all events go to that partition.
 	produce := func(ctx context.Context, t *meta.Topic, events batch.Batch) error {
 		return data.ProduceTo(ctx, b.calls.Call, t, 0, events)
 	}

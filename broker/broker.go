@@ -42,7 +42,7 @@ type Options struct {
 	Disk     func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
 	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
 	Memory   int64                         // memory limit of the process in bytes; 0 means none. See memory.LimitHeap.
-	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
+	Starting func()                        // if not nil, called periodically while a start makes progress or waits for nodes
 	// LogLevel is the minimum level of Logger, which admin clients read and change. If it is nil, their changes have no effect.
 	LogLevel *slog.LevelVar
 	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
@@ -56,11 +56,13 @@ type Options struct {
 	Storage membership.Storage
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
-	// ClaimWait is how long a node that may have founded a second cluster listens first. 0 means the default. Tests set it.
+	// ClaimWait is how long a node that may have founded a second cluster by mistake waits before it serves, so that the
+	// members of an existing cluster can claim it as one of theirs. 0 means the default. Tests set it.
 	ClaimWait time.Duration
 	// Timeouts has the times of the failure detectors that have no config. Tests set it.
 	Timeouts Timeouts
-	// ClockOffset, if not nil, returns an error to add to the machine's wall clock. Tests set it.
+	// ClockOffset, if not nil, returns a duration to add to the machine's wall clock, to simulate a wrong clock. Tests set
+	// it.
 	ClockOffset func() time.Duration
 	// Decoders, if not nil, takes the place of the schema registry for the queue feature's filters on fields. Tests set it.
 	Decoders framing.Decoders
@@ -74,8 +76,8 @@ type Broker struct {
 	clusterID     string
 	log           *slog.Logger
 	logLevel      *slog.LevelVar
-	recentLog     status.RecentLog // has the lines of log from level info on
-	startup       *status.Startup  // sees those lines too
+	recentLog     status.RecentLog // keeps the latest log lines of level info and above
+	startup       *status.Startup  // tracks the current step of the start, and receives the log lines too
 	badRequests   *badrequest.Log
 	quotas        *quota.Limiter
 	startDuration time.Duration
@@ -93,8 +95,8 @@ type Broker struct {
 	audit      *audit.Log       // nil: no events are kept
 
 	features []feature
-	seams    seams
-	offers   offers
+	seams    seams  // the hooks that the features install in the core
+	offers   offers // the functions that the features provide to each other
 
 	controlPlane
 	brokerRole
@@ -105,14 +107,14 @@ type Broker struct {
 
 	pending  func() bool     // see Options.Pending
 	started  atomic.Bool     // the components of the node's roles exist
-	running  context.Context // ends the waits for other nodes at shutdown
+	running  context.Context // canceled by stop at shutdown, which ends the waits for other nodes
 	stop     context.CancelFunc
-	watchers sync.WaitGroup // the goroutines that end with running
-	failed   chan error
+	watchers sync.WaitGroup // the goroutines that end when running is canceled
+	failed   chan error     // holds the first fatal error; see Done
 	shutdown sync.Once
-	stopErr  error
+	stopErr  error // the result of Shutdown
 
-	extensions extension.Table
+	extensions extension.Table // the requests that Millrace adds to Kafka's
 }
 
 // Start opens and recovers the log dirs, joins the cluster and starts the listeners. It returns once the node answers
@@ -133,6 +135,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	return startOnce(ctx, o)
 }
 
+// startOnce makes one attempt to start a node. If the attempt fails, it closes what it has opened.
 func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	started := time.Now()
 	b := newBroker(&o)
@@ -166,12 +169,14 @@ func (o Options) files() logdirs.Files { return logdirs.Files{Dirs: o.Config.Log
 // logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
 var logClock func() time.Time
 
-// newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
+// newBroker returns a node of which nothing is open yet. It changes *o: it fills in the defaults, lowers the config's
+// limits to what the memory and the file descriptors allow, and wraps the logger.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
 	budget := memory.NewBudget(o.Config, o.Memory)
 	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, clientConnections()))
 	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
+	// Log lines also go to recentLog and startup, and repeated warnings about the same disk fault are rate limited.
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log, b.logLevel = o.Logger, o.LogLevel
@@ -204,17 +209,22 @@ func newBroker(o *Options) *Broker {
 // failedStartDrainTimeout bounds the wait for the requests that arrived during a start that has failed.
 const failedStartDrainTimeout = time.Second
 
+// start takes the steps that the package documentation lists. After an error the caller must close b.
 func (b *Broker) start(ctx context.Context, o Options) error {
 	b.watchers.Go(func() { b.memoryWatch.Run(b.running, o.Memory > 0, b.log) })
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
+	// Before anything is written, refuse log dirs whose metadata is too old for this version, and a node that an earlier
+	// run has found not to belong to its cluster.
 	if err := meta.CheckLevelOfDirs(b.config.LogDirs); err != nil {
 		return err
 	}
-	if err := b.member.CheckFiles(false); err != nil {
+	if err := b.member.CheckFiles(false); err != nil { // false: not read only
 		return err
 	}
+
+	// Step 1: load the credentials and open the HTTP port.
 	if err := b.startSecurity(ctx); err != nil {
 		return err
 	}
@@ -223,6 +233,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		return err
 	}
 	defer b.startup.Finish()
+
+	// Steps 2 and 3: find the cluster and open the log dirs, in each of which the clock saves its state from now on.
 	b.startup.Step("looking for its cluster")
 	if err := b.member.CheckAdvertisedHost(ctx); err != nil {
 		return err
@@ -236,6 +248,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	for _, d := range b.dirs.Opened {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
+
+	// Step 4: catch up with the metadata, and compare the node's files with it. CheckRecord fails if the metadata says that
+	// the node is alone although the node has recorded other members. CountStart refuses a log dir that is an old copy.
 	b.startup.Step("catching up with the cluster's metadata")
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
@@ -248,6 +263,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+
+	// Steps 5 to 7: start the node's role.
 	if b.config.Cluster.IsBroker {
 		err = b.startBrokerRole(ctx, o, start)
 	} else {
@@ -259,15 +276,21 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.dirs.FinishStart(); err != nil {
 		return err
 	}
+
+	// In the background, keep the node's record of the members and its settings in the metadata up to date. A node without
+	// configured voters may also still have to ask to become a voter.
 	b.member.KeepMembers(b.running)
 	b.client.PublishSettings(ctx, b.settings())
 	b.member.SettleVoters(b.running, b.audit.Answered)
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
+
+	// Step 8: serve all HTTP paths.
 	return b.serveHTTP(o.Web, secureHTTP)
 }
 
-// resolveMembership gives the node its ID and its cluster's, if it joins a cluster now or has joined one before.
+// resolveMembership sets the node ID in b.config and b.clusterID, if the node joins a cluster now or has joined one before.
+// For any other node b.clusterID stays empty, and openDirs finds it.
 func (b *Broker) resolveMembership(ctx context.Context) (err error) {
 	b.clusterID, err = b.member.Resolve(ctx, b.nodes)
 	b.config = b.member.Config()
@@ -284,9 +307,10 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
 		return err
 	}
-	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil {
+	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil { // the text is for the error message
 		return err
 	}
+	// Refuse to found a new cluster in empty log dirs on a machine that has served a cluster before; see Options.Storage.
 	if err := b.member.CheckFounding(b.clusterID, newCluster); err != nil {
 		return err
 	}
@@ -315,15 +339,15 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 // startSecurity loads the credentials and rules that the node needs before it talks to any other.
 // It continues after an error, so that Check finds all problems.
 func (b *Broker) startSecurity(ctx context.Context) (err error) {
-	earlier := errors.Join(b.tls.AddListeners(b.config), b.startAuthorization(ctx))
+	earlierErrs := errors.Join(b.tls.AddListeners(b.config), b.startAuthorization(ctx))
 	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log)
-	earlier = errors.Join(earlier, err)
+	earlierErrs = errors.Join(earlierErrs, err)
 	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
 		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator,
 		Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
 	})
 	b.logins.IsOwnUser = b.nodes.IsOwnUser
-	return errors.Join(earlier, err)
+	return errors.Join(earlierErrs, err)
 }
 
 // Config returns the node's static configuration, with the ID that it was given if it has joined a cluster.
@@ -360,19 +384,25 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 
 // close stops the components from the top down. Components that were never started are nil.
 func (b *Broker) close(ctx context.Context) error {
+	// Let the HTTP requests in flight finish first, because the caller of an interrupted write would not know its outcome.
 	if b.http != nil {
-		b.http.Drain(ctx) // a write that is interrupted has an unknown outcome
+		b.http.Drain(ctx)
 	}
 	for _, p := range b.ports {
 		p.Drain(ctx)
 	}
 	b.gateway.Close()
+
+	// Answer the Kafka requests in flight. In a cluster, a forwarded request might wait for a controller that has stopped
+	// too, so such waits are ended first. A standalone node is its own controller, and lets those requests finish.
 	if b.meta == nil || !b.meta.Alone() {
-		b.stop() // a forwarded request might wait for a controller that has stopped too
+		b.stop()
 	}
 	b.stopServing(ctx)
 	b.stopControllerClients(ctx)
 	b.closeAudit()
+
+	// Stop the background work and the delivery of new images, and then the components that they use.
 	b.stop()
 	b.watchers.Wait()
 	if b.meta != nil {
@@ -382,6 +412,8 @@ func (b *Broker) close(ctx context.Context) error {
 	b.controlPlane.close(ctx)
 	var errs []error
 	if b.meta != nil {
+		// If the quorum has stopped because the cluster has lost metadata that this node had committed, record that in the
+		// log dirs for the next start.
 		errs = append(errs, b.dirs.RecordUndone(b.meta.Quorum().Err()))
 	}
 	if b.http != nil {

@@ -50,19 +50,19 @@ type brokerRole struct {
 	shareCoordinator   *sharestate.Service
 	shareState         *sharestate.Client
 	calls              *call.Client
-	callChannels       map[peer.Purpose]*callChannel // includes the channel of the field calls; immutable once the listeners are bound
+	callChannels       map[peer.Purpose]*callChannel // one of them has calls as its client; immutable once the listeners are bound
 	callHandlers       call.Handlers
 	router             *txn.Router
 	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
-	peerHandshakes     peer.Handshakes           // on the inter-broker listener
-	outsiderHandshakes peer.Handshakes           // on the other listeners, whose clients must not displace nodes
+	peerHandshakes     peer.Handshakes           // handshakes of nodes in progress on the inter-broker listener
+	outsiderHandshakes peer.Handshakes           // those on other listeners; separate, so that clients cannot displace nodes
 	controllerWatch    atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
 }
 
-// startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up
-// to date.
+// startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up to
+// date. start identifies this start of the node, and lists the log dirs that were restored from an older copy.
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.Start) (err error) {
 	image := b.meta.Image()
 	b.calls = b.addCallChannel(peer.Call, b.memory.CallWindow(b.otherBrokers))
@@ -73,13 +73,16 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	}
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
+	// doubt says whether the cluster may have lost committed metadata, for example through recover-quorum. If so, a replica
+	// that may hold the only copy of some records is set aside instead of being deleted or truncated. doubt.Emptied below
+	// lists the replicas that start empty for that reason.
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
 	b.startup.Step("opening and recovering its partitions")
 	if err := b.loadReplicas(image, doubt, o); err != nil {
 		return err
 	}
-	// The listeners are bound first, because the registration states their ports and the controller takes a closed port
-	// for a dead broker. Clients' requests wait until the broker leads its partitions.
+	// The listeners are bound before the broker registers, because the registration states their ports, and the controller
+	// takes a closed port for a dead broker. Clients' requests wait until d.Open, when the broker leads its partitions.
 	d, err := b.listen(image, o)
 	if err != nil {
 		return err
@@ -87,9 +90,11 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	defer d.Open()
 	b.startup.Step("registering with the controller")
 	if err := b.member.CheckIdentity(ctx, b.failed); err != nil {
+		// The node may belong to another cluster, so the waiting clients must get no answer from this one. With a canceled
+		// context, Shutdown closes their connections before the deferred d.Open lets their requests run.
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
-		_ = b.server.Shutdown(ended) // the waiting clients must not hear of this cluster
+		_ = b.server.Shutdown(ended)
 		return err
 	}
 	b.serveControllerClients()
@@ -99,6 +104,8 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	if err := b.lifecycle.AwaitClock(ctx); err != nil {
 		return err
 	}
+
+	// The partitions have their roles and the cluster's time is known, so the background work may begin.
 	b.dirs.AllowDeletion(b.client)
 	b.cleaner = b.dirs.StartCleaner(b.seams.holdsTombstones)
 	b.startAuditTopic()
@@ -151,9 +158,12 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta.Image)
 	b.callHandlers = d.CallHandler
+	// Create the services, each after those that it uses. b.seams holds the hooks that the features have installed.
 	b.prepareShareState(cfg)
 	b.router = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
-	var dataGuard data.Guard // nil without an authorizer, so that Produce and Fetch skip their checks
+	// Without an authorizer, dataGuard must be a nil interface and not hold a nil pointer, so that Produce and Fetch skip
+	// their checks.
+	var dataGuard data.Guard
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
@@ -212,30 +222,36 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	for _, f := range b.features {
 		f.connect(o)
 	}
+
+	// Install the handlers and start the server.
 	b.collectHandlers()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, o.Cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
-	// The inter-broker listener may be bound already; see earlyListener.
-	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
+	// A voter without a controller listener has already bound the inter-broker listener, to reach the other voters during
+	// its start. The server then takes that socket over. Otherwise early is nil.
+	interBroker := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool {
+		return l.Name == cfg.Cluster.InterBrokerListener
+	})
 	early := b.early.take()
-	options.Listeners[shared].Bound = early
+	options.Listeners[interBroker].Bound = early
 	if b.server, err = server.Start(options); err != nil {
 		if early != nil {
 			early.Close()
 		}
 		return nil, err
 	}
-	l := b.server.Listeners()[shared]
+	l := b.server.Listeners()[interBroker]
 	b.listenForGateways(options, l)
-	if cfg.Cluster.SharesListener() {
+	if cfg.Cluster.SharesListener() { // the quorum's connections use this listener too
 		b.announce(l.AdvertisedHost, l.AdvertisedPort)
 	}
 	return d, nil
 }
 
-// register registers the broker, lets its components follow the metadata from image on, and waits until the controller
-// has unfenced it. The replicas in emptied are reported as damaged.
+// register registers the broker, subscribes its components to the metadata changes after image, and waits until the
+// controller has unfenced the broker. The registration reports the replicas that may lack records. These are the damaged
+// ones, those in restored log dirs, and those in emptied.
 func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.Start, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
 	info.Settings = b.settings()
@@ -255,6 +271,8 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 		return fmt.Errorf("register with the controller: %w", err)
 	}
 	b.dirs.CountRestored(start)
+	// The current image has the registration. Wait until every subscriber has seen it, so that the partitions have their
+	// roles before the broker asks to be unfenced.
 	registered := b.meta.Image().Version
 	b.replicas.Activate(epoch)
 	b.meta.Subscribe(image, b.replicas.Apply)
@@ -271,6 +289,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	return b.lifecycle.AwaitActive(ctx)
 }
 
+// awaitLogs waits until this broker has opened or deleted the logs that the images applied so far require, or ctx is done.
 func (b *Broker) awaitLogs(ctx context.Context) {
 	if b.config.Cluster.IsBroker {
 		b.replicas.AwaitLogs(ctx)
@@ -282,7 +301,7 @@ func (b *Broker) reportTopicsToGroups(prev, next *meta.Image) {
 	var gone []string
 	next.EachChanged(prev, func(old, now *meta.Topic) {
 		switch {
-		case old == nil:
+		case old == nil: // created
 			b.groups.TopicsCreated()
 		case now == nil, now.ID != old.ID: // deleted, or deleted and created again
 			gone = append(gone, old.Name)
@@ -331,7 +350,7 @@ func (b *Broker) stopServing(ctx context.Context) {
 	}
 }
 
-// close stops the components that were started. Nothing may pass them a new image any more.
+// close stops the components that were started. The caller must already have stopped the delivery of new images to them.
 func (r *brokerRole) close(features []feature) {
 	for _, c := range r.callChannels {
 		c.client.Close()
@@ -353,8 +372,8 @@ func (r *brokerRole) close(features []feature) {
 	}
 }
 
-// otherBrokers returns the number of brokers among which the buffers between brokers are divided. A cluster that is just
-// being formed counts as one of three.
+// otherBrokers returns the number of other brokers, among which the memory for connections between brokers is divided. It
+// is at least 2, so that a cluster that is still being formed counts as a cluster of three brokers.
 func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }
 
 func (b *Broker) startLagMonitor() {

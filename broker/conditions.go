@@ -8,9 +8,13 @@ import (
 	"millrace/broker/base/metrics/condition"
 )
 
-// readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may find a
-// condition that is condition.Unready. They run for every probe and every page of the console, so they must neither
-// visit partitions nor wait for a disk.
+// A condition is one thing that is wrong with a node, with a severity and a message for the operator. This file collects
+// the conditions from the node's components, for the health checks, the metrics and DescribeCluster. Each Check method
+// below adds its findings to the list that it is given.
+
+// readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may report the
+// severity condition.Unready, which tells clients to use other nodes. They run for every health probe and every page of the
+// console, so they must neither visit partitions nor wait for a disk.
 func (b *Broker) readinessConditions() (l condition.List) {
 	if !b.started.Load() {
 		return condition.List{condition.New(condition.Unready, condition.Starting, "the node is starting; its log says what it waits for")}
@@ -26,11 +30,11 @@ func (b *Broker) readinessConditions() (l condition.List) {
 func (b *Broker) conditions() condition.List {
 	l := b.readinessConditions()
 	if l.Has(condition.Starting) {
-		return l
+		return l // the components below may not exist yet
 	}
 	l = append(l, b.pendingDefinitions()...)
 	condition.CheckOpenFiles(&l, filesForClients())
-	for _, err := range b.nearMisses {
+	for _, err := range b.nearMisses { // config keys that are probably misspelled
 		l.Add(condition.New(condition.Warning, condition.ConfigMisspelled, "%v, and restart the node", err))
 	}
 	b.clock.Status().Check(&l)
@@ -43,6 +47,8 @@ func (b *Broker) conditions() condition.List {
 		condition.CheckRefusals(&l, b.server.LastRefusal())
 		condition.CheckStateLimits(&l, b.groups.Refusals(), b.transactions.Refusals(), b.shares.Refusals(), b.shareCoordinator.Refusals())
 		b.lifecycle.CheckLinks(&l)
+		// A transaction counts as hanging if it has been idle for longer than the largest transaction timeout, plus the
+		// time that its coordinator gets to abort it.
 		b.replicas.Check(&l, b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs))
 		b.groups.CheckOutages(&l, "groups")
 		b.transactions.CheckOutages(&l, "transactions")
@@ -57,8 +63,9 @@ func (b *Broker) conditions() condition.List {
 	return l
 }
 
-// pendingDefinitions returns a condition until the node's file of definitions is applied; see Options.Pending. It fails the
-// health checks, but unready leaves it out: the node's metadata and replicas are current, so clients may use the node.
+// pendingDefinitions returns a condition until the node's file of definitions (the YAML file of `millrace apply`) is
+// applied. That condition fails the health checks. It is not part of Broker.unready, because the node's metadata and
+// replicas are current, so clients may use the node.
 func (b *Broker) pendingDefinitions() condition.List {
 	if !b.pending() {
 		return nil
@@ -69,10 +76,11 @@ func (b *Broker) pendingDefinitions() condition.List {
 // checkReady answers /readyz.
 func (b *Broker) checkReady() error { return append(b.unready(), b.pendingDefinitions()...).Err() }
 
-// unready returns why clients should use other nodes.
+// unready returns the conditions because of which clients should use other nodes.
 func (b *Broker) unready() condition.List { return b.readinessConditions().Unready() }
 
-// checkInSync returns an error unless the node is ready and has caught up, so that a rolling restart may stop the next one.
+// checkInSync returns an error unless the node is ready and its replicas have caught up. A rolling restart may then stop
+// the next node.
 func (b *Broker) checkInSync() error {
 	if err := b.checkReady(); err != nil {
 		return err
@@ -83,7 +91,10 @@ func (b *Broker) checkInSync() error {
 	return nil
 }
 
-// conditionReport returns all conditions of a scope.
+// conditionReport returns the report for a scope:
+//   - Node: all conditions of this node.
+//   - Controllers: the reports of the voters that are not brokers, which clients cannot reach.
+//   - Readiness, or any other scope: the conditions that make this node unready.
 func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 	r := condition.Report{Node: b.config.NodeID}
 	if scope == condition.Node {
@@ -91,6 +102,8 @@ func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 	} else if scope != condition.Controllers {
 		r.Conditions = b.unready()
 	}
+	// The report states the metadata on which the node acts. On a broker that is the image which its replicas have been
+	// given, and which can be older than the latest one.
 	r.MetadataVersion = b.meta.Image().Version
 	if b.started.Load() && b.config.Cluster.IsBroker {
 		r.MetadataVersion = b.replicas.Applied().Version
@@ -118,8 +131,8 @@ type WriterLiveness struct {
 	Stalled bool
 }
 
-// Ping asks the event loops and the writers for a sign of life, and reports which of them have answered the previous
-// Ping. It does not wait for them. It must not be called after Shutdown.
+// Ping sends a ping to each event loop and to the writer of each log dir, and reports which of them have answered the
+// previous Ping. It does not wait for them. It must not be called after Shutdown.
 func (b *Broker) Ping() Liveness {
 	var l Liveness
 	if b.server != nil {

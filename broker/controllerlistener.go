@@ -16,9 +16,9 @@ import (
 	"millrace/net/server"
 )
 
-// controllerAPIs are the rows of the API table that the controller listener serves as they are. With DescribeCluster and
-// DescribeConfigs, they are what Kafka's controller offers to clients. Metadata is missing there too, which is how a
-// client learns that it has not reached a broker.
+// controllerAPIs are the APIs that the controller listener serves with the same handlers as a broker. controllerTable adds
+// DescribeCluster and DescribeConfigs, and the result is what Kafka's controller offers to clients. As in Kafka, Metadata
+// is missing, which is how a client learns that it has not reached a broker.
 var controllerAPIs = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
@@ -29,17 +29,20 @@ var controllerAPIs = []kmsg.Key{
 	kmsg.DescribeQuorum, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter, kmsg.UnregisterBroker, kmsg.UnregisterController, kmsg.UpdateFeatures,
 }
 
-// controllerClients serves admin clients on the controller listener (KIP-919).
+// controllerClients serves admin clients on the controller listener (KIP-919). It is a server of its own, which starts with
+// its first connection.
 //
-// The Transport accepts every connection on that listener, and hands over those whose first bytes are a Kafka request.
-// Nodes therefore never pass through this server, and none of its limits or queues can hold them up. On a node that is
-// also a broker, the broker's clients cannot use up those limits either.
+// The listener's socket belongs to the Transport (package cluster/transport), which carries the quorum's traffic. The
+// Transport accepts every connection, and hands over those whose first bytes are a Kafka request. Nodes therefore never
+// pass through this server, and none of its limits or queues can delay them. On a node that is also a broker, the broker's
+// clients use another server, so they cannot use up the limits of this one.
 type controllerClients struct {
 	*server.OnDemand
 	listener *server.Listener
 }
 
-// controllerAcceptor returns the rules for the nodes and the clients that connect to the controller listener.
+// controllerAcceptor returns the Acceptor for the controller listener with the given name. It authenticates nodes, audits
+// refused TLS handshakes, and passes the connections of Kafka clients to controllerClients.
 func (b *Broker) controllerAcceptor(name string) peer.Acceptor {
 	a := b.nodes.Acceptor(name)
 	a.TLSRefused = func(from net.Addr, err error) {
@@ -66,24 +69,30 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// The listener counts as one that serves nodes, so that no quota delays a new connection. While it waited, the connection
-	// would count against the Transport's limit on the handshakes of nodes.
+	// The dispatcher is told that nodes use the listener, so that it applies the connection rate quota to a connection's
+	// first request instead of delaying the new connection. A delayed connection would count against the Transport's limit
+	// on handshakes in progress, which nodes need.
 	d := b.newDispatcher(image, func(*server.Listener) bool { return true })
+	// The callback gets the handshake requests of nodes. Here one can only arrive on a connection that began as a client's.
 	d.Serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
 	d.Open()
 
-	// Admin requests are few, so this server gets a small part of what a broker's has.
-	o := b.serverOptions(b.config, 1, d)
+	// Admin requests are few, so this server gets one event loop and a small part of the limits of a broker's server.
+	const cores = 1
+	o := b.serverOptions(b.config, cores, d)
 	o.Listeners = nil // the Transport accepts the connections
-	o.Loops = 1
-	o.NodeAPIKey = 0
+	o.Loops = 1       // even if net.event.loops is set
+	o.NodeAPIKey = 0  // no API key is treated as a node's handshake, because nodes do not use this server
+	// Produce is not served, so the size limit of the other requests applies to all.
 	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
+	// Requests and responses get at most as much memory as those of HTTP callers do.
 	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8
-	clients := &controllerClients{server.NewOnDemand(o), server.ExternalListener(server.ListenerConfig{
+	clients := &controllerClients{OnDemand: server.NewOnDemand(o), listener: server.ExternalListener(server.ListenerConfig{
 		Name: name, TLS: b.tls.Of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),
 	})}
 	b.controllerClients.Store(clients)
+	// A broker follows the quotas as part of its role. A node that is only a controller has to start that here.
 	if !b.config.Cluster.IsBroker {
 		b.quotas.Update(image)
 		b.meta.Subscribe(image, b.followQuotas)
@@ -107,6 +116,8 @@ func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 			table = append(table, a)
 		}
 	}
+	// The brokers can enforce ACLs although this controller has no authorizer. Its listener would then be a way around the
+	// ACLs, so it serves only super users while the cluster enforces them.
 	if !b.config.Cluster.IsBroker && !b.authorizer.Enabled() {
 		d.GuardUnenforcedACLs(table, b.config.Authorization, b.meta.Image, b.log)
 	}

@@ -44,8 +44,9 @@ type controlPlane struct {
 	controllerClients atomic.Pointer[controllerClients] // nil until admin clients may use the controller listener
 }
 
-// findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
-// the node has joined, or else the one that the voters agree on. It waits for other nodes until ctx ends.
+// findClusterID opens the controller listener and returns the cluster ID. That is the ID of the cluster that the node has
+// joined, or the ID in the log dirs, or else the one that the voters agree on. isNew reports that the cluster is being
+// founded now. findClusterID waits for other nodes until ctx ends, and calls waiting periodically meanwhile.
 func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
 	id, stored, err := logdirs.StoredClusterID(dirs)
 	if err != nil {
@@ -57,20 +58,22 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 		}
 	}
 	b.logins.SetRestarted(stored)
-	if b.clusterID != "" {
+	if b.clusterID != "" { // set by resolveMembership for a node that has joined a cluster
 		id, stored = b.clusterID, true
 	}
 	options := b.member.TransportOptions(id, waiting)
+	// A node that founds a quorum together with other voters must describe itself to them before its metadata log is open.
 	if s := b.member.FirstVoterStatement(); s != nil {
 		options.BeforeStart = cluster.ServeStatement(*s)
 	}
+	// Ask who is at the voters' addresses before listening, so that a misconfigured node fails without misleading others.
 	if c := b.config.Cluster; !c.Standalone() && len(c.Voters) > 0 {
 		if err := transport.Probe(ctx, options); err != nil {
 			return "", false, err
 		}
 	}
 	b.transport, err = transport.Listen(options)
-	if err != nil || stored {
+	if err != nil || stored { // with a known ID there is no need to ask the voters
 		return id, false, err
 	}
 	return b.transport.FindClusterID(ctx)
@@ -82,11 +85,14 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
-	formattedUsers := b.formattedUsers() // opening the metadata log may replace their file
+
+	// Open the metadata log. That may replace the file in which Kafka's format step has left users, so they are read first.
+	formattedUsers := b.formattedUsers()
 	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
 		return err
 	}
 	b.logins.UseMetadata(b.meta)
+	// Replays keeps the Kerberos authenticators that were used, so that none can be replayed at this node or another.
 	b.logins.Replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
@@ -95,6 +101,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.listenEarly(); err != nil {
 		return err
 	}
+
+	// Create the controller, if the node has that role, and the client through which the node reaches the active controller.
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
@@ -105,7 +113,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		RecordAuthenticator: b.logins.Replays.Serve,
 	}
 	if b.config.Cluster.IsController {
-		declared := b.declared()
+		declared := b.declared() // the rules and change handlers that the features add to the controller
 		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: declared.rules, Logger: b.log}
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.dirs.PartitionCapacity
@@ -122,11 +130,14 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		b.controller.SetAskLevel(b.client.AskLevel)
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
+
+	// Wait until the image is up to date, or until the node fails. The node fails if an existing cluster claims it as a
+	// member. If that cluster has claimed the other voters too, no controller is ever elected and CatchUp would not return.
 	caughtUp := make(chan error, 1)
 	go func() { caughtUp <- b.client.CatchUp(ctx) }()
 	select {
 	case err = <-caughtUp:
-	case err = <-b.failed: // if another cluster has claimed the other voters too, no controller will be elected
+	case err = <-b.failed:
 	}
 	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
@@ -134,6 +145,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := meta.CheckLevelOfCluster(b.meta.Image()); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
+
+	// Set up the components that need current metadata.
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.declared().configRights...)
@@ -145,6 +158,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if !b.config.Cluster.IsController && quorum.HasVoter(b.meta.Members().Voters, b.config.NodeID) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
 	}
+	// Note in the other log dirs where the metadata log is, and give a dir that has lost its meta.properties its ID back.
 	b.dirs.RecordMetadataDir()
 	return b.dirs.RestoreIDs(b.meta.Image())
 }
@@ -178,28 +192,30 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 }
 
 // servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed. A
-// standalone node does, because nobody else can take them over, unless its log has diverged or was superseded.
+// standalone node does, because no other node can take the partitions over. The exception is a node whose log has stopped
+// because it has diverged from the cluster's or was superseded.
 func (b *Broker) servesWithoutMetadataLog() bool {
 	return b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil
 }
 
-// watchMembership reports a failure when the node can no longer take part in its cluster.
+// watchMembership reports a failure through Done when the node can no longer take part in its cluster: its metadata log has
+// failed, or its broker has lost its registration. It returns after the first failure, or at shutdown.
 func (b *Broker) watchMembership() {
 	quorumStopped := b.meta.Quorum().Done()
-	var replaced <-chan error
+	var unregistered <-chan error // delivers ErrReplaced or ErrDrained; nil on a node that is only a controller
 	if b.lifecycle != nil {
-		replaced = b.lifecycle.Fatal()
+		unregistered = b.lifecycle.Fatal()
 	}
 	for {
 		select {
 		case <-b.running.Done():
 		case <-quorumStopped:
 			if b.running.Err() != nil || b.servesWithoutMetadataLog() {
-				quorumStopped = nil
+				quorumStopped = nil // not a failure; keep waiting for the other two events
 				continue
 			}
 			b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
-		case err := <-replaced:
+		case err := <-unregistered:
 			if errors.Is(err, ErrDrained) {
 				b.member.RecordDrained()
 			}
@@ -215,10 +231,13 @@ const resignTimeout = time.Second
 // handOver moves this node's partition leaderships, and then the leadership of the quorum, to other nodes.
 func (b *Broker) handOver(ctx context.Context) {
 	if b.lifecycle != nil && b.config.Cluster.ControlledShutdown && hasOtherActiveBroker(b.meta.Image()) {
+		// A node whose quorum has stopped or whose registration is gone cannot hand anything over, so those errors are not
+		// logged.
 		if err := b.lifecycle.ControlledShutdown(ctx); err != nil && !errors.Is(err, cluster.ErrQuorumStopped) && !errors.Is(err, cluster.ErrReplaced) {
 			b.log.Warn("stopping without handing over partition leaderships", "err", err)
 		}
 	}
+	// Resign as the leader of the quorum, if this node is the leader and another voter can take over.
 	leadership, changed := b.meta.Leadership()
 	if !leadership.Active || len(b.meta.Members().Voters) == 1 {
 		return
@@ -235,7 +254,8 @@ func hasOtherActiveBroker(im *meta.Image) bool {
 	return slices.ContainsFunc(im.ActiveBrokers(), func(id int32) bool { return id != im.NodeID })
 }
 
-// lastCommitTimeout bounds the wait at a shutdown for a commit that needs other voters, which may have stopped too.
+// lastCommitTimeout bounds how long a shutdown waits for metadata commits in progress. They need other voters, which may
+// have stopped too.
 const lastCommitTimeout = 2 * time.Second
 
 // close stops the components that were started. In a cluster, the commits in progress fail when ctx ends, or after lastCommitTimeout.
@@ -246,6 +266,7 @@ func (c *controlPlane) close(ctx context.Context) {
 		stop := context.AfterFunc(ctx, c.meta.AbandonCommits)
 		defer stop()
 	}
+	// If the start failed before the server took over the inter-broker listener, that listener is still open.
 	if l := c.early.take(); l != nil {
 		l.Close()
 	}
@@ -264,7 +285,7 @@ func (c *controlPlane) close(ctx context.Context) {
 	}
 }
 
-// formattedUsers returns the users that Kafka's format step has left in the log dirs.
+// formattedUsers returns the SCRAM users that `kafka-storage format --add-scram` has left in the log dirs.
 func (b *Broker) formattedUsers() (users []*meta.UserScramCredentialRecord) {
 	for _, d := range b.dirs.Opened {
 		found, err := meta.FormattedUsers(d.Path())

@@ -14,7 +14,12 @@ import (
 	"millrace/net/server"
 )
 
-// Extensions returns the requests that Millrace adds to Kafka's. A controller listener answers none, but authorizes and audits them.
+// Millrace adds requests of its own to the Kafka protocol, for example to get a node's status or to list its connections.
+// They have no API keys. Each travels as a DescribeConfigs request with one resource, whose resource type is unknown to
+// Kafka and identifies the request. See package extension.
+
+// Extensions returns the requests that the core and the features add to Kafka's. A controller listener answers none of
+// them, but needs the table to authorize and audit them.
 func Extensions() extension.Table {
 	t := extension.Table{}
 	t.Add(status.NodeRequest, status.TopicCall.Kind(), lagtime.Call.Kind(), connections.ListCall.Kind(), connections.CloseCall.Kind())
@@ -30,7 +35,8 @@ func (b *Broker) collectHandlers() {
 	answerStatus := func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 		return b.status.Answer(req, b.authorizer.Describable(c))
 	}
-	answerLag := func(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) { return b.lag.Answer(r, q) } // created later
+	// b.lag does not exist yet, so the closure reads the field when a request arrives.
+	answerLag := func(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) { return b.lag.Answer(r, q) }
 	all := append(b.connections.Handlers(),
 		extension.Handler{Type: status.NodeRequest.Type, Answer: answerStatus},
 		status.TopicCall.Serve(extension.CodeOr(kerr.InvalidRequest), b.status.AnswerTopic),
@@ -43,6 +49,7 @@ func (b *Broker) collectHandlers() {
 	for _, h := range all {
 		b.handlers[h.Type] = h
 	}
+	// Compare only the keys of the two maps. If the lengths differ, two handlers have the same resource type.
 	sameTypes := maps.EqualFunc(b.handlers, b.extensions, func(extension.Handler, extension.Kind) bool { return true })
 	if !sameTypes || len(all) != len(b.handlers) {
 		panic("the handlers of the features do not match their calls")

@@ -18,29 +18,40 @@ import (
 	"millrace/net/server"
 )
 
-// mirrorFeature wires mirrors, which copy topics and groups from other clusters.
+// mirrorFeature wires mirrors, which copy topics and groups from other clusters. Its methods are the steps of the interface
+// feature (features.go), which the node calls as it starts and stops. b.seams holds the hooks that features install in the
+// core, and b.offers the functions that they provide to each other.
 type mirrorFeature struct {
 	noSteps
 	b       *Broker
-	service *mirror.Service
+	service *mirror.Service // nil until connect
 }
 
 func (*mirrorFeature) configs() config.Extension { return mirrors.Configs() }
 
+// declare adds the controller's rules for mirrors, and the handler with which the active controller commits their changes.
 func (f *mirrorFeature) declare(d *declarations) {
 	mirror.AddRules(&d.rules)
+	// Tiered storage sets d.discardRemote. The handler needs it when a change truncates a log that has records in the
+	// remote store.
 	d.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
 		return mirror.Commit(ctx, f.b.controller, c, d.discardRemote)
 	})
 }
 
+// open installs the hooks. It runs before any partition is open.
 func (f *mirrorFeature) open(Options) error {
+	// A mirrored topic takes its records and its log start offset only from its source.
 	f.b.seams.logPolicies = append(f.b.seams.logPolicies, mirror.LogPolicy)
+	// A failback turns a topic into a mirror again and may remove records. The transaction coordinator needs the time of
+	// the failback to find the transactions that have lost records.
 	f.b.seams.rewrittenMs = func(topic string) int64 { return link.FailedBackMs(f.b.meta.Image(), topic) }
+	// The schema registry asks where the source cluster's schemas end. f.service does not exist yet, hence the closure.
 	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
 	return nil
 }
 
+// connect creates the service, which needs the replicas and the group coordinator.
 func (f *mirrorFeature) connect(Options) {
 	b := f.b
 	f.service = mirror.New(mirror.Options{

@@ -32,16 +32,18 @@ import (
 	"millrace/replication"
 )
 
-// queueFeature wires delays, priorities, filters, views, expiry, look-ups and the deletion of acknowledged records.
+// queueFeature wires delays, priorities, filters, views, expiry, look-ups and the deletion of acknowledged records. Its
+// methods are the steps of the interface feature (features.go), which the node calls as it starts and stops. b.seams holds
+// the hooks that features install in the core, and b.offers the functions that they provide to each other.
 type queueFeature struct {
 	noSteps
 	b        *Broker
-	delay    *delay.Service
-	consumed *consumed.Service
-	counts   *report.Service
-	indexes  *keyindex.Service
-	lookups  *lookup.Service
-	filter   *visible.Filter
+	delay    *delay.Service    // delivers delayed messages when they are due
+	consumed *consumed.Service // deletes the records that have been consumed or have expired
+	counts   *report.Service   // counts the backlog of queues
+	indexes  *keyindex.Service // indexes records by key
+	lookups  *lookup.Service   // answers the requests that look for a record
+	filter   *visible.Filter   // decides which records a consumer may see
 }
 
 func (*queueFeature) configs() config.Extension { return queueconfig.Extension() }
@@ -52,6 +54,8 @@ func (*queueFeature) declare(d *declarations) {
 	d.configRights = append(d.configRights, queue.ConfigRights)
 }
 
+// open installs the hooks. It runs before any partition is open. The services are created later, in connect, so the hooks
+// reach them through closures.
 func (f *queueFeature) open(Options) error {
 	b := f.b
 	b.seams.appendChecks = append(b.seams.appendChecks, func(a data.Append) data.Rules { return f.delay.CheckAppend(a) })
@@ -60,12 +64,15 @@ func (f *queueFeature) open(Options) error {
 	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
 	b.seams.renamedInDeadLetter = header.RenamedInDeadLetter
 
+	// Deletion must respect the holds of a queue. A hold is an offset from which on records may not be deleted, for example
+	// because delayed messages still wait there. raiseHold moves that hold forward for DeleteRecords, as far as is safe.
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
 		return f.delay.RaiseHold(ctx, p, offset)
 	}
 	b.seams.progressStored = f.wake
 
+	// The log of a queue has records that consumers never see, so lag is not a difference of offsets. The leaders count it.
 	leaders := report.Client{Image: b.meta.Image, Call: b.calls.Call}
 	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
@@ -74,12 +81,14 @@ func (f *queueFeature) open(Options) error {
 	return nil
 }
 
-// wake tells f.consumed that more records of a partition may be deletable. It is a method of the feature because the services
-// that call it are created before f.consumed.
+// wake tells f.consumed that more records of a partition may be deletable. Its callers are created before f.consumed, so
+// they cannot be given f.consumed.Wake itself.
 func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 
+// connect creates the services, which need the replicas, the coordinators and the offers of other features.
 func (f *queueFeature) connect(o Options) {
 	b := f.b
+	// Filters on fields need decoders for records with a schema. The schema feature offers them, and tests pass their own.
 	if decoders := cmp.Or(o.Decoders, b.offers.decoders); decoders != nil {
 		f.filter.Schemas = visible.NewSchemas(decoders, o.Memory)
 	}
@@ -99,7 +108,7 @@ func (f *queueFeature) connect(o Options) {
 		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Call: b.calls.Call, Logger: b.log,
 		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
 		Held:               b.offers.acknowledgedHeld,
-		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) },
+		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) }, // any lookup creates it
 		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.filter.Schemas,
 	})
 	f.indexes = keyindex.New(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
@@ -117,6 +126,7 @@ func (*queueFeature) calls() []extension.Kind {
 }
 
 func (f *queueFeature) handlers() []extension.Handler {
+	// An error without a protocol code of its own is answered with INVALID_REQUEST.
 	explain := extension.CodeOr(kerr.InvalidRequest)
 	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(explain, f.counts.Answer),
 		workers.Call.Serve(explain, f.counts.AnswerWorkers), status.QueueCall.Serve(explain, f.counts.AnswerHistory))
@@ -140,7 +150,7 @@ func (f *queueFeature) checkHealth(l *condition.List) {
 }
 
 func (f *queueFeature) close() {
-	if f.consumed != nil {
+	if f.consumed != nil { // nil if the start failed before connect, which creates all three
 		f.consumed.Close()
 		f.delay.Close()
 		f.indexes.Close()

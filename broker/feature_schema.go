@@ -18,7 +18,9 @@ import (
 	"millrace/replication"
 )
 
-// schemaFeature wires the schema registry and validation.
+// schemaFeature wires the schema registry and the validation of produced records against their schemas. Its methods are the
+// steps of the interface feature (features.go), which the node calls as it starts and stops. b.seams holds the hooks that
+// features install in the core, and b.offers the functions that they provide to each other.
 type schemaFeature struct {
 	noSteps
 	b       *Broker
@@ -27,6 +29,7 @@ type schemaFeature struct {
 
 func (*schemaFeature) configs() config.Extension { return schemaconfig.Extension() }
 
+// ports returns the port of the registry's REST API, if one is configured.
 func (f *schemaFeature) ports() []http.Port {
 	c := schemaconfig.RegistryOf(f.b.config)
 	if c.Listener == "" {
@@ -36,6 +39,7 @@ func (f *schemaFeature) ports() []http.Port {
 		Name: schemas.Port, Description: "the schema registry", Key: schemaconfig.RegistryListener,
 		Addr: c.Listener, Remote: !config.IsLoopback(c.Listener), MaxBodyBytes: schemas.MaxBodyBytes, WriteError: registry.WriteError,
 		Open: func() nethttp.Handler {
+			// Watch parses the schemas that another registry has written, to find those that cannot be used.
 			go f.service.Watch(f.b.running)
 			return f.service
 		},
@@ -44,15 +48,19 @@ func (f *schemaFeature) ports() []http.Port {
 
 func (*schemaFeature) declare(d *declarations) { registry.AddRules(&d.rules) }
 
+// open creates the registry and installs the validation. It runs before any partition is open.
 func (f *schemaFeature) open(o Options) (err error) {
 	b := f.b
 	c := schemaconfig.RegistryOf(b.config)
 	if c.Listener != "" && c.URL != "" {
 		return errors.New("set either " + schemaconfig.RegistryListener + " or " + schemaconfig.RegistryURL + ", not both")
 	}
-	// A client can make a request to the registry large and slow, and it would then fill the window of all other calls. The
-	// registry bounds its requests itself, to less than the largest window.
+	// The registry gets a channel of its own for its calls between brokers. A channel has a window, which limits the bytes
+	// in flight. A client can make a request to the registry large and slow, and on the common channel that request would
+	// fill the window for all other calls. nil selects the largest window. The registry itself limits its requests to less
+	// than that.
 	calls := b.addCallChannel(peer.RegistryCall, nil)
+	// Replica and SourceEnd are closures because b.replicas and the mirror feature's offer are set after this step.
 	f.service, err = registry.New(registry.Options{
 		Config: c, ClusterID: b.clusterID, Version: o.Version, MaxBytes: b.memory.Schemas, Image: b.meta.Image,
 		Replica:      func(topic string, index int32) *replication.Partition { return b.replicas.Partition(topic, index) },

@@ -13,12 +13,13 @@ import (
 	"millrace/replication/election"
 )
 
-// selfTestFeature wires the self-test of disks and network.
+// selfTestFeature wires the self-test, which measures the disks and the network between the brokers. Its methods are the
+// steps of the interface feature (features.go), which the node calls as it starts and stops.
 type selfTestFeature struct {
 	noSteps
 	b       *Broker
 	service selftest.Service
-	cancel  context.CancelFunc
+	cancel  context.CancelFunc // ends a test in progress; nil until open
 }
 
 func (*selfTestFeature) calls() []extension.Kind {
@@ -31,6 +32,7 @@ func (f *selfTestFeature) open(Options) error {
 	}
 	f.service = selftest.Service{Brokers: f.healthyBrokers, Dial: dial, Logger: f.b.log}
 	f.service.Running, f.cancel = context.WithCancel(f.b.running)
+	// The core passes the connections that other brokers dial for a network test to ServeLink.
 	f.b.seams.serveTestLink = f.service.ServeLink
 	return nil
 }
@@ -44,6 +46,8 @@ func (f *selfTestFeature) stop() {
 	}
 }
 
+// healthyBrokers returns the IDs of all brokers. It fails if any broker is fenced or unreachable, or if this node is not
+// ready and in sync.
 func (f *selfTestFeature) healthyBrokers() (ids []int32, _ error) {
 	for _, n := range f.b.meta.Image().Brokers {
 		if n.Status == election.Fenced || slices.Contains(f.b.client.Unreachable(), n.ID) {

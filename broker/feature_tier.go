@@ -15,11 +15,13 @@ import (
 	"millrace/broker/feature/tier/tiers"
 )
 
-// tierFeature wires tiered storage and backups.
+// tierFeature wires tiered storage and backups. Its methods are the steps of the interface feature (features.go), which the
+// node calls as it starts and stops. b.seams holds the hooks that features install in the core, and b.offers the functions
+// that they provide to each other.
 type tierFeature struct {
 	noSteps
 	b       *Broker
-	service *tier.Service
+	service *tier.Service // nil until open
 }
 
 func (*tierFeature) configs() config.Extension { return tierconfig.Extension() }
@@ -28,21 +30,24 @@ func (f *tierFeature) check(ctx context.Context, r *preflight.Report) {
 	tier.CheckConfig(ctx, f.b.config, r)
 }
 
+// declare adds the controller's rules for tiered storage, and the handler with which the active controller commits its
+// changes.
 func (f *tierFeature) declare(d *declarations) {
 	tier.AddRules(&d.rules)
 	d.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {
 		return nil, tier.Commit(ctx, f.b.controller, c)
 	})
-	d.discardRemote = state.Discard
+	d.discardRemote = state.Discard // for mirrors, when they truncate a log that has records in the remote store
 }
 
+// open creates the service and installs the hooks. It runs before any partition is open.
 func (f *tierFeature) open(Options) (err error) {
 	b := f.b
 	f.service, err = tier.New(tier.Options{
 		Config: tierconfig.StoreOf(b.config), MemoryBytes: b.memory.Tier, Place: tier.PlaceOf(b.dirs.Opened), Image: b.meta.Image,
 		Change:     tier.Sender(b.client),
 		Call:       b.calls.Call,
-		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) }, // created later
+		Committing: func(index int32) ([]int64, bool) { return b.transactions.Committing(index) }, // b.transactions is set later
 		NowMs:      b.clock.NowMs, ExpiryMs: b.dirs.ExpiryMs, Logger: b.log,
 	})
 	if err != nil {
@@ -53,6 +58,8 @@ func (f *tierFeature) open(Options) (err error) {
 	// A backup in progress reads the logs as a new replica does, so compaction must keep the tombstones until it ends.
 	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending }
 
+	// Queues ask for the age of records that only the remote store has, and whether a backup still needs the records that
+	// they would delete.
 	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion
 	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
@@ -68,12 +75,14 @@ func (f *tierFeature) start()                        { f.service.Start(f.b.repli
 func (f *tierFeature) metrics() []metrics.Metric     { return f.service.Metrics() }
 func (f *tierFeature) checkHealth(l *condition.List) { f.service.Check(l) }
 
+// stop ends the background work before the listeners close.
 func (f *tierFeature) stop() {
 	if f.service != nil {
 		f.service.Close()
 	}
 }
 
+// close waits for the requests to the remote store that were given up but are still in progress.
 func (f *tierFeature) close() {
 	if f.service != nil {
 		f.service.CloseStore()

@@ -26,6 +26,13 @@ import (
 	"millrace/segment/batch"
 )
 
+// A feature is an optional part of the server, such as queues or tiered storage, in a folder of feature/. The core does not
+// import those folders. Only the wiring files feature_NAME.go do, and each implements the interface feature. There are
+// three ways in which a feature connects to the rest of the node:
+//   - declarations: the rules that the controller, the authorizer and the log dirs need early in the start.
+//   - seams: hooks that the core calls, for example to check an append or to filter a read.
+//   - offers: functions that one feature provides to another.
+
 // newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
 // b may be nil if the caller uses only the methods configs and calls.
 func newFeatures(b *Broker) []feature {
@@ -57,7 +64,8 @@ type feature interface {
 	declare(*declarations)
 	// ports returns the HTTP listeners that the config asks for. It may be called before any step.
 	ports() []http.Port
-	// calls declares the feature's requests, on every node. It must not use the Broker.
+	// calls declares the requests that the feature adds to the Kafka protocol. It runs on every node, and must not use the
+	// Broker.
 	calls() []extension.Kind
 	// check takes part in Check, which calls none of the later steps.
 	check(context.Context, *preflight.Report)
@@ -76,11 +84,13 @@ type feature interface {
 	metrics() []metrics.Metric
 	// checkHealth must not wait for a disk or for another node.
 	checkHealth(*condition.List)
-	// stop precedes the end of the coordinators and the listeners, and close follows it. Both also run after a failed start.
+	// stop runs before the coordinators and the listeners are closed, and close runs afterwards. Both also run after a
+	// failed start, so they must allow for steps that have not run.
 	stop()
 	close()
 }
 
+// noSteps implements every step of a feature by doing nothing.
 type noSteps struct{}
 
 func (noSteps) configs() config.Extension                { return config.Extension{} }
@@ -97,15 +107,16 @@ func (noSteps) checkHealth(*condition.List)              {}
 func (noSteps) stop()                                    {}
 func (noSteps) close()                                   {}
 
-// declarations holds the seams that are needed before the step open.
+// declarations holds what the core needs from the features before the step open.
 type declarations struct {
-	rules            controller.Rules
-	changes          map[uint8]cluster.ChangeHandler
-	configRights     []access.ConfigRule
-	sideFilePrefixes []string // see logdirs.Dirs.Open
+	rules            controller.Rules                // what the controller applies to changes of the metadata
+	changes          map[uint8]cluster.ChangeHandler // by operation; they commit the features' own changes
+	configRights     []access.ConfigRule             // further rights that a client needs to set a feature's configs
+	sideFilePrefixes []string                        // of the names of the files that features keep beside a log
 
-	// discardRemote returns the changes that discard a partition's records in the remote store, for a log that is truncated at
-	// from. Tiered storage sets it, and the change handler of mirrors calls it.
+	// discardRemote returns the metadata changes that discard a partition's records in the remote store, for a log that is
+	// truncated at the offset from. served reports that the local log may lack some of the discarded records. Tiered
+	// storage sets the field, and the change handler of mirrors calls it.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
 }
 
@@ -121,7 +132,8 @@ func (b *Broker) declared() declarations {
 	return d
 }
 
-// seams holds what the features give to the core in open. Each type is declared by the package that calls it.
+// seams holds the hooks that the features install in the step open, and that the core calls. Each group of fields says what
+// the hooks do, and which features set them. The package that calls a hook declares its type.
 type seams struct {
 	// Check an append: schema validation and queues.
 	appendChecks []data.AppendCheck
@@ -134,19 +146,22 @@ type seams struct {
 	// Read below the start of the local log: tiered storage.
 	remoteLog replica.RemoteLog
 
-	// Hold back a deletion.
+	// Delay or prevent a deletion.
 	logPolicies     []replica.LogPolicy          // queues, mirrors and tiered storage
-	holdsTombstones func() bool                  // backups; see logdirs.Dirs.StartCleaner
-	progressStored  func(*replication.Partition) // queues; see share.Options.Stored
-	// raiseHold serves delays; see data.Options.RaiseHold.
+	holdsTombstones func() bool                  // backups; whether compaction must keep all tombstones
+	progressStored  func(*replication.Partition) // queues; called when a share group's progress has been stored
+	// raiseHold is set by queues. A hold keeps delayed messages that are still waiting from being deleted. DeleteRecords
+	// calls raiseHold to move the hold as far towards offset as is possible without losing one.
 	raiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 
-	// Answer a request; see also the steps calls and handlers.
+	// Answer a request: count the lag of consumer groups and share groups, and serve a connection of another broker's
+	// network test. The features' own requests are in the steps calls and handlers.
 	countLag      func(context.Context, []counts.Question) []counts.Answer // queues
 	serveTestLink func(net.Conn)                                           // the self-test
 	countShareLag func([]sharestate.Key) []int64                           // queues
 
-	// Tell the transaction coordinator when a failback last made a topic a mirror; see txn.Options.RewrittenMs.
+	// rewrittenMs is set by mirrors. It returns when a failback last made a topic a mirror, or 0. The transaction
+	// coordinator uses it to find the transactions whose records the failback has removed.
 	rewrittenMs func(topic string) int64
 }
 

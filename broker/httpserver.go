@@ -25,6 +25,12 @@ import (
 	"millrace/net/server"
 )
 
+// The HTTP port opens in two stages. Early in the start, openHTTP serves only the health checks and the current step of the
+// start. At the end, serveHTTP adds the metrics, the API and the console, and opens the features' own ports.
+//
+// The API and the console reach the cluster through the gateway (package http/gateway). It gives a handler Kafka
+// connections that act as the HTTP caller, so that ACLs, quotas and the audit log apply as to any client.
+
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
 // server; see tools/web. Without them the port serves metrics, health checks and profiles.
 type Web struct {
@@ -55,7 +61,9 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 		Logins: login.Options{Report: b.logins.ReportHTTP},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return secure, nil // serveHTTP tries again; if this node already runs, an earlier step says so more clearly
+		// serveHTTP tries again. If the cause is that this node is already running, a step before serveHTTP fails with a
+		// clearer message.
+		return secure, nil
 	}
 	return secure, err
 }
@@ -65,6 +73,7 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	if !b.servesHTTP() {
 		return nil
 	}
+	// These options are common to the HTTP port and the features' ports.
 	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
 	callers.EnforcesACLs = func() bool { return b.meta.Image().EnforcesACLs() }
 	o := http.Options{
@@ -80,6 +89,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	if err := b.servePorts(o); err != nil || b.config.HTTPAddr == "" {
 		return err
 	}
+
+	// The remaining options are for the HTTP port alone.
 	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address
 	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
@@ -95,6 +106,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 		return err
 	}
 	o.Provider = provider
+	// If other machines can use a Kafka listener without a login, they may use the console and the API too, with a
+	// generated password that the node shows to the operator.
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword = rand.Text()
 	}
@@ -105,13 +118,16 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	if b.config.HTTPServesConsole() && web.Console != nil {
 		o.Console = func() nethttp.Handler { return web.Console(node) }
 	}
+
+	// Usually openHTTP has bound the port. If the address was in use then, try again now.
 	if b.http != nil {
 		b.http.Serve(o)
 		return nil
 	}
 	s, err := http.Start(o)
 	if errors.Is(err, syscall.EADDRINUSE) && !b.meta.Alone() && b.config.HTTPAddrIsDefault() {
-		// Kafka's properties have no such port, so those of two nodes on one machine would otherwise not work together.
+		// A properties file from Kafka sets no HTTP port, so two nodes on one machine both get the default. The second node
+		// must still start.
 		b.log.Warn("running without the console, metrics and health checks, because the default port is in use; set http.listen", "address", b.config.HTTPAddr)
 		return nil
 	}
@@ -154,7 +170,8 @@ func (b *Broker) httpProxy() proxy.Options {
 	return proxy.Options{URL: b.config.HTTPPublicURL(), Trusted: b.config.HTTPTrustedProxies()}
 }
 
-// unreadyFor tells an HTTP caller what DescribeCluster would. A message that the caller may not see is replaced with its kind.
+// unreadyFor returns the conditions that make this node unready, as DescribeCluster would show them to the HTTP caller id.
+// A message that the caller may not see is replaced with the kind of its condition.
 func (b *Broker) unreadyFor(id gateway.Identity) condition.List {
 	l := admin.VisibleReport(b.conditionReport, condition.Readiness, b.authorizer.Describable(id.Client())).Conditions
 	for i, c := range l {
@@ -175,8 +192,9 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 // Gateway returns the source of the Kafka connections that act as the node's HTTP callers.
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
-// listenForGateways prepares the broker's end of the connections of all nodes' gateways. o holds the options of the Kafka
-// listeners. The new listener advertises the address of interBroker.
+// listenForGateways prepares the server that answers the Kafka connections which the gateway of any node opens to this
+// broker. It has the same handler as the Kafka listeners, whose options are in o. It has event loops and memory limits of
+// its own, so that HTTP traffic cannot use up those of Kafka clients. It advertises the address of interBroker.
 func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listener) {
 	b.httpRouter.Listener.Store(gateway.NewListener(server.Options{
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,

@@ -11,7 +11,8 @@ import (
 	"millrace/segment"
 )
 
-// metrics collects the rows of /metrics from the components.
+// metrics collects the metrics of /metrics from the components: first those of every node, then those of the broker role.
+// version is the label of build_info.
 func (b *Broker) metrics(version string) []metrics.Metric {
 	rows := slices.Concat([]metrics.Metric{
 		{
@@ -63,7 +64,8 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 	)
 }
 
-// partitionMetrics collects the rows of /metrics/partitions: series for each partition, and for each group in it.
+// partitionMetrics collects the metrics of /metrics/partitions. They have a series for each partition, or for each pair of
+// a consumer group and a partition.
 func (b *Broker) partitionMetrics() []metrics.Metric {
 	if !b.config.Cluster.IsBroker {
 		return nil
@@ -71,13 +73,15 @@ func (b *Broker) partitionMetrics() []metrics.Metric {
 	return append(metrics.Partitions(b.dirs.Opened, b.replicas.Partition), b.groups.OffsetMetric(), b.lag.PartitionMetric())
 }
 
-// Metrics describes the metrics of /metrics and /metrics/partitions, also those that have no series yet. The HTTP server adds its own.
+// Metrics describes the metrics of /metrics and /metrics/partitions, including those that have no series yet. It leaves out
+// the metrics that the HTTP server adds.
 func (b *Broker) Metrics() []metrics.Metric { return append(b.metrics(""), b.partitionMetrics()...) }
 
-// startStatus begins to record the history of a broker. It follows the start of the HTTP server, whose address it reports.
+// startStatus starts the recorder that keeps the broker's recent history for status requests. The status includes the URL
+// of the HTTP port, so the HTTP server must have been started.
 func (b *Broker) startStatus() {
 	switch {
-	case b.status == nil:
+	case b.status == nil: // a node that is only a controller has no recorder
 	case b.http == nil:
 		b.status.Start(b.running, "")
 	case b.config.HTTPUsesTLS():
@@ -87,6 +91,7 @@ func (b *Broker) startStatus() {
 	}
 }
 
+// identity returns what the HTTP port tells about the node and its process.
 func (b *Broker) identity() status.Identity {
 	id := status.Identity{
 		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: b.version, Engine: b.dirs.Describe((*segment.Dir).Engine),
@@ -100,7 +105,7 @@ func (b *Broker) identity() status.Identity {
 	return id
 }
 
-// statusSource implements status.Source.
+// statusSource implements status.Source, from which the status recorder reads the broker's current state.
 type statusSource struct{ *Broker }
 
 func (b statusSource) Counters() status.Counters { return status.ReadCounters(b.server, b.dirs.Opened) }

@@ -18,6 +18,10 @@ import (
 	"millrace/replication/election"
 )
 
+// Other nodes connect to the same listeners as Kafka clients do. Their first request is the handshake of package peer,
+// which names the purpose of the connection: replication, the quorum, calls between brokers, and so on. This file accepts
+// those connections, and sets up the calls, which are Kafka requests from one broker to another (package call).
+
 // acceptPeer takes a connection from another node off the event loop, completes the handshake, and passes the connection
 // to the component that serves its purpose. r is the handshake request of package peer. The handshake
 // authenticates the node, whether or not the connection has logged in as a client.
@@ -31,6 +35,8 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 		b.badRequests.RefusedPeer(client, err)
 		return
 	}
+	// The number of handshakes in progress is limited, and a new one may close an old one. Listeners for clients have a
+	// separate limit, so that clients cannot displace nodes.
 	handshakes := &b.peerHandshakes
 	if client.Listener.Name != b.config.Cluster.InterBrokerListener {
 		handshakes = &b.outsiderHandshakes
@@ -38,9 +44,12 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 	endHandshake := handshakes.Begin(nc)
 	go func() {
 		acceptor := b.nodes.Acceptor(client.Listener.Name)
+		// The purposes of a controller listener are refused here, unless this node is a controller without such a listener.
 		acceptor.BrokerOnly = !b.config.Cluster.SharesListener()
 		self := peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}
 		c, err := acceptor.Answer(nc, self, version, hello)
+		// A node that cannot reach this one directly may connect through a third node, the relay. The first handshake is
+		// then the relay's, and the caller's own follows.
 		relayed := err == nil && c.Purpose == peer.Relayed
 		if relayed {
 			c, err = acceptor.AcceptRelayed(c, self)
@@ -51,20 +60,21 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 		case err != nil:
 			b.badRequests.RefusedPeer(client, err)
 		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry, c.Purpose == peer.Relay:
-			b.transport.Accept(c)
+			b.transport.Accept(c) // the control plane
 		case c.Purpose == peer.Watch:
 			b.serveControllerWatch(c)
-		case c.Purpose == peer.Ask:
+		case c.Purpose == peer.Ask: // one Kafka request from the controller's balancer
 			if err := d.ServeAsk(b.running, c); err != nil {
 				b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
 			}
-		case c.Purpose == peer.Gateway:
+		case c.Purpose == peer.Gateway: // a Kafka connection on behalf of another node's HTTP caller
 			if err := b.httpRouter.Serve(b.running, c); err != nil {
 				b.badRequests.RefusedPeer(client, err)
 			}
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):
-			// These connections do not count towards max.connections, so invented node IDs could open any number of
-			// them. A new broker whose registration has not reached this node yet will reconnect.
+			// The purposes below are only for registered brokers. Their connections do not count towards max.connections, so
+			// invented node IDs could open any number of them. A new broker whose registration has not reached this node yet
+			// will reconnect.
 			b.badRequests.RefusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
 		case c.Purpose == peer.Probe:
@@ -73,7 +83,7 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 			b.seams.serveTestLink(c)
 		case b.callChannels[c.Purpose] != nil:
 			b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
-		default:
+		default: // replication
 			b.replicas.Node().Accept(c)
 		}
 	}()
@@ -104,14 +114,18 @@ func (b *Broker) memberAddresses() (addresses []string) {
 	return addresses
 }
 
-// mayForwardUnsecured reports whether a node without TLS and a login may forward its clients' requests. Outside a
-// migration the listener has no authentication, and ClusterAction is enough, as in Kafka.
+// mayForwardUnsecured reports whether a node at the address from, which has used neither TLS nor a login, may forward its
+// clients' requests. A forwarded request names its client's principal, so such a node could claim any principal.
+//
+// Outside node.security.migration, such a node only gets here through a listener without authentication, and the right
+// ClusterAction is enough, as in Kafka. During a migration it may forward only if an anonymous client at its address may
+// change the ACLs, and could therefore give itself any rights anyway.
 func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
 	return !b.config.Cluster.SecurityMigration || b.authorizer.BelievesAnonymous(from)
 }
 
-// callTimeout bounds a call to another broker. It leaves a producer whose batch waits for the call enough of its
-// request.timeout.ms to be told to retry.
+// callTimeout bounds a call to another broker. A Produce request may wait for a call, so the bound is short enough that the
+// producer is told to retry before its request.timeout.ms has passed.
 const callTimeout = 10 * time.Second
 
 var (
@@ -119,16 +133,18 @@ var (
 	errLinkChange = errors.New("the link to the broker was cut or restored")
 )
 
-// callChannel has both ends of the calls between brokers that share a connection and its window.
+// callChannel has the client and the server for the calls of one purpose. The calls of a channel to one broker share a
+// connection and its window, which limits the bytes in flight.
 type callChannel struct {
 	client *call.Client
 	server *call.Server
 }
 
-// addCallChannel creates both ends of a channel, which serve the APIs that are marked BetweenBrokers. A feature may call it in open,
-// but must not use the client before connect.
+// addCallChannel creates a channel and returns its client. The channel serves the APIs that are marked BetweenBrokers in
+// the API table. A nil window selects the largest. A feature may call addCallChannel in its step open, but must not use the
+// client before its step connect.
 func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.Client {
-	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) } // set by listen
+	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) } // listen sets the field later
 	s := call.NewServer(handlers, b.log)
 	s.Window = window
 	dial := func(ctx context.Context, broker int32) (net.Conn, error) {
@@ -141,7 +157,7 @@ func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.
 	client := call.NewClient(call.ClientOptions{
 		NodeID: b.config.NodeID, Dial: dial, Local: handlers, Timeout: callTimeout, Logger: b.log, Window: window,
 	})
-	b.callChannels[purpose] = &callChannel{client, s}
+	b.callChannels[purpose] = &callChannel{client: client, server: s}
 	return client
 }
 

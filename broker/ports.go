@@ -10,10 +10,11 @@ import (
 	"millrace/broker/http"
 )
 
-// openPort is the server of a feature's http.Port.
+// openPort is the running server of an HTTP port that a feature has in addition to the node's own, such as the schema
+// registry's.
 type openPort struct {
 	*http.Server
-	configuredAddr string
+	configuredAddr string // as in the config; Server.Addr is the address that was bound
 }
 
 // servesHTTP reports whether the HTTP port or that of a feature is configured.
@@ -21,7 +22,7 @@ func (b *Broker) servesHTTP() bool {
 	return b.config.HTTPAddr != "" || slices.ContainsFunc(b.features, func(f feature) bool { return len(f.ports()) > 0 })
 }
 
-// servePorts starts the features' ports, with the security of o.
+// servePorts starts the features' ports, with the TLS config and the logins in o.
 func (b *Broker) servePorts(o http.Options) error {
 	b.ports = map[string]openPort{}
 	for _, f := range b.features {
@@ -30,7 +31,7 @@ func (b *Broker) servePorts(o http.Options) error {
 			if err != nil {
 				return err
 			}
-			b.ports[p.Name] = openPort{s, p.Addr}
+			b.ports[p.Name] = openPort{Server: s, configuredAddr: p.Addr}
 		}
 	}
 	return nil

@@ -10,7 +10,8 @@ import (
 )
 
 // RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
-// Unless commit is set, it only describes the node's log. It fails if a node of the cluster is running. See meta.Recover.
+// It returns a description of the node's metadata log, and changes the voters only if commit is set. It fails if a node of
+// the cluster is running. See meta.Recover.
 func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Survivor, err error) {
 	if !o.Config.Cluster.IsController {
 		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")
@@ -21,6 +22,7 @@ func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Su
 	if err := meta.CheckLevelOfDirs(o.Config.LogDirs); err != nil {
 		return s, err
 	}
+	// Take the first steps of Start, up to the point at which the log dirs are locked and the metadata log is found.
 	b := newBroker(&o)
 	defer func() { err = errors.Join(err, b.close(ctx)) }()
 	if err := b.startSecurity(ctx); err != nil {

@@ -17,7 +17,7 @@ type Report struct {
 	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
 	HTTP       string   // address of the HTTP server; empty if it is disabled
 	Console    string   // URL of the web console; empty if it is disabled
-	Password   string   // of the console, for other machines; empty unless the node has generated one
+	Password   string   // lets other machines use the console; empty unless the node has generated one
 	Engine     string   // the I/O engine in use, and why
 	IO         string   // direct or buffered writes, and why
 	Cache      string   // the size of the cache of recent data
@@ -36,6 +36,7 @@ func (b *Broker) Report() Report {
 	if err := im.CheckBatchSizes(); err != nil {
 		r.Limits = append(r.Limits, "memory: "+err.Error())
 	}
+	// A topic without overrides has the default durability.
 	if t, err := im.Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}

@@ -16,8 +16,9 @@ import (
 	"millrace/segment"
 )
 
-// filesForClients returns the number of file descriptors in use at which new connections are refused. The rest are
-// reserved for segments: if clients held every descriptor, no segment could be created and no record acknowledged.
+// filesForClients returns the number of file descriptors in use at which new connections are refused, or 0 if the process
+// has no known limit. The rest, an eighth of the limit but at most 512, is reserved for segments: if clients held every
+// descriptor, no segment could be created and no record acknowledged.
 func filesForClients() int {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil || limit.Cur > math.MaxInt32 {
@@ -26,15 +27,16 @@ func filesForClients() int {
 	return int(limit.Cur - min(limit.Cur/8, 512))
 }
 
-// httpConnections returns the limit on HTTP connections, which is also that on the gateway's connections. One of those
-// takes up to three file descriptors, so together they leave most descriptors to the Kafka listeners.
+// httpConnections returns the limit on HTTP connections. The same limit applies to the gateway's connections, which are the
+// Kafka connections made for HTTP callers. An HTTP connection takes one file descriptor and a gateway connection up to
+// three. With a limit of a twelfth of filesForClients, both kinds together take at most a third of those descriptors.
 func httpConnections() int {
 	const most = 2048
 	return min(cmp.Or(filesForClients()/12, most), most)
 }
 
 // clientConnections returns the number of connections that the Kafka listeners divide among users, or 0 for no limit. It
-// leaves file descriptors for HTTP, and a part of the rest for the logs.
+// leaves an eighth of filesForClients for the logs, and four descriptors for each of the httpConnections.
 func clientConnections() int {
 	files := filesForClients()
 	return files - files/8 - 4*min(httpConnections(), files/12)
@@ -49,7 +51,8 @@ func maxIdle(ms int64) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, 1) // 0 would select the server's default
 }
 
-// serverOptions returns the settings of the network server.
+// serverOptions returns the settings of the network server. The server gets one event loop for each of the cores, unless
+// net.event.loops is set. If both are 0, it uses GOMAXPROCS.
 func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) server.Options {
 	o := server.Options{
 		Handler:         h,
@@ -98,8 +101,9 @@ func (b *Broker) servers() []*server.Server {
 	return slices.DeleteFunc(all, func(s *server.Server) bool { return s == nil })
 }
 
-// followQuotas applies the quotas of a new image. A change unmutes the throttled connections, so that raising a quota helps at
-// once. What a client has used beyond its quota still counts, at the new rate.
+// followQuotas applies the quotas of a new image. If they have changed, the servers resume reading from the throttled
+// connections, so that raising a quota helps at once. What a client has used beyond its quota still counts, at the new
+// rate.
 func (b *Broker) followQuotas(_, next *meta.Image) {
 	if !b.quotas.Update(next) {
 		return

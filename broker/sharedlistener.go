@@ -8,14 +8,19 @@ import (
 	"millrace/broker/cluster/transport"
 )
 
-// earlyListener is the inter-broker listener before the server takes it over. A voter without a controller listener must
-// accept control connections there while it starts, or the voters of a stopped cluster would all wait for each other.
+// earlyListener is the socket of the inter-broker listener, from early in the start until the broker's server takes it
+// over.
+//
+// A voter without a controller listener gets the quorum's connections on its inter-broker listener. The server starts only
+// after the quorum has elected a leader. If nothing accepted connections until then, the voters of a stopped cluster would
+// all wait for each other. So the Transport, which carries the quorum's traffic, borrows the socket meanwhile.
 type earlyListener struct {
-	*net.TCPListener        // nil: none, or the server has it
-	release          func() // ends the Transport's use of it
+	*net.TCPListener        // nil if the listener was not bound early, or after take
+	release          func() // makes the Transport stop accepting, and leaves the socket open
 }
 
-// listenEarly binds the inter-broker listener for the Transport, if the node needs that.
+// listenEarly binds the inter-broker listener and lends it to the Transport. It does nothing on a standalone node, or on
+// one that does not get the quorum's connections on that listener.
 func (b *Broker) listenEarly() error {
 	cfg := b.config
 	if !cfg.Cluster.SharesListener() || b.meta.Alone() {
@@ -25,7 +30,7 @@ func (b *Broker) listenEarly() error {
 	if err != nil {
 		return err
 	}
-	b.early = earlyListener{tcp, b.transport.Borrow(tcp, b.nodes.Acceptor(l.Name))}
+	b.early = earlyListener{TCPListener: tcp, release: b.transport.Borrow(tcp, b.nodes.Acceptor(l.Name))}
 	b.announce(l.AdvertisedHost, cmp.Or(l.AdvertisedPort, int32(tcp.Addr().(*net.TCPAddr).Port)))
 	return nil
 }
@@ -35,7 +40,7 @@ func (b *Broker) announce(host string, port int32) {
 	b.meta.Quorum().SetAddress(net.JoinHostPort(host, strconv.Itoa(int(port))))
 }
 
-// take returns the listener, or nil. The caller then owns it.
+// take ends the Transport's use of the listener and returns it, or nil if there is none. The caller then owns it.
 func (e *earlyListener) take() net.Listener {
 	if e.TCPListener == nil {
 		return nil

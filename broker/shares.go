@@ -14,6 +14,10 @@ import (
 	"millrace/segment"
 )
 
+// Share groups (KIP-932) have two parts on a broker. The share service delivers the records of the partitions that the
+// broker leads. The share coordinator stores each group's progress in an internal topic. A share service reaches the
+// coordinator of a share partition, on this broker or another, through b.shareState.
+
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
 func (b *Broker) prepareShareState(cfg *config.Broker) {
 	topics := b.internalTopics()
@@ -27,8 +31,10 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 			if p := b.meta.Image().TopicByID(k.TopicID).Partition(k.Partition); p != nil {
 				return p.LeaderEpoch
 			}
-			return 0
+			return 0 // the partition does not exist
 		},
+		// With these two hooks the coordinator makes the leaders of share partitions load their state, or forget it. They
+		// are closures because b.shareState is created below.
 		Remind:     func(keys []sharestate.Key) { b.shareState.Remind(keys) },
 		Invalidate: func(keys []sharestate.Key, done func()) { b.shareState.Invalidate(keys, done) },
 	})
@@ -43,7 +49,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 
 // newShareService returns the service that delivers records to share groups.
 func (b *Broker) newShareService() *share.Service {
-	var mayConsume func(server.Client, string) bool
+	var mayConsume func(server.Client, string) bool // nil without an authorizer
 	if b.guard != nil {
 		mayConsume = b.guard.MayConsume
 	}

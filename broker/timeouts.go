@@ -7,8 +7,9 @@ import (
 	"millrace/replication/isr"
 )
 
-// Timeouts are the times after which a node takes slowness or silence for a failure. 0 selects the time for production. Tests set
-// longer times, so that a busy machine causes no failover. All nodes of a cluster need the same values.
+// Timeouts are the times after which a node takes slowness or silence for a failure. A field that is 0 selects the default,
+// which production uses. Tests set longer times, so that a busy machine causes no failover. All nodes of a cluster need the
+// same values.
 //
 // The other failure detectors have configs: broker.session.timeout.ms, replica.lag.time.max.ms and log.stall.timeout.ms. A
 // process that has ended is detected by its closed port, without any of these times.
@@ -28,6 +29,8 @@ func (t Timeouts) forISR(maxLag time.Duration) isr.Timeouts {
 	limits := isr.DefaultTimeouts()
 	limits.MaxLag = maxLag
 	limits.SlowFollower = cmp.Or(t.SlowFollower, limits.SlowFollower)
+	// LastFollower applies when removing a slow follower would leave the leader alone in the ISR. It must not end up
+	// shorter than a SlowFollower that a test has raised.
 	limits.LastFollower = max(limits.LastFollower, limits.SlowFollower)
 	return limits
 }

@@ -23,6 +23,7 @@ func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLog
 			}
 		}
 	}
+	// The request is grouped by dir and the response by topic. As in Kafka, the response lists each partition once.
 	named = wire.MergeTopics(named,
 		func(t *kmsg.AlterReplicaLogDirsRequestDirTopic) (string, *[]int32) { return t.Topic, &t.Partitions },
 		func(p int32) int32 { return p })
@@ -31,7 +32,8 @@ func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLog
 		for _, i := range t.Partitions {
 			code := ErrorCode(s.opts.Replicas.AlterLogDir(t.Topic, i, wanted[meta.TopicPartition{Topic: t.Topic, Partition: i}]))
 			if code == kerr.NotLeaderForPartition.Code {
-				// The replica may be about to be reassigned to this broker. Tools retry after this code only.
+				// This broker has no open replica of the partition, but a reassignment may be about to add one.
+				// Tools retry only after REPLICA_NOT_AVAILABLE.
 				code = kerr.ReplicaNotAvailable.Code
 			}
 			rt.Partitions = append(rt.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: i, ErrorCode: code})

@@ -34,18 +34,19 @@ type Append struct {
 	Arrived time.Time
 }
 
-// Rules are what one check demands of one batch. Every field is optional, and most checks need only Record. The rules apply in the
-// order of the fields, on one goroutine at a time. Only Await may block.
+// Rules are what one check demands of one batch. Every field is optional, and most checks need only Record. The rules apply
+// in the order of the fields, on one goroutine at a time. Only Await may block.
 //
-// The producer gets the text of an error, with its ErrorCode. If the text may quote a record, give the error a method Redacted:
-// the server log then gets the result of that method.
+// The producer gets the text of an error, and the code that ErrorCode gives it. The text is also written to the server log.
+// If it may quote a record, give the error a method Redacted() string, whose result is logged instead.
 type Rules struct {
 	// Refusal refuses the batch without reading it.
 	Refusal error
-	// Slow keeps the following functions off the event loops.
+	// Slow says that the functions below take too long for an event loop, so they are called on another goroutine.
 	Slow bool
-	// LimitMemory makes the check run in a decompression slot, which bounds processors and memory. If Record needs more than
-	// bytes, it returns batch.ErrBomb, and may then get all records again in a larger slot.
+	// LimitMemory, if not nil, makes the check run in a decompression slot. A node has a fixed number of slots, which
+	// bounds the processors and the memory that such work takes. LimitMemory is called before Record, with the memory that
+	// Record may use. If Record needs more, it returns batch.ErrBomb, and may then get all records again in a larger slot.
 	LimitMemory func(bytes int)
 	// Headers gets only the records that have headers. The response lists each record for which it fails as invalid.
 	Headers func(batch.Record) error

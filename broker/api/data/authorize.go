@@ -10,7 +10,11 @@ import (
 	"millrace/replication"
 )
 
-// Guard authorizes clients. Its methods do not block, and allocate only to report a denial.
+// Produce and Fetch authorize their requests themselves, topic by topic, whereas the dispatcher authorizes the other APIs.
+// Each request remembers the result for the last topic, so that the partitions of a topic cost one check.
+
+// Guard authorizes clients. Its methods do not block, and allocate only to report a denial. Options.Guard is nil on a
+// broker without an authorizer, and everything is then allowed.
 type Guard interface {
 	MayProduce(c server.Client, topic string) bool
 	MayProduceInTransaction(c server.Client, transactionalID []byte) bool
@@ -22,16 +26,16 @@ type Guard interface {
 type producedTopic struct {
 	requested *wire.ProduceTopic
 	topic     *replica.Topic // nil if the replica manager does not have it
-	ifUnknown error
-	denied    error
+	ifUnknown error          // the error for the client if topic is nil
+	denied    error          // nil if the client may write to the topic
 }
 
-// lookupAuthorized is lookup for a client that needs Write on the topic. A denied client gets the same error whether or not a
-// topic of that name exists.
+// lookupAuthorized returns the topic and the partition to append to, if the client has Write on the topic. A denied client
+// gets the same error whether or not a topic of that name exists.
 func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	if op.current.requested != requested {
 		t, ifUnknown := op.findTopic(requested)
-		op.current = producedTopic{requested, t, ifUnknown, op.authorize(requested)}
+		op.current = producedTopic{requested: requested, topic: t, ifUnknown: ifUnknown, denied: op.authorize(requested)}
 	}
 	if op.current.denied != nil {
 		return nil, nil, op.current.denied
@@ -39,11 +43,13 @@ func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32)
 	return op.lookup(index)
 }
 
+// authorize checks for Write on a topic. ACLs apply to names, so a topic ID is resolved first.
 func (op *produceOp) authorize(requested *wire.ProduceTopic) error {
 	if op.s.opts.Guard == nil {
 		return nil
 	}
-	name, ok := op.s.topicName(op.r.Header.APIVersion >= 13, requested.Name, requested.TopicID)
+	byID := op.r.Header.APIVersion >= 13
+	name, ok := op.s.topicName(byID, requested.Name, requested.TopicID)
 	if !ok {
 		return kerr.UnknownTopicID
 	}
@@ -62,7 +68,8 @@ func (op *produceOp) mayUseTransactionalID() bool {
 	return op.s.opts.Guard == nil || op.s.opts.Guard.MayProduceInTransaction(op.r.Client(), id)
 }
 
-// topicName returns the name of a requested topic, or false for an unknown ID. It allocates only for an unknown name.
+// topicName returns the name of a topic that a request gives by id if byID is set, and by name otherwise. It returns false
+// for an unknown ID. For a known topic it returns the string of the metadata image, which saves an allocation.
 func (s *Service) topicName(byID bool, name []byte, id meta.ID) (string, bool) {
 	im := s.opts.Metadata.Image()
 	if !byID {
@@ -79,9 +86,9 @@ func (s *Service) topicName(byID bool, name []byte, id meta.ID) (string, bool) {
 
 // topicVerdict remembers the authorization of one topic, whose partitions mostly follow each other in a fetch.
 type topicVerdict struct {
-	known bool
-	topic partitionKey // without an index
-	err   error
+	known bool         // the other fields are set
+	topic partitionKey // with the index 0, so that all partitions of the topic match
+	err   error        // nil if the client may read the topic
 }
 
 // authorize checks for Read on a topic, or for ClusterAction if the request has a replica ID. Every pass over the
@@ -92,13 +99,14 @@ func (op *fetchOp) authorize(k partitionKey) error {
 	}
 	k.index = 0
 	if !op.verdict.known || op.verdict.topic != k {
-		op.verdict = topicVerdict{true, k, op.decide(k)}
+		op.verdict = topicVerdict{known: true, topic: k, err: op.decide(k)}
 	}
 	return op.verdict.err
 }
 
+// decide asks the Guard about the topic of k, without using the remembered verdict.
 func (op *fetchOp) decide(k partitionKey) error {
-	if op.req.ReplicaID >= 0 {
+	if op.req.ReplicaID >= 0 { // the client claims to be a follower
 		if op.s.opts.Guard.MayReplicate(op.r.Client()) {
 			return nil
 		}

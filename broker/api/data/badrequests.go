@@ -18,7 +18,8 @@ type BadRequestLog interface {
 	BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string)
 }
 
-// confidentialError is an error whose text may quote a record, which must not reach the log.
+// confidentialError is an error whose text may quote a record. Records must not appear in the server log, so the result of
+// Redacted is logged instead.
 type confidentialError interface {
 	error
 	Redacted() string
@@ -30,7 +31,7 @@ func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic,
 	switch {
 	case t != nil:
 		name = t.Name()
-	case op.r.Header.APIVersion >= 13:
+	case op.r.Header.APIVersion >= 13: // the request has only the topic's ID
 		name = meta.ID(requested.TopicID).String()
 	default:
 		name = string(requested.Name)
@@ -38,7 +39,7 @@ func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic,
 	reason := res.message
 	if invalid, ok := errors.AsType[confidentialError](res.cause); ok {
 		reason = invalid.Redacted()
-	} else if len(res.records) > 0 {
+	} else if len(res.records) > 0 { // there are errors for single records; log the first
 		reason = res.records[0].Message
 	}
 	op.s.opts.BadRequests.BatchRejected(op.r, name, partition, res.err, reason)

@@ -10,8 +10,9 @@ import (
 	"millrace/segment"
 )
 
-// ProduceForBroker handles a Produce request (version 13) from another broker or this one, which writes the dead
-// letters of a share group or audit events. Every batch waits for the whole ISR.
+// ProduceForBroker handles a Produce request (version 13) that a broker, possibly this one, sends to write audit events or
+// dead letters. Dead letters are the records that a share group has given up on. ProduceForBroker returns at once, and
+// calls reply when every batch is committed or has failed. A batch waits for the whole ISR, whatever the request's acks.
 func (s *Service) ProduceForBroker(_ server.Client, req *kmsg.ProduceRequest, reply func(*kmsg.ProduceResponse)) {
 	go func() {
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
@@ -28,14 +29,14 @@ func (s *Service) ProduceForBroker(_ server.Client, req *kmsg.ProduceRequest, re
 	}()
 }
 
-// appendForBroker returns when the batch is committed or has failed.
+// appendForBroker appends one batch, and returns when it is committed or has failed.
 func (s *Service) appendForBroker(topicID [16]byte, index int32, records []byte) (errorCode int16) {
 	t := s.opts.Replicas.TopicByID(topicID)
 	p, err := s.Leader(topicID, index)
 	if t == nil || err != nil {
 		return kerr.NotLeaderForPartition.Code
 	}
-	b, err := s.newChecker().FromBroker(t, bytes.Clone(records)) // a request must not be modified
+	b, err := s.newChecker().FromBroker(t, bytes.Clone(records)) // the check may modify the batch, which is the caller's
 	if err != nil {
 		return ErrorCode(err)
 	}

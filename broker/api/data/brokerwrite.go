@@ -8,15 +8,19 @@ import (
 	"millrace/segment/batch"
 )
 
-// brokerWriteTimeout limits each wait of a batch: for its log to accept it, and for the high watermark to pass it. The
-// request has no timeout of its own. After a timeout, the broker that has made the batch sends it again.
+// brokerWriteTimeout limits each of the two waits of a brokerWrite: for the log to accept the batch, and for the high
+// watermark to pass it. The request has no timeout of its own. After a timeout, the broker that has made the batch sends it
+// again.
 const brokerWriteTimeout = 5 * time.Second
 
-// brokerWrite appends a batch that a broker has made, such as a marker or dead letters. It does not block. It gives up
-// when the leader epoch ends, because the sender may then have written the batch through another leader.
+// brokerWrite appends a batch that a broker has made, such as a transaction marker or dead letters. It does not block, and
+// calls done once, when the batch is committed or has failed. It stops retrying when the leader epoch ends, because the
+// sender may then have written the batch through another leader.
 func brokerWrite(p *replication.Partition, b batch.Batch, rules segment.TxnRules, done func(errorCode int16)) {
 	epoch, deadline := p.LeaderEpoch(), time.Now().Add(brokerWriteTimeout)
 	o := replication.AppendOptions{Rules: rules, Backlog: new(replication.AppendBacklog), CommitTimeout: brokerWriteTimeout}
+	// Await is called, on another goroutine, with the error of an attempt that the log cannot accept yet. It returns nil
+	// for another attempt, or else the final error.
 	o.Await = func(blocked error) error {
 		if left := time.Until(deadline); left <= 0 || !p.Await(blocked, left) {
 			return blocked

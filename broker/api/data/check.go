@@ -12,15 +12,20 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file has the checks of a produced batch that depend on the request or the broker: the size limits, and the limits on
+// the work that one request may cause. op.checker (checksession.go) validates and converts the batch itself.
+
 // maxExplained bounds the per-record errors in one response. A batch of a few bytes can have a hundred of them, and a
 // request can have a hundred thousand such batches.
 const maxExplained = 1000
 
-// maxAbandonedWork is how long a request with acks=0 may decompress once its client has gone. Such a client closes its
-// connection as soon as it has sent its last request, and expects the records to be stored.
+// maxAbandonedWork is how long a request may have spent on decompression before a closed connection makes its remaining
+// batches fail. It is not 0, because a client with acks=0 closes its connection as soon as it has sent its last request,
+// and still expects the records to be stored.
 const maxAbandonedWork = time.Second
 
-// chargeChecks charges the decompression of the request's batches to its client.
+// chargeChecks makes the request's batches use its client's share of the node's decompression slots. The wait for a slot
+// ends when the connection closes, except with acks=0; see maxAbandonedWork.
 func (op *produceOp) chargeChecks() {
 	ctx := op.r.Conn.Context()
 	if op.req.Acks == 0 {
@@ -29,7 +34,8 @@ func (op *produceOp) chargeChecks() {
 	op.checker.ChargeTo(ctx, op.r.Client())
 }
 
-// check returns the batch to append for one partition, and adds the errors of its records to res.
+// check validates the batch for one partition, and returns it in the form in which the log stores it. It adds the errors of
+// single records to res. On an event loop it returns segment.ErrWouldBlock if the work must be done on another goroutine.
 func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *produceResult) (batch.Batch, error) {
 	if in.Null {
 		return nil, fmt.Errorf("%w: no records", batch.ErrInvalidRecord)
@@ -50,11 +56,15 @@ func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *pro
 	return b, err
 }
 
-// smallBatchBytes is a size that the memory of any node allows.
+// smallBatchBytes is a batch size that the memory of any node allows, so checkSize need not look up the limits for it.
 const smallBatchBytes = 2 << 20
 
-// checkSize refuses a batch that is too large for the memory of a broker. It also refuses a batch of which only the header is
-// left, because the server dropped its records from an oversized request (see wire.ProduceShortener).
+// checkSize refuses a batch that is too large for the memory of a broker. It leaves max.message.bytes of a small batch to
+// the later validation.
+//
+// checkSize also refuses a batch of which only the header is left. If a Produce request exceeds socket.request.max.bytes,
+// the server drops the records of some batches instead of closing the connection, and sets op.r.Shortened. Such a batch is
+// too large if it would not fit in a request of its own. Otherwise the client is told to send it again.
 func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	dropped := op.r.Shortened != nil && len(b) == batch.HeaderSize
 	if !dropped && len(b) <= smallBatchBytes {
@@ -69,7 +79,8 @@ func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	switch {
 	case size > most:
 		return fmt.Errorf("%w: %d bytes, but max.message.bytes and the brokers' memory allow %d", batch.ErrTooLarge, size, most)
-	case dropped: // every client retries this error, and then without the batches that were stored
+	case dropped:
+		// Every client retries NOT_ENOUGH_REPLICAS. The retry is smaller, because it lacks the batches that were stored.
 		return fmt.Errorf("%w: the request exceeds socket.request.max.bytes; send this batch again", kerr.NotEnoughReplicas)
 	}
 	return nil

@@ -11,13 +11,18 @@ import (
 	"millrace/segment/batch"
 )
 
-// checkSession checks the batches of one request at a time, and holds that request's decompression slot.
-// It belongs to one goroutine at a time.
+// checkSession holds the state that the checks of one Produce request need, around the BatchChecker that all requests
+// share. That state includes the request's decompression slot. A node has a fixed number of slots, which bounds the memory
+// and the processors that decompression takes.
+//
+// For a client's request, call ChargeTo, then Begin, FromClient and Release for each batch, and Reset at the end. A
+// checkSession belongs to one goroutine at a time.
 type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
 	ctx     context.Context // set by ChargeTo
-	// unavailable is set once Rules.Await has failed. The other batches of the request then do not wait.
+	// unavailable is the error of the first Rules.Await that has failed. A later batch of the request that would have to
+	// wait fails with the same error at once.
 	unavailable error
 
 	current Append  // the batch that was last passed to Begin
@@ -28,7 +33,7 @@ func (s *Service) newChecker() *checkSession {
 	return &checkSession{checker: s.opts.Checker, rules: make([]Rules, len(s.opts.Checker.Checks))}
 }
 
-// ChargeTo makes the following checks use the slots of a client, and fail once ctx has ended.
+// ChargeTo makes the following checks count against the client's share of the slots, and fail once ctx has ended.
 func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 	s.slot, s.ctx = s.checker.Slots.For(ctx, c), ctx
 }
@@ -44,11 +49,11 @@ func (s *checkSession) Begin(a Append) error {
 	return nil
 }
 
-// FromClient returns the producer's batch with the timestamp type and codec that the topic requires. It may modify the
-// records. Unless mayBlock is set, it returns segment.ErrWouldBlock, without having changed them, for work that an event
-// loop must not do. The caller must call Release when it has appended the batch.
+// FromClient validates the producer's batch, and returns it with the timestamp type and codec that the topic requires. It
+// may modify records. On an event loop mayBlock is false. FromClient then returns segment.ErrWouldBlock, with records
+// unchanged, if the check is slow or has to wait. The caller must call Release when it has appended the batch.
 func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
-	var slot *decompress.Slot
+	var slot *decompress.Slot // nil tells the checker that it runs on an event loop
 	if mayBlock {
 		slot = &s.slot
 	}
@@ -57,6 +62,7 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 		if err != ErrPending {
 			return b, errs, err
 		}
+		// A rule lacks information, such as a schema. Wait for it, and then check the whole batch again.
 		if !mayBlock {
 			return nil, nil, segment.ErrWouldBlock
 		}
@@ -85,8 +91,9 @@ func (s *checkSession) await() error {
 	return nil
 }
 
-// FromBroker is like FromClient, but applies no Rules: a dead letter must not be refused or changed for the headers
-// of its original. It uses the node's own slots, and holds none when it returns.
+// FromBroker is like FromClient, for a batch that a broker has made. It applies no Rules, because a dead letter carries the
+// headers of the original record, and must not be refused or changed because of them. It uses the node's own share of the
+// slots, and holds no slot when it returns.
 func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
 	cfg := t.Config()
 	if err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)}); err != nil {
@@ -101,7 +108,8 @@ func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch
 // Busy returns the time for which the request has held slots.
 func (s *checkSession) Busy() time.Duration { return s.slot.Busy() }
 
-// Release releases the slot that a large result of FromClient has kept, and the memory of the rules.
+// Release drops the rules of the last batch. It also releases the slot, which FromClient keeps if the conversion has made
+// the batch much larger.
 func (s *checkSession) Release() {
 	s.slot.Release()
 	clear(s.rules)

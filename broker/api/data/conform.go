@@ -23,17 +23,20 @@ const zstdSince = 7
 // BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
 // sets the timestamp type, converts the codec and applies the Checks. It is safe for concurrent use.
 type BatchChecker struct {
-	// Slots bound the batches that are being decompressed. nil means no limit.
+	// Slots limits how many batches are decompressed at a time, and the memory for each: such work must hold a slot. nil
+	// means no limit.
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
 	MaxDecompressedBytes int
 	Checks               []AppendCheck
 	Now                  func() time.Time
-	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
-	// is invalid at all those times.
+	// Doubt, if not nil, returns the uncertainty of the clock: how far the true time may be behind Now, and how far ahead.
+	// A record's timestamp is refused only if it is out of bounds for every time in that range.
 	Doubt func() (behindMs, aheadMs int64)
 }
 
+// fromClient validates the header and the CRC of a client's batch, and then calls Conform. slot is nil on an event loop.
+// fromClient then returns segment.ErrWouldBlock for a batch that needs a slot or has a slow rule.
 func (c *BatchChecker) fromClient(
 	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, rules []Rules,
 ) (batch.Batch, []batch.RecordError, error) {
@@ -44,6 +47,7 @@ func (c *BatchChecker) fromClient(
 		}
 	}
 	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
+	// The error for an unknown codec is returned below, after the check of the request's version, which takes precedence.
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
 		return nil, nil, err
 	}
@@ -63,13 +67,16 @@ func (c *BatchChecker) fromClient(
 // would take it for no limit.
 func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
-// Conform validates the records of a well-formed batch, applies the rules, and gives it the timestamp type and codec of the topic.
+// Conform validates the records of a batch that has passed batch.Validate, applies the rules, and returns the batch with
+// the timestamp type and codec of the topic. It may modify b. errs has the errors of single records.
 func (c *BatchChecker) Conform(
 	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, rules []Rules,
 ) (out batch.Batch, errs []batch.RecordError, err error) {
 	if !needsSlot(cfg, b, rules) {
-		return c.conformWithin(0, cfg, b, rules)
+		return c.conformWithin(0, cfg, b, rules) // nothing is decompressed, so the limit is not used
 	}
+	// Convert calls the function in a small slot, with that slot's memory limit. If the batch exceeds the limit, Convert
+	// calls the function again in a large slot.
 	err = slot.Convert(b, func(limit int) (err error) {
 		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, rules)
 		if len(out) > len(b)+maxUncountedBytes {
@@ -80,14 +87,17 @@ func (c *BatchChecker) Conform(
 	return out, errs, err
 }
 
-// maxUncountedBytes is how much a conversion may add to the memory of a request. A batch that has grown more keeps its slot.
+// maxUncountedBytes is how much larger a conversion may make a batch without any budget accounting for the growth. A batch
+// that has grown more keeps its slot until the caller releases it, so that the slots bound that memory.
 const maxUncountedBytes = 1 << 20
 
-// conformWithin is Conform for a batch that may decompress to limit bytes. The rules may use as many again.
+// conformWithin does the work of Conform. The batch may decompress to at most limit bytes, and the rules may use another
+// limit bytes.
 func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, rules []Rules) (batch.Batch, []batch.RecordError, error) {
 	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, limit, nowMs)
 	if c.Doubt != nil {
+		// Widen the range of valid timestamps by the uncertainty of the clock. min prevents an overflow.
 		behindMs, aheadMs := c.Doubt()
 		options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
 		options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
@@ -103,6 +113,7 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 	if err != nil {
 		return nil, errs, err
 	}
+	// The records are valid. Convert the codec, set the timestamp type, and let the rules see the result.
 	if to := targetCodec(cfg, b.Codec()); to != b.Codec() {
 		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), limit)
 		if err != nil {
@@ -142,8 +153,8 @@ func both(first, second func(batch.Record) error) func(batch.Record) error {
 	}
 }
 
-// maxCompressionRatio limits the batches that decompress to more than batch.UsualDecompressedBytes. Kafka has no limit, because
-// it holds only one record in memory at a time.
+// maxCompressionRatio protects against decompression bombs. Any batch may decompress to batch.UsualDecompressedBytes, but
+// beyond that only to this multiple of its size. Kafka has no limit, because it holds only one record in memory at a time.
 const maxCompressionRatio = 100
 
 // maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
@@ -151,6 +162,7 @@ func (c *BatchChecker) maxDecompressed(size int) int {
 	return min(max(batch.UsualDecompressedBytes, maxCompressionRatio*size), cmp.Or(c.MaxDecompressedBytes, batch.MaxDecompressedBytes))
 }
 
+// deepOptions returns the options with which batch.ValidateRecords applies the topic's config to each record.
 func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
 	return batch.DeepOptions{
 		NowMs:                nowMs,
@@ -163,6 +175,7 @@ func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
 	}
 }
 
+// needsSlot reports whether the check must hold a slot: it uses a codec, or a rule asks for a memory limit.
 func needsSlot(cfg *config.Topic, records []byte, rules []Rules) bool {
 	return needsCodec(cfg, records) || slices.ContainsFunc(rules, func(r Rules) bool { return r.LimitMemory != nil })
 }
@@ -189,7 +202,7 @@ func targetCodec(cfg *config.Topic, c batch.Codec) batch.Codec {
 	case "zstd":
 		return batch.Zstd
 	}
-	return c
+	return c // compression.type=producer
 }
 
 func levelOf(cfg *config.Topic, c batch.Codec) int {

@@ -12,9 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
-// followers have done the same or the request's timeout has passed. A low watermark in the response is below the requested
-// offset if a hold prevents the deletion, as it does for delayed messages that are still waiting.
+// DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync followers
+// have done the same or the request's timeout has passed.
+//
+// A feature can place a hold on a log, which prevents deletion from some offset on. Queues do so for delayed messages that
+// are still waiting. The low watermark in the response is then below the requested offset.
 func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -23,7 +25,8 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	topics := wire.MergeTopics(req.Topics,
 		func(t *kmsg.DeleteRecordsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
 		func(p entry) int32 { return p.Partition })
-	// All leaders go first, so that the followers of all partitions work at the same time.
+	// First delete on the leader of every partition, and only then wait, so that the followers of all partitions work at
+	// the same time. advanced maps each successful entry of the response to its partition.
 	advanced := map[*kmsg.DeleteRecordsResponseTopicPartition]*replication.Partition{}
 	for _, t := range topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
@@ -39,7 +42,8 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	defer context.AfterFunc(c.Context(), cancel)() // stop waiting if the client leaves; the followers still delete
+	// Wait for the followers. If the client disconnects, the wait ends, but the followers still delete.
+	defer context.AfterFunc(c.Context(), cancel)()
 	for rp, partition := range advanced {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
 		rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err)
@@ -50,21 +54,24 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	return resp
 }
 
-// deleteOnLeader advances the log start offset of this broker's replica and returns it, or -1 after an error.
+// deleteOnLeader advances the log start offset of this broker's replica towards offset. It returns the partition and its
+// new log start offset, which is -1 after an error. As in Kafka, the offset -1 stands for the high watermark.
 func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
 	p, err = s.opts.Replicas.LookupSource(topic, index)
 	if err == nil {
-		err = p.CheckLeaderEpoch(-1)
+		err = p.CheckLeaderEpoch(-1) // the request has no leader epoch, so this only checks that the replica leads
 	}
 	if err == nil {
 		err = s.CheckDeletable(topic)
 	}
 	if err == nil && p.Log().Dir().Stalled() {
-		err = kerr.RequestTimedOut
+		err = kerr.RequestTimedOut // do not wait for a hung disk
 	}
 	if err == nil && offset == -1 {
-		offset = p.HighWatermark() // before RaiseHold appends copies of delayed messages
+		// RaiseHold may append copies of the waiting messages. They must not be deleted, so read the high watermark first.
+		offset = p.HighWatermark()
 	}
+	// If the offset is valid and deletes something, move the hold of delayed messages as far towards it as is safe.
 	if err == nil && s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
 		err = s.opts.RaiseHold(ctx, p, offset)
 	}

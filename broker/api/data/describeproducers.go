@@ -13,13 +13,14 @@ import (
 // DescribeProducers lists the active producers of partitions (KIP-664).
 func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	mayDescribe := wire.LimitRepeats[meta.TopicPartition]()
+	// A request may name a partition many times. After a number of repeats, further ones are left out of the response.
+	withinRepeatLimit := wire.LimitRepeats[meta.TopicPartition]()
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
 		rt.Topic = t.Topic
 		topicErr := s.checkDescribable(t.Topic)
 		for _, i := range t.Partitions {
-			if !mayDescribe(meta.TopicPartition{Topic: t.Topic, Partition: i}) {
+			if !withinRepeatLimit(meta.TopicPartition{Topic: t.Topic, Partition: i}) {
 				continue
 			}
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
@@ -29,8 +30,9 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				rt.Partitions = append(rt.Partitions, rp)
 				continue
 			}
+			// For a view, LookupSource returns the partition of the view's source topic. The view itself has no producers.
 			partition, err := s.opts.Replicas.LookupSource(t.Topic, i)
-			if err == nil && partition.Topic == t.Topic { // a view has no producers
+			if err == nil && partition.Topic == t.Topic {
 				for _, x := range partition.Log().Producers() {
 					rp.ActiveProducers = append(rp.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
 						ProducerID:            x.ProducerID,
@@ -43,6 +45,8 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				}
 			}
 			rp.ErrorCode = ErrorCode(err)
+			// Charge the list to the request's memory budget. If that fails, stop. The dispatcher then replaces the
+			// incomplete response with an error.
 			if len(rp.ActiveProducers) > 0 && !cost.TicketOf(c.Context()).Add(&rp) {
 				return resp
 			}

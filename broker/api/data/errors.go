@@ -61,7 +61,7 @@ var errorCodes = []struct {
 	{batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
 }
 
-// retriable keeps the text of an error, and gives it a code that every client retries.
+// retriable keeps the text of an error, and gives it the code NOT_ENOUGH_REPLICAS, which every client retries.
 type retriable struct{ error }
 
 func (retriable) Unwrap() error { return kerr.NotEnoughReplicas }
@@ -75,7 +75,7 @@ func ErrorCode(err error) int16 {
 	return cmp.Or(knownErrorCode(err), kerr.KafkaStorageError).Code
 }
 
-// knownErrorCode returns nil if err is not a protocol error and has no row in errorCodes.
+// knownErrorCode returns the protocol error that err wraps, or else the one of its row in errorCodes, or else nil.
 func knownErrorCode(err error) *kerr.Error {
 	if protocol, ok := errors.AsType[*kerr.Error](err); ok {
 		return protocol

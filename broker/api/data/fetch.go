@@ -18,6 +18,16 @@ import (
 	"millrace/segment"
 )
 
+// A Fetch request is served in passes. A pass (collect) reads each active partition once, and gathers references to the
+// records in fetchOp.ranges. After a pass, step does one of three things:
+//   - It responds, if the fetch is satisfied (fetchreply.go).
+//   - It parks the fetch until a partition changes or the deadline passes, and another pass follows (fetchwait.go).
+//   - It starts a cold read, if the pass would have had to wait, usually for the disk. A cold read repeats the pass on a
+//     goroutine of its own (fetchcold.go).
+//
+// The parameter block of the functions below is true only in a cold read. Otherwise they run on an event loop, and return
+// segment.ErrWouldBlock instead of waiting.
+
 // fetchCounters are totals since startup.
 type fetchCounters struct {
 	requests, bytes, cold atomic.Int64
@@ -29,28 +39,28 @@ type fetchOp struct {
 	s        *Service
 	r        *server.Request
 	req      wire.FetchRequest
-	maxBytes int
-	serving  *session // the session that this request opens or continues; its next fetch starts when this one is answered
-	session  *session // nil for a fetch without a session
-	full     bool     // the response lists every partition, not only those that changed
-	deadline time.Time
-	budget   int64     // bytes taken from Service.fetchBudget
+	maxBytes int       // the limit on the records in the response
+	serving  *session  // the session that this fetch occupies, or nil; its next fetch starts when this one is answered
+	session  *session  // equals serving if the session goes on after this fetch, and is nil otherwise
+	full     bool      // the response lists every partition, not only those that changed
+	deadline time.Time // the end of the wait for data; set to zero when the wait is over
+	budget   int64     // bytes taken from Service.fetchBudget; 0 unless the request exceeds largeFetchBytes
 	holder   fair.User // the user to whom budget and cold-read slots are charged
 
-	*fetchSet // points to serving.partitions or to own
-	own       fetchSet
-	ranges    []segment.Range
+	*fetchSet                 // points to serving.partitions or to own
+	own       fetchSet        // the partitions of a fetch without a session
+	ranges    []segment.Range // the records that the current pass has found, in memory or in files
 	resp      wire.FetchResponse
 	parts     []server.Part
 	collected
-	nearby nearbyReplicas
+	nearby nearbyReplicas // for referring the client to a follower in its rack (KIP-392)
 	progress
 }
 
 // progress is what a fetch remembers from one pass over its partitions to the next. It is zero when a fetch begins.
 type progress struct {
-	start        int // the entry that is read first
-	hiding       hiding
+	start        int          // the entry that is read first
+	hiding       hiding       // for topics in which consumers may not see every record (fetchvisible.go)
 	roleChanged  bool         // a partition has changed its role since it was first read, so the response is due
 	waitExtended bool         // the fetch waits for its first byte longer than the client has asked; see tierWaitMs
 	wait         *fetchWait   // not nil while the fetch is parked
@@ -67,7 +77,7 @@ type collected struct {
 	awaitsTier bool // a partition has records that are being loaded from the remote store, which will wake the fetch
 	outOfFiles bool // a partition was skipped for lack of file descriptors, or because the fetch has used its share
 
-	scanned scanned
+	scanned scanned      // summarizes the search for visible records in topics that hide some
 	verdict topicVerdict // for the topic that was authorized last
 }
 
@@ -76,16 +86,16 @@ type fetchEntry struct {
 	set       *fetchSet
 	key       partitionKey
 	fetch     fetchPosition
-	sent      sentState
-	order     uint64 // an incremental fetch reads the lowest first
-	trigger   replication.Trigger
-	role      replicaRole // of the partition, when it was last read
-	hasRole   bool        // role is set, and a change of it ends the current fetch
-	active    bool        // in set.entries
-	changed   bool        // in set.changed; guarded by set.mu
-	forgotten bool
+	sent      sentState           // what the session's responses have last said about the partition
+	order     uint64              // an incremental fetch reads the lowest first
+	trigger   replication.Trigger // fires once when the partition changes, which activates the entry
+	role      replicaRole         // of the partition, when it was last read
+	hasRole   bool                // role is set, and a change of it ends the current fetch
+	active    bool                // in set.entries
+	changed   bool                // in set.changed; guarded by set.mu
+	forgotten bool                // the client has removed the partition from its session
 	fetchResult
-	search search
+	search search // the progress of the search for visible records
 }
 
 // fetchPosition is what the client has last requested of a partition.
@@ -107,7 +117,7 @@ type fetchResult struct {
 	logStart       int64
 	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
 	omitted        bool                // unchanged, and left out of an incremental response
-	awaitsFollower bool                // a nearby follower may become preferred, which fires no trigger
+	awaitsFollower bool                // a nearby follower may become preferred; no trigger reports that
 	first, n       int                 // the entry's data is ranges[first : first+n]
 	bytes          int
 	aborted        []segment.AbortedTxn // only for read_committed
@@ -118,7 +128,8 @@ var emptyResult = fetchResult{
 	preferred: -1, highWatermark: -1, lastStable: -1, logStart: -1, diverging: wire.DivergingEpoch{Epoch: -1, EndOffset: -1},
 }
 
-// forgetResult ends the entry's part in a fetch.
+// forgetResult clears what a fetch has stored in the entry. If skipDeleted has raised the fetch offset, forgetResult
+// restores the offset that the client has requested.
 func (e *fetchEntry) forgetResult() {
 	e.fetch.fetchOffset -= e.search.skippedBy
 	e.fetchResult, e.search = fetchResult{}, search{}
@@ -153,12 +164,12 @@ const (
 	compactFetchSince     = 12
 )
 
-// BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too
-// little data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
+// BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too little
+// data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
 //
-// With wait set to false, BeginFetch runs on the connection's event loop and returns false for a large fetch, which has
-// to wait for the fetch budget. With wait set to true it runs on another goroutine, and hands the fetch back to the
-// event loop.
+// With wait set to false, BeginFetch runs on the connection's event loop. It returns false for a large fetch, which has to
+// wait for the fetch budget, and the dispatcher then calls it again with wait set to true. With wait set to true it runs on
+// the connection's goroutine, hands the fetch back to the event loop, and returns true.
 func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 	large := len(r.Body) > largeFetchBytes
 	switch {
@@ -176,6 +187,8 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 
 // beginLargeFetch waits for the fetch budget, and then hands the fetch to its event loop.
 func (s *Service) beginLargeFetch(r *server.Request) {
+	// The budget is counted in bytes of the request. An old version may have twice as many partitions in the same bytes.
+	// One user can never hold more than fetchBudgetShare, so the fetch asks for no more than that.
 	n := int64(len(r.Body))
 	if r.Header.APIVersion < compactFetchSince {
 		n *= 2
@@ -189,14 +202,18 @@ func (s *Service) beginLargeFetch(r *server.Request) {
 	r.Conn.Post(server.TaskFunc(func() { s.beginFetch(r, n) }))
 }
 
+// beginFetch decodes the request on the event loop, and begins the fetch unless it has to wait for its session. budget is
+// the part of the fetch budget that the request holds.
 func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
 	op.s, op.r = s, r
 	op.budget, op.holder = budget, r.Conn.User()
-	if err := wire.Guard(op.decode); err != nil {
+	if err := wire.Guard(op.decode); err != nil { // Guard turns a panic of the decoder into an error
 		s.opts.BadRequests.Malformed(r, err)
+		// A well-formed request that exceeds a limit gets an error code, if its version has one at the top level. Any other
+		// failure closes the connection.
 		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
-			op.refuse(kerr.InvalidRequest.Code) // earlier versions have no error code at the top level
+			op.refuse(kerr.InvalidRequest.Code)
 			return
 		}
 		op.free()
@@ -205,14 +222,19 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	}
 	s.fetched.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
+	// A session serves one fetch at a time. If the session of an incremental fetch is busy, enter returns false. If the
+	// session is unknown, begin refuses the fetch.
 	if op.continues() {
 		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now()); x != nil && !x.enter(op) {
 			if op.serving == nil {
+				// enter has not queued the fetch, because a fetch that holds part of the budget must not wait.
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {
-				r.Enter(server.PhaseIdle) // the earlier fetches may be long polls
+				// The fetch is queued, and resumeSession starts it. The earlier fetches may be long polls, so the wait
+				// does not count as the broker's latency.
+				r.Enter(server.PhaseIdle)
 			}
-			return // the fetch starts when the earlier fetches of its session are answered
+			return
 		}
 	}
 	op.begin(r.Arrived)
@@ -228,12 +250,12 @@ func (op *fetchOp) decode() error {
 	return err
 }
 
-// begin reads the partitions for the first time. The wait for data is counted from now.
-func (op *fetchOp) begin(now time.Time) {
+// begin sets up the entries of the fetch and makes the first pass. The wait for data is counted from the time start.
+func (op *fetchOp) begin(start time.Time) {
 	if op.budget > 0 {
 		op.req.MaxWaitMs = min(op.req.MaxWaitMs, op.s.largeFetchMaxWaitMs())
 	}
-	op.deadline = now.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
+	op.deadline = start.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
 	if code := op.openSession(); code != 0 {
 		op.refuse(code)
 		return
@@ -252,8 +274,10 @@ func (s *Service) largeFetchMaxWaitMs() int32 {
 	return largeFetchMaxWaitMs
 }
 
-// releaseRequest gives back the frame, and the part of the fetch budget that the entries do not need, for example because the
-// request repeats partitions. From here on the fetch uses only its entries and the numbers in req.
+// releaseRequest frees the memory of the encoded request before the fetch may wait. Request.Hold frees the request's frame,
+// and charges the request for the given number of bytes instead. A large fetch also returns the part of the fetch budget
+// that its entries do not need, for example because the request repeats partitions. From here on the fetch uses only its
+// entries and the numeric fields of req.
 func (op *fetchOp) releaseRequest() {
 	switch {
 	case op.budget > 0:
@@ -263,7 +287,7 @@ func (op *fetchOp) releaseRequest() {
 		op.req.Topics, op.req.Forgotten, op.req.RackID = nil, nil, nil
 		op.own.byKey = nil
 		op.r.Hold(int(needed))
-	case op.session != nil: // the session cache bounds its entries
+	case op.session != nil: // the session cache already accounts for the entries
 		op.r.Hold(0)
 	default:
 		op.r.Hold(len(op.entries) * int(unsafe.Sizeof(fetchEntry{})))
@@ -307,14 +331,15 @@ func (op *fetchOp) minBytes() int {
 	return min(int(op.req.MinBytes), op.maxBytes)
 }
 
-// tierWaitMs is how long a fetch waits for tiered storage, or for a schema that a view's filter needs, although it has asked for
-// less. It is like Kafka's remote.fetch.max.wait.ms. Some clients take an empty response for the end of the partition.
+// tierWaitMs is the extra time for which an empty fetch waits while its records are loaded from tiered storage, or while a
+// schema is loaded that a view's filter needs. It applies if the client has asked for a shorter wait, because some clients
+// take an empty response for the end of the partition. It is like Kafka's remote.fetch.max.wait.ms.
 const tierWaitMs = 500
 
-// collect reads the active entries, from start on, into ranges. The only possible error is
+// collect makes one pass: it reads the active entries, beginning at op.start, into op.ranges. The only possible error is
 // segment.ErrWouldBlock, after which the caller must release the ranges.
 func (op *fetchOp) collect(block bool) error {
-	op.refresh()
+	op.refresh() // activates the idle entries that may have changed
 	op.collected = collected{}
 	op.ranges = op.ranges[:0]
 	for i := range op.entries {
@@ -325,19 +350,20 @@ func (op *fetchOp) collect(block bool) error {
 		op.failed = op.failed || e.endsFetch()
 		op.bytes += e.bytes
 	}
-	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
-	// sent.
+	// A fetch that lacks file descriptors but has some data responds now. It may hold descriptors itself, and those are
+	// released only when the response is sent.
 	if op.outOfFiles && op.bytes > 0 {
 		op.limited = true
 	}
-	awaitsLoad := op.awaitsTier || op.scanned.awaitsVerdict
+	awaitsLoad := op.awaitsTier || op.scanned.awaitsVerdict // awaitsVerdict: a view's filter waits for a schema
 	if op.bytes == 0 && awaitsLoad {
 		op.extendWait()
 	}
 	return nil
 }
 
-// extendWait gives a fetch that has asked for less than tierWaitMs that much more time, unless its wait is over already.
+// extendWait adds tierWaitMs to the deadline, once, if the client has asked for a shorter wait and that wait is not over
+// yet.
 func (op *fetchOp) extendWait() {
 	if !op.waitExtended && op.req.MaxWaitMs < tierWaitMs && !op.deadline.IsZero() {
 		op.deadline = op.deadline.Add(op.r.MaxWait(tierWaitMs * time.Millisecond))
@@ -381,6 +407,8 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 		e.partition = nil
 		return err
 	}
+	// Check that this replica can serve the fetch offset. A client that has diverged, or that should read from another
+	// replica, gets no records.
 	offsets := e.partition.Offsets()
 	if err := cmp.Or(e.checkFollowerOffset(offsets), e.checkLeaderOffset(offsets)); err != nil {
 		return err
@@ -392,22 +420,23 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
 		return nil
 	}
-	op.skipDeleted(e)
+	op.skipDeleted(e) // in a queue that deletes consumed records, raises the fetch offset to the log start offset
 	return op.readRecords(e, offsets.LogEnd, block)
 }
 
-// readRecords adds as many of the entry's records to the response as fit.
+// readRecords adds as many of the entry's records to the response as fit. It returns errAwaitsTier or errOutOfFiles if a
+// later pass may find records that this one cannot read.
 func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err error) {
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
 	hasRoom := limit > 0 || first // the first batch of a response may exceed the limits (KIP-74)
 	outOfRange := e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd
 	switch {
-	case !hasRoom && outOfRange:
+	case !hasRoom && outOfRange: // the log is not read, so it cannot report the bad offset itself
 		err = segment.ErrOffsetOutOfRange
-	case !hasRoom:
+	case !hasRoom: // the entry gets no records in this response
 	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
-		return errOutOfFiles
+		return errOutOfFiles // the entry has records, but the fetch already holds its share of open files
 	default:
 		err = op.readLog(e, limit, first, block)
 	}
@@ -415,19 +444,20 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	case err == nil:
 		op.countRanges(e)
 		op.limited = op.limited || op.cutShort(e, first)
-	case err == segment.ErrWouldBlock:
+	case err == segment.ErrWouldBlock: // returned as it is, so that the caller starts a cold read
 	case err == replication.ErrTierBusy || errors.Is(err, replication.ErrTierFailed):
 		return errAwaitsTier
 	case op.wasDeletedDuringRead(e, err):
+		// The queue has deleted more records meanwhile. Read the entry again, from the new log start offset.
 		op.drop(e.first)
 		return op.read(e, block)
-	case segment.IsTransient(err):
+	case segment.IsTransient(err): // a lack of file descriptors or disk space, which may pass
 		return errOutOfFiles
 	}
 	return err
 }
 
-// countRanges makes the ranges from e.first on the entry's data.
+// countRanges assigns the ranges from index e.first on to the entry, and counts their bytes and their open files.
 func (op *fetchOp) countRanges(e *fetchEntry) {
 	e.n = len(op.ranges) - e.first
 	for _, x := range op.ranges[e.first:] {
@@ -438,16 +468,18 @@ func (op *fetchOp) countRanges(e *fetchEntry) {
 	}
 }
 
-// cutShort reports whether the partition has more data that waiting would not add to the response: the entry reached
-// its own size limit, did not fit after the other entries, or ended with an older segment. Kafka does not wait in these
-// cases either.
+// cutShort reports whether the partition has more data that waiting would not add to the response. Kafka does not wait in
+// these cases either. first says that no earlier entry has added records to the response.
 func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
 	switch {
 	case e.bytes == 0:
+		// The partition has records, but they did not fit after those of the other entries.
 		return !first && e.fetch.fetchOffset < op.bound(e)
 	case e.bytes >= int(e.fetch.maxBytes), e.fetch.fetchOffset < e.partition.Log().LogStartOffset():
+		// The entry has reached its own size limit, or its records lie before the local log, as in tiered storage.
 		return true
 	}
+	// A read stops at the end of a segment, although later segments may have more records.
 	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.bound(e))
 }
 
@@ -468,7 +500,7 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	if err != nil {
 		return err
 	}
-	e.seenChanges = p.Changes()
+	e.seenChanges = p.Changes() // before the read, so that a change during the read wakes the fetch
 	role := roleOf(p)
 	if e.hasRole && role != e.role {
 		op.roleChanged = true
@@ -476,9 +508,10 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	e.partition = p
 	e.role, e.hasRole = role, true
 	switch {
-	case op.req.ReplicaID == debuggingReplica:
+	case op.req.ReplicaID == debuggingReplica: // a tool that compares replicas may read from any of them
 		return p.CheckInspection(e.fetch.currentLeaderEpoch)
 	case op.r.Header.APIVersion >= followerReadSince && op.req.ReplicaID != wire.MirrorReplica:
+		// A consumer may read from a follower (KIP-392). A mirror in another cluster always reads from the leader.
 		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
 	}
 	return p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)
@@ -497,7 +530,7 @@ func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
 	} else if t = op.s.opts.Replicas.Topic([]byte(e.key.name)); t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	if t.Config().FiltersFetches {
+	if t.Config().FiltersFetches { // a view, or a queue that hides records
 		return op.lookupHiding(t, e.key.index)
 	}
 	return t.Lookup(e.key.index)
@@ -533,6 +566,8 @@ func (op *fetchOp) drop(first int) {
 // release releases all ranges.
 func (op *fetchOp) release() { op.drop(0) }
 
+// free ends the fetch: it lets the session's next fetch start, returns the fetch budget, and recycles op, which the caller
+// must not use afterwards.
 func (op *fetchOp) free() {
 	op.leaveSession()
 	op.own.reset()

@@ -11,12 +11,16 @@ import (
 	"millrace/segment"
 )
 
+// A fetch first reads its partitions on the connection's event loop, which must not block. If a partition fails there
+// with segment.ErrWouldBlock, the fetch becomes a cold read: it repeats the whole pass over its partitions
+// (fetchOp.collect) on another goroutine. The parameter block is true on that goroutine and false on the event loop.
+
 const (
-	// coldReadsPerDir is the number of fetches that may wait for the disk of one log dir at the same time.
+	// coldReadsPerDir is the number of slots of one log dir. A fetch holds a slot while it waits for the dir's disk.
 	coldReadsPerDir = 8
-	// coldReadsPerUser is how many of them may belong to one user.
+	// coldReadsPerUser is how many of those slots one user may hold.
 	coldReadsPerUser = 6
-	// maxColdSlotWait is how long a fetch waits to become one of them before it skips the dir's partitions.
+	// maxColdSlotWait is how long a fetch waits for a slot before it skips the dir's partitions.
 	maxColdSlotWait = 2 * time.Second
 	// fileRetryInterval is the pause before a fetch that found no free file descriptor tries again.
 	fileRetryInterval = 5 * time.Millisecond
@@ -44,7 +48,8 @@ func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 	return c.slots[d]
 }
 
-// startColdRead moves the fetch to a goroutine that may wait for the disk.
+// startColdRead drops the data that the fetch has read so far, and moves the fetch to a goroutine that may wait for the
+// disk.
 func (op *fetchOp) startColdRead() {
 	op.release()
 	op.s.fetched.cold.Add(1)
@@ -52,15 +57,17 @@ func (op *fetchOp) startColdRead() {
 	op.s.cold.running.Go(op.readCold)
 }
 
-// readCold reads the active entries again, waiting for the disk where necessary. If that yields too little, the fetch
-// returns to its event loop and parks. It does so only once if it has data, because the data may never stay cached.
+// readCold reads the active entries again, waiting for the disk where necessary. It then responds, or returns the fetch
+// to its event loop to park if there is too little data.
 func (op *fetchOp) readCold() {
 	op.skippedDir = nil
 	_ = op.collect(true) // a blocking collect does not fail
+	// One pass scans only a limited number of bytes for visible records, so a search may need several passes.
 	for op.scansAgain() && time.Now().Before(op.deadline) && !op.s.parked.Closed() {
 		op.release()
 		_ = op.collect(true)
 	}
+	// A partition was skipped for lack of file descriptors. Nothing wakes a parked fetch when one becomes free, so poll.
 	if op.outOfFiles && !op.satisfied() && time.Now().Before(op.deadline) {
 		op.release()
 		op.s.cold.running.Go(func() {
@@ -69,6 +76,8 @@ func (op *fetchOp) readCold() {
 		})
 		return
 	}
+	// A fetch that has parked after an earlier cold read now responds with any data, even less than its min_bytes. The
+	// data may never stay in the page cache, and every wake-up would then cause another cold read.
 	hasDataFromRepeatedRead := op.wasCold && op.bytes > 0
 	if op.satisfied() || hasDataFromRepeatedRead || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
 		op.finish()
@@ -80,8 +89,10 @@ func (op *fetchOp) readCold() {
 }
 
 // readLog appends the ranges of an entry to op.ranges. If the partition needs a disk that does not respond, readLog
-// appends nothing and returns nil, so that the fetch still delivers its other partitions.
+// appends nothing and returns nil, so that the fetch still delivers its other partitions. It reads at most limit bytes,
+// except that with minOne the first batch may be larger.
 func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
+	// Try without blocking first, even in a cold read: data that is in memory needs no slot.
 	err := op.readRanges(e, limit, minOne, false)
 	if err != segment.ErrWouldBlock {
 		return err
@@ -93,7 +104,7 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 		return nil
 	case !block:
 		return err
-	case dir == op.skippedDir:
+	case dir == op.skippedDir: // this cold read has already waited in vain for a slot of the dir
 		return nil
 	}
 	slots := op.s.cold.slotsOf(dir)
@@ -103,20 +114,25 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 		defer slots.Release(op.holder, 1)
 		return op.readRanges(e, limit, minOne, true)
 	}
+	// No slot became free in time. Skip this partition, and the dir's later partitions that need the disk.
 	op.skippedDir = dir
 	return nil
 }
 
+// readRanges makes one attempt to append the ranges of an entry to op.ranges. Usually they are the stored bytes of the
+// log. If the topic has rules that hide records, or the bytes turn out to include a batch that clients must not see,
+// readVisible provides the ranges instead.
 func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {
 	if op.hiding.entry.rules != nil {
 		return op.readVisible(e, limit, minOne, block)
 	}
 	o := segment.ReadOptions{Offset: e.fetch.fetchOffset, MaxBytes: limit, MinOne: minOne, Block: block}
 	if op.req.ReplicaID == debuggingReplica {
-		o.Mode = segment.ForVerifier
+		o.Mode = segment.ForVerifier // a tool that compares replicas must see the files, and not a copy in memory
 	}
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
-	// The checks for batches to hide follow the read, so that they cover every batch that was read.
+	// The checks for batches to hide follow the read, so that they cover every batch that was read. Mirrors and tools
+	// (readsStored) get all batches as they are stored.
 	hides := false
 	if err == nil && !op.readsStored() {
 		hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
@@ -130,7 +146,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 		op.hiding.entry.rules = op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
-	if err == nil && op.r.Meter != nil {
+	if err == nil && op.r.Meter != nil { // the client has a quota
 		err = op.dropPartialBatch(e, limit, block)
 	}
 	return err
@@ -139,7 +155,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 // parkAfterColdRead runs on the event loop, for a fetch whose cold read found too little data.
 func (op *fetchOp) parkAfterColdRead() {
 	if op.r.Conn.Closed() || !op.park() {
-		op.deadline = time.Time{} // respond with whatever is available
+		op.deadline = time.Time{} // step cannot park with this deadline, so it responds with whatever is available
 		op.step()
 	}
 }

@@ -9,7 +9,10 @@ import (
 // connCopyBytes is the share of one connection in the CopyBudget.
 const connCopyBytes = 8 << 20
 
-// CopyBudget bounds the memory of the batches that Fetch and ShareFetch have copied, until they have been sent.
+// CopyBudget bounds the memory of the batches that Fetch and ShareFetch have copied, until they have been sent. Most
+// responses refer to the log's own memory or files and copy nothing. Copies are needed when a batch cannot be sent as it
+// is stored, for example because some of its records are hidden.
+//
 // The server's budget for responses is not enough: it counts only finished responses, and one connection can have many
 // fetches in progress.
 type CopyBudget struct {
@@ -23,8 +26,9 @@ type CopyBudget struct {
 // Copies returns the budget for copied batches.
 func (s *Service) Copies() *CopyBudget { return &s.copies }
 
-// Room returns how many more bytes may be copied for c. A client that has read all its responses gets at least one batch,
-// even if others have used up the budget.
+// Room returns how many more bytes may be copied for c, which can be negative. For a connection that holds no copies the
+// result is at least 1, even if others have used up the budget. Any positive room admits one whole batch, so a client
+// that has read all its responses always makes progress.
 func (b *CopyBudget) Room(c *server.Conn) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

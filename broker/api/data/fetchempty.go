@@ -8,12 +8,18 @@ import (
 	"millrace/segment/batch"
 )
 
+// If all records from a client's fetch offset to the end of a partition are hidden, an empty response would leave the
+// client's position below the end offset. The response therefore gets a batch that is made up for the purpose
+// (batch.Skip), which moves the position and delivers no record. An entry (fetchEntry) is one partition of the fetch, and
+// op.bound(e) is its end: the high watermark, or the last stable offset for read_committed.
+
 // hiddenEndWait is how long a fetch waits for data if it could move the client past hidden records. Some clients, such as
 // kafkajs, advance by only one offset for each response without records, and would fetch without a pause if there were no wait.
 const hiddenEndWait = 100 * time.Millisecond
 
-// noteHiddenEnd notes that all records from the entry's offset on are hidden. A new fetch is then answered soon, because the
-// application may be waiting for its position to reach the end offset. A fetch that has already waited keeps its deadline.
+// noteHiddenEnd notes that all records from the entry's offset on are hidden. It shortens the wait of the fetch to
+// hiddenEndWait, because the application may be waiting for its position to reach the end offset. A fetch keeps its
+// deadline if it has already parked, or if its min_bytes asks for more than a batch header.
 func (op *fetchOp) noteHiddenEnd(e *fetchEntry) {
 	op.scanned.endsHidden = true
 	e.search.end = endHidden
@@ -36,8 +42,9 @@ func (op *fetchOp) skipHiddenEnds() {
 		if e.search.end == endHiddenButForMarker && e.fetch.fetchOffset < end-1 {
 			end-- // the next fetch gets the stored marker, without which librdkafka's position and committed offset stay behind
 		}
+		// Start at the offset that the client has asked for. skipDeleted may have raised fetchOffset by skippedBy.
 		b := batch.Skip(e.fetch.fetchOffset-e.search.skippedBy, end)
-		if op.bytes > 0 && op.bytes+len(b) > op.maxBytes {
+		if op.bytes > 0 && op.bytes+len(b) > op.maxBytes { // the first batch of a response may exceed the limit (KIP-74)
 			return
 		}
 		b.SetLeaderEpoch(e.partition.Log().EpochForOffset(end - 1))
@@ -50,9 +57,12 @@ func (op *fetchOp) skipHiddenEnds() {
 
 // hasBatchToHide reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
 // clients without transactions deliver as a record, or an empty batch, which several clients mishandle (see batch.Skip). Compaction,
-// mirrors and restores store such batches. It also sets endsInMarker. The only possible error is segment.ErrWouldBlock.
+// mirrors and restores store such batches. It also sets endsInMarker, which says that the last offset before the
+// bound has an ordinary transaction marker. The only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
 	ranges := op.ranges[e.first:]
+	// The log has no batch to hide at or above plainFrom. An empty batch is only a header, so a result whose size is a
+	// multiple of the header size may consist of empty batches. Such a result is examined at any offset.
 	plainFrom := e.partition.Log().PlainFrom()
 	read := segment.BytesIn(ranges)
 	mayBeAllEmpty := read%batch.HeaderSize == 0
@@ -64,6 +74,7 @@ func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ erro
 		hide := h.IsResetMarker() || h.Count() == 0
 		found = found || hide
 		op.hiding.entry.endsInMarker = !hide && h.IsControl() && h.NextOffset() == op.bound(e)
+		// Once a batch to hide is found, go on to the last header, which decides endsInMarker.
 		return found || h.NextOffset() < plainFrom
 	})
 	if err == segment.ErrWouldBlock {

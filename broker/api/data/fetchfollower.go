@@ -21,8 +21,9 @@ const (
 	debuggingReplica = -2
 )
 
-// checkFollowerOffset refuses an offset that a follower does not know to be committed. The leader may know more, so
-// the client must not conclude that the logs have diverged.
+// checkFollowerOffset refuses a fetch offset above the high watermark of a follower. On a leader it returns nil. If the
+// follower has the offset in its log, the record may be committed already without the follower knowing, so the error is a
+// retriable one.
 func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	switch {
 	case e.role.role != replication.Follower || e.fetch.fetchOffset <= offsets.HighWatermark:
@@ -30,12 +31,13 @@ func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	case e.fetch.fetchOffset <= offsets.LogEnd:
 		return replication.ErrOffsetNotAvailable
 	default:
-		return segment.ErrOffsetOutOfRange // see leaderInstead
+		return segment.ErrOffsetOutOfRange // leaderInstead may replace this with a referral to the leader
 	}
 }
 
-// checkLeaderOffset handles a client whose offset or epoch is ahead of the leader's log. If another broker may have taken over
-// the leadership, it returns ErrNotLeader, so that the client looks for the new leader instead of resetting its position.
+// checkLeaderOffset handles a client whose offset or epoch is ahead of the leader's log. If another broker may have taken
+// over the leadership, it returns ErrNotLeader, so that the client looks for the new leader instead of resetting its
+// position. Otherwise it returns nil, and the later checks of the fetch report the bad position.
 func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
 	clientIsAhead := e.fetch.fetchOffset > offsets.LogEnd || e.fetch.lastFetchedEpoch > e.role.epoch
 	if e.role.role == replication.Follower || !clientIsAhead {
@@ -48,12 +50,13 @@ func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
 type nearbyReplicas struct {
 	brokers   []int32 // in the client's rack; empty if the client is to read from the leader
 	followers []replication.FollowerStatus
-	// maybeReferred means that a broker may have sent the client here: to a follower in its rack, or to a leader in any rack.
+	// maybeReferred means that the client may be here because another broker has named this one as its preferred read
+	// replica. That is possible if the client names a rack, this broker has one, and reads from followers are enabled.
 	maybeReferred bool
 }
 
-// findNearbyBrokers sets op.nearby. A broker whose metadata may be out of date refers no client to a follower: its followers
-// may have lost the controller too, and would then send the client back.
+// findNearbyBrokers sets op.nearby. A broker whose metadata may be out of date (its standing is not isr.Current) refers
+// no client to a follower: the followers may have lost the controller too, and would then send the client back.
 func (op *fetchOp) findNearbyBrokers() {
 	im := op.s.opts.Metadata.Image()
 	rack := op.req.RackID
@@ -87,10 +90,13 @@ func appendNearby(dst []int32, im *meta.Image, rack []byte, listener string) []i
 // preferredReplica returns the follower that the client should read an entry from, or -1.
 func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) int32 {
 	n, offset := &op.nearby, e.fetch.fetchOffset
+	// The leader itself answers for an offset that is out of range or not committed.
 	if len(n.brokers) == 0 || offset < offsets.LogStart || offset > offsets.HighWatermark {
 		return -1
 	}
 	n.followers = e.partition.Followers(n.followers[:0])
+	// A candidate that lacks the offset can catch up without any event that a fetch session would notice. The flag makes
+	// the session read the entry again in its next fetch.
 	e.awaitsFollower = slices.ContainsFunc(n.followers, n.isCandidate)
 	follower := n.choose(offset)
 	if follower >= 0 {
@@ -99,6 +105,7 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 	return follower
 }
 
+// isCandidate reports whether f is in sync and in the client's rack.
 func (n *nearbyReplicas) isCandidate(f replication.FollowerStatus) bool {
 	return f.InSync && slices.Contains(n.brokers, f.ID)
 }
@@ -114,12 +121,16 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 	return best
 }
 
-// leaderInstead returns the leader to which the response refers the client in place of the entry's error, or -1. After an
-// error from a follower, franz-go and KafkaJS ask the same follower again, and Sarama takes OFFSET_OUT_OF_RANGE for final.
-// Every client that was sent to a follower obeys a preferred read replica. Other clients need the error to refresh their metadata.
+// leaderInstead returns the leader that the response should name as the preferred read replica in place of the entry's
+// error, or -1 to keep the error.
+//
+// An error does not reliably bring a client back from a follower: franz-go and KafkaJS ask the same follower again, and
+// Sarama treats OFFSET_OUT_OF_RANGE as final. But every client that was sent to a follower obeys a preferred read
+// replica. Clients that were not sent here keep the error, which they need in order to refresh their metadata.
 func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	unavailable := e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.KafkaStorageError.Code
-	// An error from reading the log does not count, because the leader would send the client here again.
+	// e.partition is nil if the replica was refused before its log was read. An error from reading the log does not
+	// count, because the leader would send the client here again.
 	replicaRefuses := unavailable && e.partition == nil
 	leaderMayHelp := replicaRefuses || e.err == kerr.OffsetOutOfRange.Code
 	if !op.nearby.maybeReferred || !leaderMayHelp {
@@ -131,6 +142,7 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 		topic = im.TopicByID(e.key.id)
 	}
 	p := im.Source(topic).Partition(e.key.index)
+	// Keep the error if this broker is the leader itself, or if its metadata is older than the client's.
 	if p == nil || p.Leader == im.NodeID || p.LeaderEpoch < e.fetch.currentLeaderEpoch {
 		return -1
 	}

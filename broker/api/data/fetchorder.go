@@ -11,14 +11,16 @@ import (
 // The partitions of a fetch share its limits, so those that are read first can starve the others. In a session, the
 // broker rotates them. Without one, Kafka leaves that to the client (KIP-74). But librdkafka can send the same order
 // again and again, and no client knows of this broker's limits on files, scans and copies. So a fetch without a session
-// begins with the first partition for which the previous one on its connection had no room.
+// begins with the first partition for which the previous fetch on its connection had no room. The same holds for the full
+// fetch that opens a session.
 
-// resumePoints holds a resumePoint for each connection that has had one.
+// resumePoints maps a *server.Conn to its resumePoint, from the first fetch that leaves out a partition until the
+// connection closes.
 type resumePoints struct{ byConn sync.Map }
 
 // resumePoint describes the last fetch of a connection that has left out a partition with records.
 type resumePoint struct {
-	leftOut partitionKey
+	leftOut partitionKey // the first partition that had records but returned none
 	// served and offset are the first partition that returned data, if any, and where it was read.
 	served partitionKey
 	offset int64
@@ -30,8 +32,7 @@ func (r *resumePoints) set(c *server.Conn, p resumePoint) {
 	}
 }
 
-// chooseStart chooses the entry that a full fetch reads first. The response keeps the order of the request. A fetch that
-// asks for the same records again is read in the order of the request, as in Kafka.
+// chooseStart chooses the entry that a full fetch reads first. The response keeps the order of the request.
 func (op *fetchOp) chooseStart() {
 	if !op.full || len(op.entries) < 2 {
 		return
@@ -41,8 +42,11 @@ func (op *fetchOp) chooseStart() {
 		return
 	}
 	p := v.(resumePoint)
+	// The client has not advanced in the partition that was served, so it asks for the same records again. Such a fetch
+	// is read in the order of the request, as in Kafka.
 	asksAgain := slices.ContainsFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset })
 	if !asksAgain {
+		// If the request no longer names the partition that was left out, IndexFunc returns -1 and the fetch starts at 0.
 		op.start = max(slices.IndexFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.leftOut }), 0)
 	}
 }
@@ -54,7 +58,9 @@ func (op *fetchOp) noteResumePoint() {
 		switch e := op.entryAt(i); {
 		case e.bytes > 0:
 			served = cmp.Or(served, e)
-		case i > 0 && op.isLeftOut(e): // the first had room, so it has another problem, such as a stalled disk
+		// The entry that was read first had all the room. If it has no data, the cause is another one, such as a stalled
+		// disk.
+		case i > 0 && op.isLeftOut(e):
 			leftOut = cmp.Or(leftOut, e)
 		}
 	}
@@ -68,7 +74,8 @@ func (op *fetchOp) noteResumePoint() {
 	op.s.resumePoints.set(op.r.Conn, p)
 }
 
-// isLeftOut reports whether an entry without data may have records to return.
+// isLeftOut reports whether an entry without data may have records to return: it has no error or referral, its remaining
+// records are not known to be hidden, and its fetch offset is below the end that the client may see.
 func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
 	return !e.endsFetch() && e.search.end == endNotHidden && e.fetch.fetchOffset < op.bound(e)
 }
@@ -76,8 +83,9 @@ func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
 // entryAt returns the entry that is read in the i-th place.
 func (op *fetchOp) entryAt(i int) *fetchEntry { return op.entries[(op.start+i)%len(op.entries)] }
 
-// rotateSession moves the partitions that have returned data, or were scanned for it, to the end of the session's order.
-// The first one that was scanned becomes the last, because it had the largest share of the scan.
+// rotateSession moves to the end of the session's order the partitions that have returned data, and those that were
+// scanned for visible records. The partition that was scanned first becomes the very last, because it had the largest
+// share of the bytes that one pass may scan.
 func (op *fetchOp) rotateSession() {
 	var firstScanned *fetchEntry
 	for i := range op.entries {

@@ -5,9 +5,11 @@ import (
 	"millrace/segment/batch"
 )
 
-// dropPartialBatch removes the incomplete batch at the end of an entry that has reached its limit. Clients discard such a
-// batch and fetch it again, so with large batches it would waste up to half of their quota. Finding it takes a walk over
-// the headers, which clients without a quota are spared. The only possible error is segment.ErrWouldBlock.
+// dropPartialBatch removes the incomplete batch at the end of the data just read for e, if the read was cut off at limit
+// bytes. Clients discard such a batch and fetch it again, so with large batches it would waste up to half of their quota.
+// Finding it takes a walk over the batch headers, so it is done only for clients with a quota.
+//
+// The only possible error is segment.ErrWouldBlock, if block is false and a header is not in memory.
 func (op *fetchOp) dropPartialBatch(e *fetchEntry, limit int, block bool) error {
 	ranges, whole := op.ranges[e.first:], 0
 	if segment.BytesIn(ranges) != limit {
@@ -20,9 +22,9 @@ func (op *fetchOp) dropPartialBatch(e *fetchEntry, limit int, block bool) error 
 	if err == segment.ErrWouldBlock {
 		return err
 	}
-	if err == nil && whole > 0 { // otherwise the client gets what it would get without a quota
+	if err == nil && whole > 0 { // after an error, or without a whole batch, the data stays as it was read
 		op.ranges = op.ranges[:e.first+len(segment.Trim(ranges, 0, whole))]
-		op.limited = true
+		op.limited = true // the partition has more data, so the fetch must not wait for its min_bytes
 	}
 	return nil
 }

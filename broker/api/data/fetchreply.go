@@ -28,6 +28,7 @@ func (op *fetchOp) refuse(code int16) {
 // finish encodes the response and hands it to the connection, together with the references to its ranges. The response
 // consists of pieces of a pooled buffer with the log ranges between them.
 func (op *fetchOp) finish() {
+	// Decide which records the response has. MaxRecordBytes is 0 for a client that is over its quota.
 	if op.r.MaxRecordBytes() == 0 {
 		op.withholdRecords()
 	} else if op.scanned.endsHidden {
@@ -36,6 +37,7 @@ func (op *fetchOp) finish() {
 	if op.full && op.r.MaxRecordBytes() > 0 {
 		op.noteResumePoint()
 	}
+	// Update the session, the metrics and the quota. A session ID of 0 tells the client that it has no session.
 	sessionID := int32(0)
 	if op.session != nil {
 		sessionID = op.session.id
@@ -46,6 +48,7 @@ func (op *fetchOp) finish() {
 
 	buf := bytebufferpool.Get()
 	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), 0, sessionID)
+	// Encode everything but the records. Consecutive entries of one topic share a topic element.
 	op.resp.BeginTopics(op.countTopics())
 	var hints LeaderHints
 	for i := 0; i < len(op.entries); {
@@ -64,6 +67,8 @@ func (op *fetchOp) finish() {
 	}
 	op.resp.End(hints.Nodes)
 	buf.B = op.resp.B
+
+	// Put the records between the encoded pieces, and send the response.
 	op.interleave(buf)
 	r := op.r
 	if op.session != nil {
@@ -75,7 +80,8 @@ func (op *fetchOp) finish() {
 	op.free()
 }
 
-// omitUnchanged marks the entries that an incremental response leaves out, and updates the session.
+// omitUnchanged marks the entries that an incremental response leaves out. It also updates the session: the order in
+// which the next fetch reads the partitions, and what the client has been told about each.
 func (op *fetchOp) omitUnchanged() {
 	op.rotateSession()
 	for _, e := range op.entries {
@@ -97,6 +103,7 @@ func (op *fetchOp) topicRun(i int) (n, included int) {
 	return n, included
 }
 
+// countTopics returns the number of topic elements in the response.
 func (op *fetchOp) countTopics() (topics int) {
 	for i := 0; i < len(op.entries); {
 		n, included := op.topicRun(i)
@@ -108,6 +115,7 @@ func (op *fetchOp) countTopics() (topics int) {
 	return topics
 }
 
+// encode adds one partition to the response, without its records, and counts it in the metrics.
 func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 	p := wire.FetchPartitionResponse{
 		Index:                e.key.index,
@@ -118,6 +126,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 		PreferredReadReplica: e.preferred,
 		RecordsBytes:         e.bytes,
 	}
+	// A client that reads from a follower is sent back to the leader in place of some errors.
 	if leader := op.leaderInstead(e); leader >= 0 {
 		p.ErrorCode, p.PreferredReadReplica = 0, leader
 	}
@@ -169,8 +178,9 @@ func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHin
 	return hints.Add(im, p, op.r.Conn.Listener())
 }
 
-// interleave builds the parts of the response: the buffer, cut at each split, with the ranges of the corresponding
-// entry in between.
+// interleave builds op.parts, the pieces that the connection sends. The encoder copies no records into buf. For each
+// partition that has records, it notes a split: the position in buf at which they belong. The splits are therefore in the
+// order of the entries with data, and interleave puts the ranges of such an entry at each split.
 func (op *fetchOp) interleave(buf *bytebufferpool.ByteBuffer) {
 	at, entry := 0, 0
 	for _, s := range op.resp.Splits {

@@ -11,6 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// This file applies a Fetch request to its fetch session (KIP-227). A full fetch lists all its partitions. An incremental
+// fetch lists only those that it adds, changes or forgets, and the session remembers the rest.
+//
+// A fetchOp has two references to its session. op.serving is the session that the fetch has exclusive use of, until
+// leaveSession. op.session is set too if the session stays open, so that the response carries its ID.
+
 // Special session epochs of a Fetch request (KIP-227).
 const (
 	finalEpoch   = -1 // a fetch without a session; closes the session that it names
@@ -46,14 +52,16 @@ func (op *fetchOp) openSession() int16 {
 	size := op.sessionSize(x) // measured first, because forgetting entries does not shrink the map and the lists
 	op.eachForgotten(op.forget)
 	op.takeChanged()
+	// takeChanged may have activated forgotten entries, so they are removed after it.
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
 	for _, e := range op.entries {
-		e.hasRole = false
+		e.hasRole = false // a change of the replica's role ends this fetch only if it happens from now on
 	}
 	x.epoch = nextEpoch(x.epoch)
-	if !op.s.sessions.resize(x, size) {
+	if !op.s.sessions.resize(x, size) { // the session has outgrown its owner's share of the cache, and was closed
 		return kerr.FetchSessionIDNotFound.Code
 	}
+	// A session without partitions is closed. As a full fetch of nothing, the request is answered at once.
 	if len(op.byKey) == 0 {
 		op.s.sessions.close(x.owner, x.id)
 		op.full = true
@@ -65,6 +73,7 @@ func (op *fetchOp) openSession() int16 {
 
 // beginFull adds the partitions of a full fetch, in a new session if the client wants one and there is room.
 func (op *fetchOp) beginFull() {
+	// A full fetch ends the session that it names.
 	if op.req.SessionID != 0 {
 		op.s.sessions.close(op.sessionOwner(), op.req.SessionID)
 	}
@@ -80,6 +89,7 @@ func (op *fetchOp) beginFull() {
 		op.byKey = make(map[partitionKey]*fetchEntry, op.requestedPartitions())
 	}
 	op.eachRequested(op.request)
+	// If the partitions do not fit in the cache, resize closes the session. The fetch is still served from its entries.
 	if x != nil && op.s.sessions.resize(x, op.sessionSize(x)) {
 		op.session = x
 	}
@@ -96,7 +106,9 @@ func (op *fetchOp) leaveSession() {
 	op.serving, op.fetchSet = nil, nil
 }
 
-// fetchConditions, with session.roles and session.nearby, is all that can change the result of an idle entry without firing its trigger.
+// fetchConditions holds what can change the result of an entry although its partition has not changed, so that no trigger
+// fires. session.roles and session.nearby belong to the conditions too. They are kept apart because slices are not
+// comparable. When any condition changes, the session reads all its entries again.
 type fetchConditions struct {
 	image     int64  // the version of the metadata, which includes the ACLs
 	replicas  uint64 // the generation of the replica manager, which applies the metadata later
@@ -107,14 +119,15 @@ type fetchConditions struct {
 	isolation int8
 }
 
-// refresh chooses the entries of the next pass, and their order.
+// refresh chooses the entries that the next pass over the partitions reads, and their order. It activates the entries
+// whose partitions have changed, or all entries if the fetchConditions have changed.
 func (op *fetchOp) refresh() {
 	op.takeChanged()
 	x := op.session
 	if x == nil {
 		return
 	}
-	roles := op.r.Conn.Principal().Roles // another login may change them
+	roles := op.r.Conn.Principal().Roles // re-authentication may change them
 	now := fetchConditions{
 		image: op.s.opts.Metadata.Image().Version, replicas: op.s.opts.Replicas.Generation(), standing: op.s.opts.Replicas.Standing(),
 		conn: op.r.Conn.ID(), version: op.r.Header.APIVersion, replicaID: op.req.ReplicaID, isolation: op.req.Isolation,
@@ -143,6 +156,8 @@ func (op *fetchOp) sessionOwner() sessionOwner {
 
 // sessionSize returns the memory of x once the partitions of the request have been added to it.
 func (op *fetchOp) sessionSize(x *session) int64 {
+	// The entries of a known topic share its name with the replica manager, but an unknown name is a copy (see
+	// topicName). Once a session has seen an unknown name, all its partitions are charged for one.
 	unknown := func(t wire.FetchTopic) bool { return op.s.opts.Replicas.Topic(t.Name) == nil }
 	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {
 		x.nameBytes = unknownNameBytes
@@ -180,7 +195,7 @@ func (op *fetchOp) eachForgotten(f func(partitionKey)) {
 	}
 }
 
-// topicName returns the name as a string that outlives the frame. For a known topic it does not allocate.
+// topicName returns the name as a string that outlives the request's buffer. For a known topic it does not allocate.
 func (op *fetchOp) topicName(name []byte) string {
 	if t := op.s.opts.Replicas.Topic(name); t != nil {
 		return t.Name()

@@ -8,18 +8,24 @@ import (
 	"millrace/replication"
 )
 
-// fetchSet holds the partitions of a session, or of one fetch without a session. It belongs to the fetch in progress.
+// fetchSet holds the partitions of a session, or of one fetch without a session, with one fetchEntry for each. It belongs
+// to the fetch in progress, except for the fields under mu.
+//
+// Its purpose is that a fetch reads only the partitions that may have something to report, which are the active entries.
+// An idle entry has armed a replication.Trigger, which fires once, at the next change of the partition. That puts the
+// entry on the list changed and wakes the parked fetch, if any. The fetch then makes the entry active again.
 //
 // Invariant: every entry is in entries, is in changed, or is idle with its trigger armed.
 type fetchSet struct {
 	byKey     map[partitionKey]*fetchEntry
 	entries   []*fetchEntry // the active entries, which each pass reads; in a full fetch, all
 	taken     []*fetchEntry // the last result of takeChanged
-	lastOrder uint64
+	lastOrder uint64        // the highest fetchEntry.order so far
 
 	mu      sync.Mutex    // taken under the locks of partitions
 	changed []*fetchEntry // their triggers have fired
-	parked  replication.Watcher
+	// parked is the fetch that waits for a change, or nil.
+	parked replication.Watcher
 }
 
 // request adds or updates an entry. As in Kafka, the last mention of a partition replaces the earlier ones, so that a parked
@@ -28,13 +34,13 @@ func (s *fetchSet) request(k partitionKey, p *wire.FetchPartition) {
 	e := s.byKey[k]
 	if e == nil {
 		if n := len(s.entries); n < cap(s.entries) {
-			e = s.entries[:n+1][n] // left by reset, or nil
+			e = s.entries[:n+1][n] // reuse the entry that reset has left beyond the length, if any
 		}
 		if e == nil {
 			e = new(fetchEntry)
 		}
 		e.set, e.key = s, k
-		e.sent = sentState{highWatermark: -1, logStart: -1}
+		e.sent = sentState{highWatermark: -1, logStart: -1} // the client has been told nothing yet
 		s.byKey[k] = e
 		s.moveToBack(e)
 	}
@@ -42,7 +48,8 @@ func (s *fetchSet) request(k partitionKey, p *wire.FetchPartition) {
 	s.activate(e)
 }
 
-// forget removes an entry. The caller removes all forgotten entries from the lists in one pass.
+// forget removes an entry from byKey and marks it as forgotten. The caller must then call takeChanged and remove the
+// marked entries from s.entries, which it can do for all of them at once.
 func (s *fetchSet) forget(k partitionKey) {
 	if e := s.byKey[k]; e != nil {
 		e.trigger.Disarm()
@@ -64,7 +71,8 @@ func (s *fetchSet) moveToBack(e *fetchEntry) {
 	e.order = s.lastOrder
 }
 
-// Triggered implements replication.TriggerTarget.
+// Triggered implements replication.TriggerTarget. It runs under the partition's lock, and adds e to the changed entries.
+// It returns the parked fetch for the caller to wake, or nil if there is none to wake.
 func (e *fetchEntry) Triggered() replication.Watcher {
 	s := e.set
 	s.mu.Lock()
@@ -102,17 +110,22 @@ func (s *fetchSet) setParked(w replication.Watcher) bool {
 }
 
 // watch puts the entry on the list of changes as soon as its partition differs from what was last read. If it differs
-// already, the fetch is not woken: see awaitChange.
+// already, watch lists the entry at once but wakes no fetch. A fetch that parks finds such changes through setParked.
 func (e *fetchEntry) watch() {
 	if e.partition != nil && !e.trigger.Arm(e.partition, e.seenChanges, e) {
 		e.Triggered()
 	}
 }
 
-// deactivateIdle stops reading the entries that have nothing to report until their partitions or the session's conditions
-// change. It must follow a complete pass. An entry with records stays active, whatever has kept them out of a response.
+// deactivateIdle makes the entries idle that have nothing to report. They are not read again until their partitions or
+// the session's fetchConditions change. It must follow a pass that has read all active entries.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {
+		// An entry stays active in these cases:
+		//   - The response has to include it.
+		//   - It has records beyond its fetch offset, whatever has kept them out of the response.
+		//   - Its fetch offset was raised past deleted records, which holds only for this fetch.
+		//   - A follower near the client may become the preferred replica, which fires no trigger.
 		if e.mustReport() || e.fetch.fetchOffset < op.bound(e) || e.search.skippedBy > 0 || e.awaitsFollower {
 			return false
 		}
@@ -123,7 +136,8 @@ func (op *fetchOp) deactivateIdle() {
 	})
 }
 
-// reset empties a set whose entries are all active, and keeps their memory for request.
+// reset empties a set whose entries are all active. The zeroed entries stay in the capacity of s.entries, where the
+// method request finds and reuses them.
 func (s *fetchSet) reset() {
 	for _, e := range s.entries {
 		e.trigger.Disarm()

@@ -11,26 +11,34 @@ import (
 	"millrace/segment"
 )
 
+// This file serves a fetch from a partition with hidden records, such as a view or a queue with delays or expiry. The
+// stored bytes cannot be sent as they are, so package readfilter scans the log for the visible records. A scan blocks,
+// and therefore runs in a cold read, off the event loop. A long run of hidden records must not occupy the broker, so each
+// pass (one read of all partitions of the fetch) scans a limited number of bytes, and a fetch makes a limited number of
+// passes.
+
 // The limits of the search for visible records.
 const (
-	// passScanBytes is shared by the partitions in one pass over a fetch. Each gets 1/scanShares of what is left, and at
-	// least minScanBytes until twice the amount has been used.
+	// passScanBytes is the scan budget of one pass, which its partitions share. Each partition may scan 1/scanShares of
+	// what is left, but at least minScanBytes. Once the pass has scanned twice its budget, it skips the remaining
+	// partitions.
 	passScanBytes = 32 << 20
 	scanShares    = 8
 	minScanBytes  = 16 << 10
 	// maxScanPasses is the number of passes after which a fetch that has found nothing is answered. The client's next fetch
 	// continues where this one has stopped.
 	maxScanPasses = 16
-	// maxFetchScanBytes also ends the passes. A pass can exceed its limit by one batch, which may be much larger.
+	// maxFetchScanBytes is the total of scanned bytes after which a fetch is answered, even before maxScanPasses. It is
+	// needed because a scan ends only after a whole batch, which may be much larger than the budget.
 	maxFetchScanBytes = 256 << 20
 )
 
 // hiding is the state of a fetch that concerns topics with hidden records, such as views and queues with delays or expiry.
 type hiding struct {
 	entry     entryHiding
-	passes    int // the number of passes that stopped scanning before they had found a record or the end of the log
-	hasParked bool
-	bytes     int                 // scanned in those passes
+	passes    int                 // the number of passes that stopped scanning before they had found a record or the end of the log
+	hasParked bool                // the fetch has already waited for data
+	bytes     int                 // the bytes that the unfinished passes have scanned
 	session   *readfilter.Session // nil until the first scan
 }
 
@@ -66,7 +74,8 @@ type scanned struct {
 	awaitsVerdict bool // an entry's search waits for a schema; see search.awaited
 }
 
-// lookupHiding is lookup for a topic that the Filter applies to.
+// lookupHiding returns the partition that stores the records of a topic to which the Filter applies. For a view, that is
+// a partition of its source. It also sets the rules for the entry that is being read.
 func (op *fetchOp) lookupHiding(named *replica.Topic, index int32) (*replication.Partition, error) {
 	stored := op.s.opts.Replicas.Source(named)
 	if stored == nil {
@@ -94,16 +103,20 @@ func (op *fetchOp) skipDeleted(e *fetchEntry) {
 	}
 }
 
-// wasDeletedDuringRead reports whether err means that skipDeleted has to skip further.
+// wasDeletedDuringRead reports whether a read has failed with err because a queue deleted the records after skipDeleted
+// had run. The caller then reads the entry again.
 func (op *fetchOp) wasDeletedDuringRead(e *fetchEntry, err error) bool {
 	return op.hiding.entry.skipsDeleted && errors.Is(err, segment.ErrOffsetOutOfRange) && e.partition.LogStartOffset() > e.logStart
 }
 
-// readVisible is readRanges for an entry that hides records. On the event loop it can only tell that all remaining
-// records are known to be hidden.
+// readVisible appends the visible records of an entry to op.ranges: at most limit bytes, except that with minOne the
+// first batch may be larger. If block is false, as on the event loop, it handles only the cases that need no scan, and
+// otherwise returns segment.ErrWouldBlock.
 func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) error {
 	source := readfilter.Source{Partition: e.partition, Rules: op.hiding.entry.rules, Isolation: replication.Isolation(op.req.Isolation)}
 	offset, end := e.fetch.fetchOffset, op.bound(e)
+	// An earlier scan stopped at a record that a view's filter cannot judge without a schema. Wait until that has
+	// arrived.
 	if e.search.awaited != nil && e.search.awaited.Pending() {
 		op.scanned.awaitsVerdict = true
 		return nil
@@ -117,12 +130,14 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		return nil
 	case offset >= end:
 		return nil
-	case op.s.visible.Skip(source, offset) >= end:
+	case op.s.visible.Skip(source, offset) >= end: // earlier scans have found all remaining records to be hidden
 		op.noteHiddenEnd(e)
 		return nil
 	case !block:
 		return segment.ErrWouldBlock
 	}
+	// Skip the scan if the connection has no memory left for copied batches, or the pass has used up its scan budget.
+	// Only in the second case can another pass help.
 	conn := op.r.Conn
 	room := op.s.copies.Room(conn)
 	if room <= 0 || op.scanned.bytes >= 2*passScanBytes {
@@ -143,13 +158,15 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
 	switch found := len(ranges) > e.first; {
 	case err != nil:
-	case result.Awaited != nil && !found:
+	case result.Awaited != nil && !found: // the scan needs a schema to go on
 		e.search.awaited = result.Awaited
 		op.scanned.awaitsVerdict = true
 	case result.Next < end:
+		// The scan stopped early. Another pass is useful if this one has advanced. If it found records, they are sent
+		// without waiting for the fetch's min_bytes.
 		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
 		op.limited = op.limited || found
-	case !found:
+	case !found: // the scan reached the end
 		op.noteHiddenEnd(e)
 	}
 	return err
@@ -171,8 +188,9 @@ func (w *fetchWait) watchAwaited(entries []*fetchEntry) {
 	}()
 }
 
-// scansAgain reports whether a fetch that is not satisfied should make another pass. If it has made enough of them, the
-// response becomes due.
+// scansAgain reports whether the fetch should make another pass, because a scan is unfinished and the response is not
+// due. If the fetch has records already, has reached its scan limits or has lost its client, scansAgain sets op.limited,
+// which makes the response due.
 func (op *fetchOp) scansAgain() bool {
 	if !op.scanned.unfinished || op.satisfied() {
 		return false

@@ -8,12 +8,17 @@ import (
 	"millrace/replication"
 )
 
+// A fetch that finds less data than its min_bytes is parked: it holds no goroutine and no data, and watches its
+// partitions until one changes or the deadline passes. It then resumes on its event loop and reads again. A complete pass
+// (fetchOp.collect) reads all active entries, which are the partitions that may have something to report.
+
 // fetchWait is one wait of a parked fetch. Partitions, the timer and the closing connection call wake from their own
 // goroutines, and wake posts the fetchWait to the connection's event loop. Each wait has a new fetchWait, so that a
 // late wake-up for an earlier wait does nothing.
 type fetchWait struct {
-	conn        *server.Conn
-	op          *fetchOp // used only on the event loop; nil when the wait is over
+	conn *server.Conn
+	op   *fetchOp // used only on the event loop; nil when the wait is over
+	// posted is set while the fetchWait is queued on the event loop, so that many wake-ups cause one Run.
 	posted      atomic.Bool
 	timer       *time.Timer
 	cancelClose func()
@@ -45,7 +50,7 @@ func (op *fetchOp) park() bool {
 		return false
 	}
 	op.release()
-	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left)
+	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left) // the request's age now, without another clock read
 	w := &fetchWait{conn: op.r.Conn, op: op}
 	op.wait = w
 	op.hiding.hasParked = true
@@ -59,14 +64,17 @@ func (op *fetchOp) park() bool {
 	return true
 }
 
-// awaitChange resumes the parked fetch when there is a changed entry, which may be at once.
+// awaitChange makes the next change of a watched partition wake the parked fetch. If a partition has changed already, it
+// wakes the fetch at once.
 func (op *fetchOp) awaitChange() {
 	if op.setParked(op.wait) {
 		op.wait.wake()
 	}
 }
 
-// watchAll prepares for a wait after a complete pass.
+// watchAll arms the trigger of every active entry, so that a change of its partition is noticed. It must follow a
+// complete pass. An incremental fetch first makes the entries idle that have nothing to report, so that later passes skip
+// them.
 func (op *fetchOp) watchAll() {
 	if !op.full {
 		op.deactivateIdle()
@@ -76,7 +84,7 @@ func (op *fetchOp) watchAll() {
 	}
 }
 
-// end stops the timer and the wake-ups. The triggers stay armed.
+// end stops the timer and the wake-ups. The triggers of the entries stay armed, and go on recording changes.
 func (w *fetchWait) end() {
 	w.op.r.Enter(server.PhaseQueue)
 	w.op.setParked(nil)
@@ -97,7 +105,7 @@ func (op *fetchOp) resume() {
 	}
 	if !time.Now().Before(op.deadline) || op.s.parked.Closed() { // respond with whatever is available
 		op.wait.end()
-		op.deadline = time.Time{}
+		op.deadline = time.Time{} // so that step cannot park again
 		op.step()
 		return
 	}
@@ -107,13 +115,13 @@ func (op *fetchOp) resume() {
 	}
 	err := op.collect(false)
 	switch {
-	case err != nil:
+	case err != nil: // a partition needs the disk or a scan, which would block the event loop
 		op.wait.end()
 		op.startColdRead()
 	case op.satisfied():
 		op.wait.end()
 		op.finish()
-	default:
+	default: // still too little data
 		op.release()
 		op.watchAll()
 		op.awaitChange()
@@ -124,11 +132,13 @@ func (op *fetchOp) resume() {
 // previous sizes of the others. A fetch of thousands of partitions with a large fetch.min.bytes is woken for every record,
 // and a complete pass each time would monopolize the event loop.
 func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
+	// The wake-up may have a cause other than new records, such as the arrival of a schema that a view's filter needs.
 	otherCause := len(changed) == 0 || op.scanned.awaitsVerdict
 	if otherCause || 2*len(changed) >= len(op.entries) { // with so many changes, a complete pass costs little more
 		return true
 	}
 	defer op.release()
+	// The previous pass has released its ranges, so its counts of open files and its limits no longer apply.
 	op.files, op.outOfFiles = 0, false
 	op.limited = false
 	for _, e := range changed {

@@ -17,10 +17,12 @@ const (
 	fetchHintSince   = 16
 )
 
-// LeaderHints collects the addresses of the leaders that one response names. The zero value is empty.
+// LeaderHints collects the addresses of the leaders that one response names. A partition's hint has only the leader's ID
+// and epoch, and the response lists the address of each such leader once. The zero value is empty.
 type LeaderHints struct{ Nodes []wire.NodeEndpoint }
 
-// Add returns the hint for a partition, or nil if it has no leader that a client of the listener can reach.
+// Add returns the hint for a partition, and adds the leader's address to h.Nodes. It returns nil if the partition has no
+// leader that a client of the listener can reach.
 func (h *LeaderHints) Add(im *meta.Image, p *meta.Partition, l *server.Listener) *wire.LeaderHint {
 	if !slices.ContainsFunc(h.Nodes, func(n wire.NodeEndpoint) bool { return n.NodeID == p.Leader }) {
 		node, ok := endpoint(im, p.Leader, l)
@@ -42,7 +44,9 @@ func endpoint(im *meta.Image, id int32, l *server.Listener) (node wire.NodeEndpo
 	if rack := b.Rack; rack != "" {
 		node.Rack = &rack
 	}
-	if id == im.NodeID { // as in Metadata responses, because the port may have been chosen at bind time
+	// This broker's own address comes from the listener, as in Metadata responses, because the port may have been chosen
+	// at bind time.
+	if id == im.NodeID {
 		node.Host, node.Port = l.AdvertisedHost, l.AdvertisedPort
 		return node, true
 	}
@@ -50,11 +54,11 @@ func endpoint(im *meta.Image, id int32, l *server.Listener) (node wire.NodeEndpo
 	return node, ok
 }
 
-// Leader returns a partition that this broker leads. Its errors are for ErrorCode.
+// Leader returns a partition that this broker leads. ErrorCode turns its errors into protocol error codes.
 func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition, error) {
 	t := s.opts.Replicas.TopicByID(topicID)
 	if t == nil && s.opts.Metadata.Image().TopicByID(topicID) != nil {
-		return nil, replication.ErrNotLeader // the image is published before the replicas follow it
+		return nil, replication.ErrNotLeader // the topic is in the metadata, but the replica manager has yet to apply it
 	}
 	if t == nil {
 		return nil, kerr.UnknownTopicID
@@ -63,5 +67,5 @@ func (s *Service) Leader(topicID [16]byte, index int32) (*replication.Partition,
 	if err != nil {
 		return nil, err
 	}
-	return p, p.CheckLeaderEpoch(-1)
+	return p, p.CheckLeaderEpoch(-1) // -1 accepts any leader epoch
 }

@@ -44,7 +44,10 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	// A search by timestamp decompresses batches in a slot, which bounds their memory. NonBlocking makes the search fail
+	// with ErrTierBusy instead of waiting for tiered storage, so that the loads of all partitions can start first.
 	var slot batch.Slot = replication.NonBlocking{Slot: new(s.opts.Slots.For(c.Context(), c))}
+	// Count how often the request names each partition, and then merge the repetitions.
 	mentions := map[meta.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -55,6 +58,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	topics := wire.MergeTopics(req.Topics,
 		func(t *kmsg.ListOffsetsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
 		func(p entry) int32 { return p.Partition })
+	// Answer each partition. pending gets a function that repeats the search for each one that awaits tiered storage.
 	var pending []func() (awaitsTier bool)
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(topics))
 	for i, t := range topics {
@@ -65,7 +69,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			rp.Default()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
 			switch {
-			case c.Context().Err() != nil:
+			case c.Context().Err() != nil: // the client has gone, so nobody reads the incomplete response
 				return resp
 			case mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] > 1: // the client could not tell two results for one partition apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
@@ -74,7 +78,8 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			}
 		}
 	}
-	// The remote records of all partitions load in parallel, and share one time limit.
+	// Poll the pending partitions. Their remote records load in parallel, and share one time limit. A partition that is
+	// still pending at the end keeps REQUEST_TIMED_OUT.
 	deadline := time.Now().Add(tierSearchWait)
 	for round := 0; len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(c.Context().Done(), tierSearchBackoff.Delay(round)); round++ {
 		pending = slices.DeleteFunc(pending, func(retry func() bool) bool { return !retry() })
@@ -99,6 +104,8 @@ func (s *Service) answerOffset(
 	return err == replication.ErrTierBusy
 }
 
+// listOffset finds the offset that q asks for in one partition of the named topic, and stores it in out. A view is
+// answered from the partition of its source.
 func (s *Service) listOffset(
 	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
@@ -111,7 +118,8 @@ func (s *Service) listOffset(
 	if q.Timestamp < 0 && !supportedSpecial {
 		return kerr.UnsupportedVersion
 	}
-	// The operator compares the logs before an unclean election. The epoch is that of the last record, as in the election.
+	// A partition without a leader still tells tools (replica ID -2) where its log ends, so that the operator can compare
+	// the replicas before an unclean election. The epoch is that of the last record, which the election compares too.
 	if req.ReplicaID == debuggingReplica && q.Timestamp == latestTimestamp && p.State().Leader == isr.NoLeader {
 		if report, ok := p.LogReport(election.LogQuery{}); ok {
 			out.Offset, out.LeaderEpoch = report.EndOffset, int32(report.LastEpoch)
@@ -132,38 +140,45 @@ func (s *Service) listOffset(
 		found.Offset = bound
 	case earliestTimestamp, earliestLocalTimestamp:
 		found.Offset = p.Offsets().LogStart
+		// With tiered storage, the local log may begin later than the partition.
 		if q.Timestamp == earliestLocalTimestamp {
 			found.Offset = max(found.Offset, p.Log().LogStartOffset())
 		}
 		found.LeaderEpoch = p.Log().EpochForOffset(found.Offset)
 	case latestTieredTimestamp, earliestPendingUpload:
 		found = tieredOffset(p, q.Timestamp)
-	default:
+	default: // a real timestamp, or maxTimestamp
 		if found, err = s.searchTimestamp(slot, p, req, q.Timestamp, epoch); err != nil {
 			return err
 		}
-		// A leader that was deposed during the search may have truncated its log.
+		// Check that the leader epoch is still the same. A leader that was deposed during the search may have truncated
+		// its log.
 		if bound, _, err = visibleEnd(p, req, epoch); err != nil {
 			return replication.ErrNotLeader
 		}
 		if found.Offset >= bound {
 			found = noOffset
 		}
-		if found.Offset < 0 && !settled { // an earlier leader may have shown the record
+		// The record may lie above this leader's high watermark but below the one that an earlier leader announced. "Not
+		// found" would then be wrong, so the client must retry.
+		if found.Offset < 0 && !settled {
 			return replication.ErrOffsetNotAvailable
 		}
 	}
 	out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
+	// An offset without an epoch of its own, such as the latest one, gets the current leader epoch.
 	if out.LeaderEpoch < 0 && found.Offset >= 0 {
 		out.LeaderEpoch = epoch
 	}
 	return nil
 }
 
-// tieredOffset returns the last offset that the remote store has, or the first that waits for its upload.
+// tieredOffset returns the last offset that the remote store has if which is latestTieredTimestamp, and the first offset
+// that waits for its upload if which is earliestPendingUpload. It returns noOffset if there is no such offset.
 func tieredOffset(p *replication.Partition, which int64) segment.TimestampOffset {
 	found := noOffset
 	t, o := p.Tier(), p.Offsets()
+	// The store has the offsets [t.Start, t.End). They count only if it serves consumers, and is not just a backup.
 	switch uploaded := t != nil && t.Serves && t.Start < t.End; {
 	case uploaded && which == latestTieredTimestamp:
 		found.Offset, found.LeaderEpoch = t.End-1, int32(t.LastEpoch)
@@ -176,8 +191,8 @@ func tieredOffset(p *replication.Partition, which int64) segment.TimestampOffset
 }
 
 // visibleEnd checks the replica's role and returns the first offset that the request may not see. settled is false as
-// long as an earlier leader may have announced a higher one. As in Kafka, the debugging replica may ask a follower, and
-// sees the whole log.
+// long as an earlier leader may have announced a higher high watermark (KIP-207). As in Kafka, a tool with the replica ID
+// debuggingReplica may ask a follower, and sees the whole log.
 func visibleEnd(p *replication.Partition, req *kmsg.ListOffsetsRequest, knownEpoch int32) (end int64, settled bool, err error) {
 	if req.ReplicaID == debuggingReplica {
 		return p.LogEndOffset(), true, p.CheckInspection(knownEpoch)
@@ -202,7 +217,7 @@ const maxCommitWait = 5 * time.Second
 func (s *Service) searchTimestamp(
 	slot batch.Slot, p *replication.Partition, req *kmsg.ListOffsetsRequest, timestamp int64, epoch int32,
 ) (segment.TimestampOffset, error) {
-	if p.Log().Dir().Stalled() {
+	if p.Log().Dir().Stalled() { // the search would hang on the disk
 		return noOffset, kerr.RequestTimedOut
 	}
 	if timestamp != maxTimestamp {

@@ -17,9 +17,12 @@ const (
 	allowancePeriod  = 5 * time.Minute
 )
 
-// producerAllowance admits the new producers of ordinary users while the node's memory for producers is used up. Logs do
-// not know users, so without it a user who invents producer IDs would keep everybody else from starting a producer. A
-// log makes room by evicting its least recently active producer. Any goroutine may call it.
+// producerAllowance lets users start new producers while the node's memory for producer state is used up.
+//
+// A log that is over its share of that memory refuses every new producer ID with segment.ErrTooManyProducers, because
+// logs do not know users. One user who invents producer IDs could thus keep everybody else from starting a producer. The
+// allowance gives each user a fair share of exceptions, for which the log evicts its least recently active producer. Any
+// goroutine may use it.
 type producerAllowance struct {
 	mu    sync.Mutex
 	added fair.Limit // the producers added in the current period
@@ -36,7 +39,9 @@ func (a *producerAllowance) take(u fair.User, now time.Time) bool {
 	return a.added.Take(u, 1, allowedProducers) == fair.Granted
 }
 
-// appendWithRules appends a batch, and uses the client's allowance if the log has no room for its producer.
+// appendWithRules appends a batch. If the log has no room for the batch's producer and the user has allowance left, it
+// appends again with BeyondBudget, which admits the producer. slot is the batch's index in op.results, under which the
+// acknowledgement reaches op.
 func (op *produceOp) appendWithRules(p *replication.Partition, b batch.Batch, rules segment.TxnRules, slot int) (segment.AppendInfo, error) {
 	info, err := p.AppendAsLeader(b, rules, op.acks(), op, slot)
 	if err == nil || !errors.Is(err, segment.ErrTooManyProducers) || !op.s.newProducers.take(op.r.Conn.User(), op.s.opts.Now()) {

@@ -13,7 +13,8 @@ import (
 // OffsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
 func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	deadline := time.Now().Add(tierWaitMs * time.Millisecond) // afterwards, tiered storage is no longer asked for old epochs
+	// After the deadline, the remaining partitions are answered from their local logs, without asking tiered storage.
+	deadline := time.Now().Add(tierWaitMs * time.Millisecond)
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic
@@ -21,17 +22,22 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
 			partition, err := s.opts.Replicas.LookupSource(t.Topic, p.Partition)
+			// A tool that compares replicas may ask a follower. Everybody else needs the leader.
 			if err == nil && req.ReplicaID == wire.VerifyingReplica {
 				err = partition.CheckInspection(p.CurrentLeaderEpoch)
 			} else if err == nil {
 				err = partition.CheckLeaderEpoch(p.CurrentLeaderEpoch)
 			}
+			// The client has seen a newer epoch than this replica. CheckLogEnd fails if another broker may have taken
+			// over, so that the client looks for the new leader.
 			if err == nil && p.LeaderEpoch > partition.LeaderEpoch() {
 				err = partition.CheckLogEnd()
 			}
 			if err == nil {
 				rp.LeaderEpoch, rp.EndOffset = endOfEpoch(partition, p.LeaderEpoch)
 			}
+			// endOfEpoch knows only the local log. An old epoch may end in tiered storage, so ask again in the way that
+			// includes the remote store. That call may block.
 			if rp.LeaderEpoch >= 0 && partition.Tier() != nil && time.Now().Before(deadline) {
 				rp.LeaderEpoch, rp.EndOffset = partition.EndOffsetForEpoch(p.LeaderEpoch)
 			}

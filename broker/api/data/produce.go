@@ -16,6 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// A Produce request takes these steps. BeginProduce decodes it, and appendAll validates and appends its batches one by
+// one. Each log later acknowledges its batch by calling Appended. After the last acknowledgement, finish sends the
+// response.
+//
+// Throughout, a slot is the position of a partition in the request, counted across all topics. It is the index in
+// produceOp.results, and the token with which a log acknowledges the batch.
+
 // produceCounters are totals since startup.
 type produceCounters struct {
 	requests, batches, records, bytes, verifications atomic.Int64
@@ -102,14 +109,17 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		r.State = op
 	}
 	op.mayBlock = wait
+	// Off the event loop, validation may be expensive. Its work is charged to the client.
 	if wait {
 		op.chargeChecks()
 	}
 	if !op.appendAll() {
 		return false
 	}
+	// The logs have copied the batches, so the request's buffer (its frame) can be freed before the wait for the disk.
 	op.keepNames()
 	r.FreeFrame()
+	// One count of pending is this goroutine's. Any further one is an outstanding acknowledgement, which needs a timeout.
 	if op.pending.Load() > 1 {
 		r.Enter(server.PhaseDisk)
 		s.ackWaits.add(op)
@@ -122,6 +132,7 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 // the event loop, and ten times the memory that it needs in the request.
 const maxUnknownPartitions = 4096
 
+// decode decodes the request, and refuses one that names far more topics or partitions than the cluster has.
 func (op *produceOp) decode() error {
 	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
 	if n := max(op.requestedPartitions(), len(op.req.Topics)); err == nil && n > maxUnknownPartitions {
@@ -139,7 +150,7 @@ func (op *produceOp) requestedPartitions() (n int) {
 	return n
 }
 
-// begin prepares the results.
+// begin prepares the results, and makes the checks that can refuse all batches of the request.
 func (op *produceOp) begin() {
 	op.s.produced.requests.Add(1)
 	n := op.requestedPartitions()
@@ -148,7 +159,7 @@ func (op *produceOp) begin() {
 	}
 	op.results = op.results[:n]
 	op.appended, op.explained = 0, 0
-	op.pending.Store(1)
+	op.pending.Store(1) // the count of the goroutine that appends
 	op.refusal = op.checkTransactional()
 	invalidAcks := op.req.Acks < -1 || op.req.Acks > 1
 	if op.refusal == nil && invalidAcks {
@@ -182,7 +193,7 @@ func (op *produceOp) appendAll() bool {
 	for i := range op.req.Topics {
 		requested := &op.req.Topics[i]
 		for j := range requested.Partitions {
-			if slot == op.appended {
+			if slot == op.appended { // earlier slots were done by the call on the event loop
 				if !op.appendOne(requested, &requested.Partitions[j], slot) {
 					return false
 				}
@@ -198,6 +209,7 @@ func (op *produceOp) appendAll() bool {
 func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePartition, slot int) bool {
 	res := &op.results[slot]
 	*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
+	// Find the partition, and check that the client may write to it. A refusal of the whole request takes precedence.
 	t, p, err := op.lookupAuthorized(requested, in.Index)
 	if op.refusal != nil {
 		err = op.refusal
@@ -212,6 +224,7 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		}
 		t, p, err = op.awaitOpen(requested, in.Index)
 	}
+	// A view has no partitions of its own, so the lookup fails for it.
 	if err == replica.ErrUnknownPartition && t.Config().ViewSource != "" {
 		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
 	}
@@ -225,6 +238,9 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	} else if !op.checkAndAppend(t, p, in, slot) {
 		return false
 	}
+
+	// The rest handles a refused batch. review may replace an out-of-order error with the transient error that the
+	// producer's previous batch got.
 	if res.err != 0 && p != nil {
 		op.s.refusals.review(p.ID(), in.Records, res)
 	}
@@ -239,16 +255,21 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	return true
 }
 
-// expectFirstBatch keeps a new producer's later batches from overtaking its refused first one, should the replica begin
-// to accept appends between them. A higher sequence proves nothing: the batch before it may have gone to another broker.
+// expectFirstBatch handles a refused batch, which has not been validated. If it is a producer's first (sequence 0), the
+// log is told to refuse the producer's later batches until this one is retried. They could otherwise overtake it, if the
+// replica begins to accept appends in between.
+//
+// Nothing is done for a higher sequence. The batch before it may have gone to another broker, so the refused batch need
+// not be the one that the producer retries first.
 func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 	if len(b) >= batch.HeaderSize && b.Magic() == 2 && b.BaseSequence() == 0 {
 		p.Log().ExpectRetry(b)
 	}
 }
 
-// lookup finds a partition of the current topic that this broker leads. It returns replica.ErrOpening for every partition
-// that the broker is about to open or to lead. The topic may be non-nil despite an error.
+// lookup finds a partition that this broker leads, in the topic that lookupAuthorized has stored in op.current. It
+// returns replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil
+// despite an error.
 func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
 	t, err = op.current.topic, op.current.ifUnknown
 	if t != nil {
@@ -257,13 +278,15 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 	if err == nil && p.IsLeader() {
 		return t, p, nil
 	}
-	// An image is published before the replica manager applies it, so the client may know more than the manager.
+	// The replica manager has no leader for the partition. But a metadata image is published before the manager applies
+	// it, so the client may know more than the manager. Ask the image.
 	im := op.s.opts.Metadata.Image()
 	listed := op.partitionIn(im, op.current.requested, index)
 	switch {
-	case listed == nil:
-	case t == nil || err == replica.ErrUnknownPartition:
+	case listed == nil: // the image does not have the partition either, so the manager's answer stands
+	case t == nil || err == replica.ErrUnknownPartition: // the partition is new
 		err = replica.ErrOpening
+	// The image makes this broker the leader in a new epoch, and the manager has not begun to apply that image.
 	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.opts.Replicas.Applied() != im:
 		err = replica.ErrOpening
 	}
@@ -304,6 +327,7 @@ func (op *produceOp) acks() replication.Acks {
 func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
 	defer op.checker.Release()
 	res := &op.results[slot]
+	// Validate the batch, unless the call on the event loop has done so.
 	b := op.checked.of(slot)
 	if b == nil {
 		var err error
@@ -314,6 +338,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 			return true
 		}
 	}
+	// Count the acknowledgement before the append, because it can arrive before the append returns.
 	op.pending.Add(1)
 	info, err := op.append(p, b, slot)
 	if replication.MustWait(err) && op.mayBlock {
@@ -330,6 +355,8 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	}
 	res.partition = p
 	res.baseOffset, res.logStart = info.BaseOffset, info.LogStartOffset
+	// An idempotent producer has repeated a stored batch. It gets the original's offset and time, and is not counted
+	// again.
 	if info.Duplicate {
 		res.appendTimeMs = info.AppendTimeMs
 		return true
@@ -353,12 +380,13 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
 }
 
-// checkWritable begins the checks of a batch. It refuses writes to mirrored topics and to internal topics. Kafka exempts
-// the client ID __admin_client, which any client can claim.
+// checkWritable refuses writes to mirrored topics and to internal topics, and then has op.checker begin the checks of a
+// batch. Kafka lets the client ID __admin_client write to internal topics. This broker does not, because any client can
+// claim that ID.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
 	cfg := t.Config()
-	// A mirror's log would refuse the batch too. But a transaction is verified before that, and its producer would be compared
-	// with the producers that were copied from the source cluster.
+	// A mirrored topic's log would refuse the batch too, but too late for a transactional one. Its verification comes
+	// before the append, and would compare its producer with the producers that were copied from the source cluster.
 	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}
@@ -390,14 +418,15 @@ func (op *produceOp) Appended(slot int, err error) {
 	}
 }
 
-// Run implements server.Task.
+// Run implements server.Task. It sends the response on the event loop, after Appended has posted the op.
 func (op *produceOp) Run() { op.finish() }
 
-// Stored implements replication.StoreObserver.
+// Stored implements replication.StoreObserver. It notes when this broker's own log stored a batch that still has to be
+// replicated.
 func (op *produceOp) Stored(slot int) { op.results[slot].storedAt = time.Since(op.r.Arrived) }
 
-// splitWait divides the wait for acknowledgements into the request's disk phase and its replication phase. The latter begins
-// when this broker has stored the last batch.
+// splitWait divides the wait for acknowledgements into a disk phase and a replication phase, for the request's timing
+// statistics. The replication phase begins when this broker has stored the last batch.
 func (op *produceOp) splitWait() {
 	var last time.Duration
 	for i := range op.results {
@@ -412,7 +441,7 @@ func (op *produceOp) splitWait() {
 	}
 }
 
-// release drops one count of pending. The op must not be used afterwards.
+// release drops one count of pending, and sends the response if that was the last. The op must not be used afterwards.
 func (op *produceOp) release() {
 	if op.pending.Add(-1) == 0 {
 		op.endedAt = time.Since(op.r.Arrived)

@@ -16,11 +16,13 @@ const refusalTimeout = 2 * time.Second
 
 // recentRefusals remembers the batches of idempotent producers that were refused for a transient reason.
 //
-// If that reason ends within a producer's pipeline, its next batch is out of sequence. librdkafka takes
-// OUT_OF_ORDER_SEQUENCE_NUMBER for a loss, raises its epoch, and sends all unacknowledged batches as new ones, which duplicates
-// those that are stored already. Such a batch therefore gets the error of the refused one. Kafka does not do this.
+// A producer has several batches in flight. If one is refused and the reason ends before the next arrives, that next
+// batch is out of sequence. librdkafka treats OUT_OF_ORDER_SEQUENCE_NUMBER as data loss: it raises its epoch and sends
+// all unacknowledged batches as new ones, which duplicates those that are stored already. The out-of-sequence batch
+// therefore gets the retriable error of the refused batch instead. Kafka does not do this.
 //
-// The table has a fixed size. A batch whose predecessor's entry was overwritten gets Kafka's answer.
+// The table is a hash table of fixed size, in which a collision overwrites the older entry. A batch whose predecessor's
+// entry was overwritten gets OUT_OF_ORDER_SEQUENCE_NUMBER, as in Kafka.
 type recentRefusals struct {
 	mu    sync.Mutex
 	slots [1024]refusal
@@ -33,6 +35,7 @@ type sequenceSpace struct {
 	epoch     int16
 }
 
+// refusal is the last transient error in one sequenceSpace, with the base sequence of the batch that got it.
 type refusal struct {
 	sequenceSpace
 	sequence int32
@@ -42,10 +45,10 @@ type refusal struct {
 
 var refusalSeed = maphash.MakeSeed()
 
-// review takes the failed result of a batch, which may be malformed. It remembers a transient error, and may replace
-// OUT_OF_ORDER_SEQUENCE_NUMBER.
+// review is called with the result of each refused batch b, which may be malformed. It remembers a transient error. It
+// replaces OUT_OF_ORDER_SEQUENCE_NUMBER in res if an earlier batch of the producer has just had a transient error.
 func (r *recentRefusals) review(partition election.PartitionID, b batch.Batch, res *produceResult) {
-	if len(b) < batch.HeaderSize || b.Magic() != 2 || b.ProducerID() < 0 {
+	if len(b) < batch.HeaderSize || b.Magic() != 2 || b.ProducerID() < 0 { // no readable header, or not idempotent
 		return
 	}
 	space := sequenceSpace{partition, b.ProducerID(), b.ProducerEpoch()}

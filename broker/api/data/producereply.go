@@ -24,12 +24,12 @@ func (op *produceOp) encode() server.Part {
 	op.req.Topics = slices.DeleteFunc(op.req.Topics, func(t wire.ProduceTopic) bool { return len(t.Partitions) == 0 }) // as in Kafka
 	w.BeginTopics(len(op.req.Topics))
 	var hints LeaderHints
-	k := 0
+	slot := 0 // op.results has the partitions of all topics, in request order
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]
 		w.BeginTopic(t.Name, t.TopicID, len(t.Partitions))
 		for j := range t.Partitions {
-			res := &op.results[k]
+			res := &op.results[slot]
 			p := wire.ProducePartitionResponse{
 				Index:           t.Partitions[j].Index,
 				ErrorCode:       res.err,
@@ -44,7 +44,7 @@ func (op *produceOp) encode() server.Part {
 				p.CurrentLeader = op.leaderHint(&hints, t, p.Index)
 			}
 			w.Partition(&p)
-			k++
+			slot++
 		}
 		w.EndTopic()
 	}
@@ -62,13 +62,16 @@ func (op *produceOp) leaderHint(hints *LeaderHints, requested *wire.ProduceTopic
 	return hints.Add(im, p, op.r.Conn.Listener())
 }
 
-// refuse records that a batch for p was not appended. As in Kafka, the response includes the log start offset only for
-// errors that Kafka detects during the append itself, and not for storage errors.
+// refuse records that a batch for p was not appended because of err.
+//
+// Whether the response has the log start offset follows Kafka, which includes it only for errors that it detects during
+// the append itself, and not for storage errors.
 func (res *produceResult) refuse(p *replication.Partition, err error) {
 	res.err, res.cause = ErrorCode(err), err
 	if res.message == "" {
 		res.message = err.Error()
 	}
+	// Kafka detects these errors before the append, although they share their codes with the errors listed below.
 	switch {
 	case err == kerr.UnsupportedCompressionType, // the request version is too old for the codec
 		err == kerr.InvalidProducerEpoch, err == kerr.InvalidTxnState, // from verification

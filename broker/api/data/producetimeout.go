@@ -17,16 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Produce request can wait for a partition to be opened, for a log to accept appends, for slab memory, and for its
+// A Produce request can wait for a partition to be opened, for a log to accept appends, for write buffers, and for its
 // acknowledgement. Each wait ends with REQUEST_TIMED_OUT for that partition when the request's timeout_ms has passed.
 //
 // Waiting requests count against the server's request memory, which all log dirs share. When that memory runs short,
 // requests that wait for a stalled log dir are therefore timed out early (shouldShed).
 const (
-	// minWait is the time that a wait for a responsive log dir gets even if the timeout has passed. The request may
-	// have used up its time on another partition, or may have a timeout that is shorter than a flush.
+	// minWait is how long a request may wait for a log dir that is not stalled, even if its timeout has passed. The
+	// request may have used up its time on another partition, or may have a timeout that is shorter than a flush.
 	minWait = time.Second
-	// maxMemoryWait limits the wait for slab memory, counted from the request's arrival. It is well below the 30 s
+	// maxMemoryWait limits the wait for write buffers, counted from the request's arrival. It is well below the 30 s
 	// after which clients give up on a connection and resend everything.
 	maxMemoryWait = 10 * time.Second
 	// checkInterval is how often waiting requests are checked.
@@ -49,10 +49,11 @@ func (op *produceOp) mayTimeOut(now time.Time) bool {
 // shouldShed reports whether a wait for dir must end before the deadline.
 func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() && op.memoryContended() }
 
-// awaitOpen repeats lookup until the partition is no longer being opened, or the request times out.
+// awaitOpen repeats lookup until the partition is no longer being opened, or the request times out. It does not time out
+// before the request is minWait old.
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
-		changed := op.s.opts.Replicas.Changed()
+		changed := op.s.opts.Replicas.Changed() // taken before the lookup, so that no change is missed
 		op.current.topic, _ = op.findTopic(requested)
 		t, p, err := op.lookup(index)
 		if err != replica.ErrOpening {
@@ -66,6 +67,7 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 }
 
 // appendWhenPossible retries an append that failed with err until it no longer has to wait, or the request times out.
+// After a timeout it returns the error of the last attempt, which ErrorCode turns into REQUEST_TIMED_OUT.
 func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch, slot int, err error) (info segment.AppendInfo, _ error) {
 	began := time.Now()
 	op.r.Enter(server.PhaseDisk) // memory and files become free when the disk catches up
@@ -73,10 +75,10 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 	for replication.MustWait(err) {
 		if !op.awaitLog(p, err, began) {
 			op.timedOutDir = p.Log().Dir()
-			p.Log().ExpectRetry(b)
+			p.Log().ExpectRetry(b) // keeps a new producer's later batches from overtaking the retry of b
 			break
 		}
-		if b.IsLogAppendTime() {
+		if b.IsLogAppendTime() { // the timestamp is from before the wait
 			b.SetLogAppendTime(op.s.opts.ClusterTime().UnixMilli())
 		}
 		info, err = op.append(p, b, slot)
@@ -96,22 +98,27 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 		case op.shouldShed(dir):
 			return false
 		case errors.Is(err, segment.ErrBusy):
+			// The write buffers are full. Whatever the request's timeout, this wait ends between minWait and
+			// maxMemoryWait after the request's arrival.
 			if op.r.Conn.Closed() {
 				return false
 			}
 			left = min(max(left, minWait-time.Since(op.r.Arrived)), maxMemoryWait-time.Since(op.r.Arrived))
 		case dir != op.timedOutDir && !dir.Stalled():
+			// The batch gets at least minWait, unless an earlier batch of the request has just timed out in this dir.
 			left = max(left, minWait-time.Since(began))
 		}
 		if left <= 0 {
 			return false
 		}
+		// Wait in short steps, so that the conditions above are checked again.
 		step := min(left, checkInterval)
 		start := time.Now()
 		if p.Await(err, step) {
 			return true
 		}
-		if time.Since(start) < step { // the log dir has given up on waits for memory
+		// Await fails before its timeout only if the write buffers have been full for so long that waiting is pointless.
+		if time.Since(start) < step {
 			return false
 		}
 	}
@@ -145,7 +152,8 @@ type ackWait struct {
 	firstSeen time.Time // when scan first saw the op, which approximates the start of the wait
 }
 
-// add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of pending.
+// add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of
+// op.pending, which keeps the op from being answered and reused meanwhile.
 func (w *ackWaits) add(op *produceOp) {
 	l := &w.lists[op.r.Conn.ID()%uint64(len(w.lists))]
 	l.mu.Lock()
@@ -162,6 +170,7 @@ func (w *ackWaits) schedule() {
 	}
 }
 
+// remove takes the op out of the set, if it is in it.
 func (w *ackWaits) remove(op *produceOp) {
 	l := op.ackWait.list
 	if l == nil {
@@ -181,31 +190,33 @@ func (w *ackWaits) scan() {
 		expired := now.After(op.deadline())
 		for slot := range op.results {
 			p := op.results[slot].partition
-			if p == nil {
+			if p == nil { // the batch was refused, so no acknowledgement is expected
 				continue
 			}
 			dir := p.Log().Dir()
 			overdue := expired && due.waitedEnoughFor(dir)
 			if overdue || op.shouldShed(dir) {
-				p.TimeOutAck(op, slot)
+				p.TimeOutAck(op, slot) // does nothing if the batch has been acknowledged
 			}
 		}
-		op.release()
+		op.release() // the count that collect took
 	}
 }
 
+// dueOp is an op that may have to be timed out, with the time for which it has waited for acknowledgements.
 type dueOp struct {
 	op     *produceOp
 	waited time.Duration
 }
 
-// waitedEnoughFor reports whether the op has had its minWait, which a stalled log dir does not get.
+// waitedEnoughFor reports whether the op has waited for minWait. For a stalled log dir, no such minimum applies.
 func (d dueOp) waitedEnoughFor(dir *segment.Dir) bool { return d.waited >= minWait || dir.Stalled() }
 
-// collect returns the ops that may have to be timed out, with a count of pending held for each. Those of one connection
-// are oldest first.
+// collect returns the ops that may have to be timed out. It takes a count of pending for each, which the caller must
+// release. The ops of one connection are oldest first.
 func (w *ackWaits) collect(now time.Time) (due []dueOp) {
-	w.scanning.Store(false) // first, so that an op that is added behind the scan sets the timer
+	// Clear the flag first. An op that is added to a list after the loop has passed that list then sets the timer itself.
+	w.scanning.Store(false)
 	for i := range w.lists {
 		l := &w.lists[i]
 		l.mu.Lock()
@@ -216,7 +227,7 @@ func (w *ackWaits) collect(now time.Time) (due []dueOp) {
 			if op.mayTimeOut(now) && op.retain() {
 				due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
 			}
-			w.schedule()
+			w.schedule() // the set is not empty, so another scan is needed
 		}
 		l.mu.Unlock()
 	}

@@ -16,6 +16,12 @@ import (
 // A batch that opens a transaction in its partition is appended only after the coordinator has confirmed that the
 // partition belongs to the transaction (KIP-890). The request waits for that on the connection's goroutine, so later
 // requests of the connection cannot overtake it.
+//
+// The transaction could end between the confirmation and the append. To detect that, the log issues a segment.Guard before
+// the coordinator is asked, and revokes the guard when a marker may have ended the transaction. An append with a revoked
+// guard fails with segment.ErrUnverified.
+//
+// A slot is the index of a batch in produceOp.results.
 const (
 	// abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE.
 	abortableSince = 11
@@ -57,7 +63,7 @@ func (op *produceOp) checkTransactional() (err error) {
 	var first batch.Batch
 	op.eachPartition(func(_ int, _ *wire.ProduceTopic, in *wire.ProducePartition) {
 		switch b, ok := transactionalHeader(in.Records); {
-		case !ok, err == kerr.TransactionalIDAuthorizationFailed:
+		case !ok, err == kerr.TransactionalIDAuthorizationFailed: // not transactional, or the request is denied already
 		case first == nil && !op.mayUseTransactionalID():
 			err = kerr.TransactionalIDAuthorizationFailed
 		case first == nil:
@@ -73,7 +79,8 @@ func (op *produceOp) checkTransactional() (err error) {
 // instead of asking the coordinator if the op may not block.
 func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
 	rules := segment.TxnRules{BumpsEpoch: op.r.Header.APIVersion >= implicitAddSince}
-	// A guard is also lost when the log moves, so only the coordinator can tell whether the transaction has ended.
+	// ErrUnverified does not prove that the transaction has ended, because a guard is also lost when the log moves. Only
+	// the coordinator can tell, so the loop forgets the verification and asks again.
 	for range maxVerifications {
 		if rules.Guard, err = op.guardFor(p, b, slot); err != nil {
 			return info, err
@@ -88,7 +95,8 @@ func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot i
 	return info, err
 }
 
-// guardFor returns the guard with which a batch may be appended.
+// guardFor returns the guard with which a batch may be appended. It asks the coordinator, unless the transaction is
+// already open in the partition, or the batch was verified together with an earlier one of the request.
 func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int) (*segment.Guard, error) {
 	if op.verifications == nil || op.verifications[slot].guard == nil {
 		guard, needed, err := p.Log().BeginVerification(b.ProducerID(), b.ProducerEpoch())
@@ -96,7 +104,7 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 		case err != nil: // the log knows a later epoch, so the coordinator would refuse the batch too
 			op.results[slot].message = err.Error()
 			return nil, kerr.InvalidProducerEpoch
-		case !needed:
+		case !needed: // the transaction is already open in this partition
 			return guard, nil
 		case !op.mayBlock:
 			p.Log().AbandonVerification(b.ProducerID(), guard)
@@ -104,18 +112,22 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 		}
 		op.verify(p, guard, b, slot)
 	}
-	if hasStoppedLeading(p) { // no error of the verification makes a client look for the new leader
+	// The leader may have changed during the wait. This error takes precedence over the coordinator's, because only this
+	// one makes the client look for the new leader.
+	if hasStoppedLeading(p) {
 		return nil, replication.ErrNotLeader
 	}
 	v := op.verifications[slot]
 	err := op.verificationError(v.code, &op.results[slot])
+	// The producer will send b again. Keep a new producer's later batches from overtaking it.
 	if kerr.IsRetriable(err) || err == kerr.ConcurrentTransactions {
 		p.Log().ExpectRetry(b)
 	}
 	return v.guard, err
 }
 
-// verify asks the coordinator about batch b, which has the given slot, and about all later batches that need it.
+// verify asks the coordinator about batch b, whose slot is first, and in the same call about all later batches of the
+// request that need a verification. It blocks, and stores the answers in op.verifications.
 func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b batch.Batch, first int) {
 	if op.verifications == nil {
 		op.verifications = make([]verification, len(op.results))
@@ -124,6 +136,8 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		TransactionalID: string(op.req.TransactionalID), ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
 		VerifyOnly: op.r.Header.APIVersion < implicitAddSince,
 	}
+	// Build the coordinator's request. A Produce request may name a partition several times, but the coordinator is asked
+	// about it once. Each code starts as COORDINATOR_NOT_AVAILABLE, which remains if the response lacks the partition.
 	slots := map[meta.TopicPartition][]int{}
 	add := func(p *replication.Partition, guard *segment.Guard, slot int) {
 		op.verifications[slot] = verification{p.Log(), guard, kerr.CoordinatorNotAvailable.Code}
@@ -142,12 +156,14 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		if _, ok := transactionalHeader(in.Records); !ok || slot <= first || op.verifications[slot].guard != nil {
 			return
 		}
+		// A batch that fails these checks is left out. It gets its error when its own turn to be appended comes.
 		if topic, p, err := op.lookupAuthorized(requested, in.Index); err == nil && op.checkWritable(topic) == nil {
 			if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
 				add(p, guard, slot)
 			}
 		}
 	})
+	// Ask the coordinator, and give its answer for each partition to all slots of that partition.
 	for _, rt := range op.s.addToTransaction(t).Topics {
 		for _, rp := range rt.Partitions {
 			for _, slot := range slots[meta.TopicPartition{Topic: rt.Topic, Partition: rp.Partition}] {
@@ -155,6 +171,7 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 			}
 		}
 	}
+	// Free the guards that were not confirmed. No marker will come to free them.
 	for _, same := range slots {
 		for _, slot := range same {
 			if v := op.verifications[slot]; v.code != 0 {

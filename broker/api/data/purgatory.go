@@ -30,7 +30,9 @@ func (p *purgatory) Close() {
 	defer p.mu.Unlock()
 	p.closed.Store(true)
 	for timer := range p.timers {
-		timer.Reset(0) // the owner may be leaving, but it checks its state after every wake
+		// This may wake a request twice, or one that is about to call Leave. That is harmless, because a request checks
+		// its state after every wake-up.
+		timer.Reset(0)
 	}
 }
 
@@ -46,7 +48,8 @@ func (p *purgatory) Park(d time.Duration, wake func()) *time.Timer {
 	return timer
 }
 
-// Leave ends a wait. A call of its wake function that has begun can still arrive.
+// Leave ends the wait for which Park has returned timer. If the timer has already fired, the wake function may still run
+// after Leave returns.
 func (p *purgatory) Leave(timer *time.Timer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,8 +11,9 @@ import (
 	"millrace/segment"
 )
 
-// rejectionReason is a value of the label of rejected batches. A reason has either a cause or error codes. Causes tell
-// apart the failures that share a code but not a remedy.
+// rejectionReason is one value of the label "reason" of the metric rejected_batches_total. A row matches a batch either
+// by cause, the Go error that refused it, or by the protocol error code that the producer got. Causes tell apart the
+// failures that share a code but not a remedy, such as a full disk and a failed one.
 type rejectionReason struct {
 	name  string
 	cause error

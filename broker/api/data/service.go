@@ -28,23 +28,25 @@ type Service struct {
 	endServing context.CancelFunc
 
 	produceOps sync.Pool
-	ackWaits   ackWaits
+	ackWaits   ackWaits // times out the Produce requests that wait for acknowledgements
 	produced   produceCounters
 
+	// newProducers admits new producers while the memory for producer state is used up.
 	newProducers producerAllowance
 
+	// refusals remembers transient errors of idempotent producers, for the batches that follow in their pipelines.
 	refusals recentRefusals
 
 	fetchBudget      *fair.Semaphore // limits the request bytes of large fetches in progress
 	fetchBudgetShare int64           // the part of it that one user may hold
-	resumePoints     resumePoints
+	resumePoints     resumePoints    // the partition that the next full fetch of each connection reads first
 	// filesPerFetch is the number of open files after which a fetch reads no further partitions.
 	filesPerFetch int
 	sessions      *sessionCache
-	parked        purgatory
-	cold          coldReads
+	parked        purgatory // the fetches that wait for data
+	cold          coldReads // the fetches that have left their event loops to wait for the disk
 	fetched       fetchCounters
-	visible       readfilter.Reader
+	visible       readfilter.Reader // scans partitions that have hidden records
 	copies        CopyBudget
 }
 
@@ -66,13 +68,15 @@ type Options struct {
 	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
 	// done within a time limit, with a code for each partition.
 	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
-	// RaiseHold, if not nil, serves DeleteRecords on queues with delays. A hold keeps the messages that are still waiting from
-	// being deleted, and RaiseHold moves it as far towards offset as it can without losing one. It blocks.
+	// RaiseHold, if not nil, serves DeleteRecords on queues with delays. Such a partition has a hold: an offset that
+	// keeps the messages that are still delayed from being deleted. RaiseHold moves the hold as close to the given offset
+	// as it can without losing such a message. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
 	Slots  *decompress.Slots
 	Filter Filter // nil hides nothing
-	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
+	// FetchBudgetBytes limits the total request size of the large fetches in progress, which are those whose requests
+	// exceed largeFetchBytes. The default is 8 MiB.
 	FetchBudgetBytes int64
 	// CopyBudgetBytes limits the unsent batches that Fetch and ShareFetch have copied. The default is 64 MiB.
 	CopyBudgetBytes int64
@@ -96,14 +100,14 @@ func New(o Options) *Service {
 	s.copies = CopyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	fetchBudgetBytes := cmp.Or(o.FetchBudgetBytes, 8<<20)
-	s.fetchBudgetShare = fetchBudgetBytes - fetchBudgetBytes/4
+	s.fetchBudgetShare = fetchBudgetBytes - fetchBudgetBytes/4 // one user always leaves a quarter for the others
 	s.fetchBudget = fair.NewSemaphore(fetchBudgetBytes, s.fetchBudgetShare)
 	return s
 }
 
-// EndWaits answers all parked fetches with the data available, and stops later fetches from parking. It also ends
-// the waits of DeleteRecords, ListOffsets and verifications. Call it before draining connections: clients may be willing
-// to wait much longer than a shutdown may take.
+// EndWaits answers all parked fetches with the data available, and stops later fetches from parking. It also ends the
+// waits of DeleteRecords and ListOffsets, and those of Produce for a transaction coordinator. Call it before draining
+// connections: clients may be willing to wait much longer than a shutdown may take.
 func (s *Service) EndWaits() {
 	s.parked.Close()
 	s.endServing()

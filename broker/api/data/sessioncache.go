@@ -33,7 +33,7 @@ type sessionOwner struct {
 type session struct {
 	id    int32
 	owner sessionOwner
-	byID  bool
+	byID  bool // its requests name topics by ID
 
 	// These belong to the fetch in progress, and are guarded by mu while there is none.
 	epoch      int32 // the epoch the next request must carry
@@ -44,9 +44,9 @@ type session struct {
 	nearby     []int32         // the brokers near the client, at that time
 
 	mu      sync.Mutex
-	busy    bool
-	closed  bool
-	waiting []*fetchOp
+	busy    bool       // a fetch is using the session
+	closed  bool       // the session has been removed from the cache
+	waiting []*fetchOp // the fetches that wait for the session, oldest first
 
 	// Guarded by sessionCache.mu.
 	lastUsed time.Time
@@ -54,9 +54,12 @@ type session struct {
 	counted  int64 // the largest size passed to resize
 }
 
-// enter reports whether op may use the session now. Otherwise op starts when the earlier fetches are answered, as in
-// Kafka, which processes the requests of a connection one at a time. A fetch that holds part of the fetch budget must
-// not wait; enter then leaves op.serving nil.
+// enter tries to give op exclusive use of the session. There are three outcomes:
+//   - The session is free. enter sets op.serving and returns true.
+//   - The session is busy. enter sets op.serving, queues op and returns false. The op starts when the earlier fetches are
+//     answered, as in Kafka, which processes the requests of a connection one at a time.
+//   - The session is busy, and op is a large fetch, which holds part of Service.fetchBudget and so must not wait. enter
+//     returns false and leaves op.serving nil, and the caller refuses the fetch.
 func (s *session) enter(op *fetchOp) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,6 +82,7 @@ func (c *sessionCache) leave(s *session) {
 		s.busy, s.waiting = false, nil
 		closed := s.closed
 		s.mu.Unlock()
+		// The session was closed while it was in use, so remove could not free its memory then.
 		if closed {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -123,8 +127,8 @@ func newSessionCache(slots int, maxBytes int64) *sessionCache {
 	return &sessionCache{slots: int64(slots), maxBytes: cmp.Or(maxBytes, math.MaxInt64), byID: map[int32]*session{}}
 }
 
-// open creates a session, which the caller must leave. It returns nil if the owner's share is full of active sessions, and
-// the fetch is then served without one.
+// open creates a session that is already in use by the caller, who must call leave. It returns nil if the owner's share
+// of the slots is used up and no session is old enough to be evicted. The fetch is then served without a session.
 func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,7 +138,7 @@ func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *sessi
 		}
 	}
 	s := &session{owner: owner, epoch: 1, byID: byID, busy: true, partitions: fetchSet{byKey: map[partitionKey]*fetchEntry{}}, lastUsed: now}
-	for s.id == 0 || c.byID[s.id] != nil {
+	for s.id == 0 || c.byID[s.id] != nil { // choose an unused positive ID; 0 means no session
 		s.id = rand.Int32N(1<<31-2) + 1
 	}
 	c.byID[s.id] = s
@@ -152,7 +156,7 @@ func (c *sessionCache) evictIdle(now time.Time) bool {
 	return true
 }
 
-// find returns nil for an unknown ID, and for the session of another principal.
+// find returns nil for an unknown ID, and for the session of another principal. The caller holds c.mu.
 func (c *sessionCache) find(owner sessionOwner, id int32) *session {
 	s := c.byID[id]
 	if s == nil || s.owner.principal != owner.principal {
@@ -181,15 +185,16 @@ func (c *sessionCache) close(owner sessionOwner, id int32) {
 	}
 }
 
-// resize records that a session takes n bytes. If that exceeds its owner's share, it closes the session and returns
-// false; the client then continues with full fetches.
+// resize records that a session takes n bytes, and evicts idle sessions if it needs room. If n still exceeds the owner's
+// share, it closes the session and returns false; the client then continues with full fetches.
 func (c *sessionCache) resize(s *session, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n > s.counted && c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) != fair.Granted {
-		if !c.evictIdle(s.lastUsed) {
+		if !c.evictIdle(s.lastUsed) { // the current request has set lastUsed, so it serves as the time now
 			c.remove(s)
-			s.epoch = finalEpoch // so that the fetches that wait for the session cannot add to it
+			// No incremental fetch has this epoch, so the fetches that wait for the session fail instead of adding to it.
+			s.epoch = finalEpoch
 			return false
 		}
 	}
@@ -197,8 +202,8 @@ func (c *sessionCache) resize(s *session, n int64) bool {
 	return true
 }
 
-// remove closes a session, and may be called again. A fetch can wait for long, so the session's memory stays counted until its
-// last fetch has left. The caller holds c.mu.
+// remove closes a session and frees its slot. A fetch may still use the session for a long time. In that case the memory
+// stays counted, and leave calls remove again after the last fetch. The caller holds c.mu.
 func (c *sessionCache) remove(s *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,7 +221,9 @@ func (c *sessionCache) remove(s *session) {
 	for _, e := range s.partitions.byKey {
 		e.trigger.Disarm()
 	}
-	s.conditions = fetchConditions{} // a fetch that has found the session just before it was closed must read all entries
+	// A fetch may have found the session just before it was closed, and enter it later. With the triggers disarmed, that
+	// fetch would miss changes of idle entries. Clearing the conditions makes it read all entries.
+	s.conditions = fetchConditions{}
 }
 
 func (c *sessionCache) len() int {

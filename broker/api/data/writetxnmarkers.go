@@ -8,10 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// WriteMarker appends a transaction marker to a partition that this broker leads. It does not block. done is called
-// once, on any goroutine, when the marker is committed or has failed, and must not block.
+// WriteMarker appends a transaction marker to a partition that this broker leads, for a WriteTxnMarkers request. The
+// sender is a transaction coordinator, or an administrator who aborts a transaction.
 //
-// An administrator aborts a transaction with the same request as a coordinator.
+// WriteMarker does not block. It calls done once, on any goroutine, when the marker is committed or has failed. done must
+// not block.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
 	p, err := s.opts.Replicas.Lookup(topic, partition)
 	invalidProducer := m.ProducerID < 0 || m.ProducerEpoch < 0
@@ -22,12 +23,15 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		done(ErrorCode(err))
 		return
 	}
+	// The log of a mirrored topic refuses all local writes, so it has no transaction of this cluster to end. Report
+	// success, because the coordinator would repeat a refused marker forever.
 	if p.IsLeader() && p.Log().Config().Refusal.RefusesAll() {
-		done(0) // a mirror has no transaction of this cluster, and the coordinator would repeat a refused marker for ever
+		done(0)
 		return
 	}
 	marker := batch.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
 	}
+	// Under transaction version 2 (KIP-890), a marker carries the next producer epoch.
 	brokerWrite(p, marker.Batch(s.opts.ClusterTime().UnixMilli()), segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2}, done)
 }

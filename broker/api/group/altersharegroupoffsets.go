@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterShareGroupOffsets handles the AlterShareGroupOffsets request (key 91, version 0). It creates the group if
-// necessary. The delivery state of the named partitions is discarded.
+// AlterShareGroupOffsets handles the AlterShareGroupOffsets request (key 91, version 0), which sets the start offsets of
+// a share group that has no members. It creates the group if necessary. The delivery state of the named partitions is
+// discarded.
 func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	answer := func(r *refusal) {
@@ -20,17 +21,21 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 		}
 		reply(resp)
 	}
-	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 { // from the leader of a queue
+	// With this tagged field, which only nodes can send, the request has another meaning: the leader of a partition asks
+	// for share state to be created, for a queue's group or because the state was lost.
+	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 {
 		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}
 	im := s.opts.Image()
+	// targets has the requested start offsets in the queues that name this group in retention.consumed.groups.
 	targets := keptTargets(im, req)
 	if len(targets) == 0 {
 		s.alterShareGroup(c, req, resp, answer)
 		return
 	}
-	// In a queue, a higher start offset deletes records. The check for that blocks, so it gets its own goroutine.
+	// Such a queue deletes the records below the group's start offset, so checkNoSkip refuses an offset that would skip
+	// unfinished records. The check blocks, so it gets its own goroutine.
 	go func() {
 		if r := s.checkNoSkip(im, targets); r != nil {
 			answer(r)
@@ -40,9 +45,14 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 	}()
 }
 
+// alterShareGroup makes the change as an operation of the group: under the shard's lock, after earlier operations have
+// ended, and only if the group has no members. It calls done without the lock.
 func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse,
 	done func(*refusal)) {
-	administerShareGroup(s, c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
+	const create = true // the group need not exist
+	administerShareGroup(s, c.User(), req.GroupID, create, func(g *shareGroup, end func(*kerr.Error)) {
+		// Charge the user for the share state that may be new. In each topic, that is at most the partitions that have no
+		// state yet, and at most the partitions that the request names.
 		var growth int64
 		for _, t := range req.Topics {
 			if topic := g.image().Topic(t.Topic); topic != nil {
@@ -57,11 +67,16 @@ func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffs
 	}, done)
 }
 
+// alterOffsets has the share coordinators replace the state of the requested partitions, and puts their errors in resp.
+// It calls end after g.stored, the group's list of partitions with state, has been written, or after a write has failed.
 func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse, end func(*kerr.Error)) {
 	topics, results := g.planAlteration(req, resp)
 	g.mark(groupPart | assignmentPart) // the group may be new
 	if len(g.stored) > 0 {
-		g.raiseEpoch() // so that the state epoch fences a leader that still has the old state
+		// The group epoch becomes the state epoch of the new state. Raising it fences a partition leader that still has
+		// the old state. The group has no members, so the assignment epoch follows at once. Its time of 0 means that the
+		// next assignment need not wait for the assignment interval.
+		g.raiseEpoch()
 		g.setAssignmentEpoch(0)
 	}
 	g.setState(topics, func(err *kerr.Error) {
@@ -82,10 +97,12 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 
 type alteredSharePartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
-// planAlteration adds an entry for each partition to resp. It returns the calls to make, and the call that decides the
-// result of each entry that it has not refused.
+// planAlteration adds an entry for each requested partition to resp, and sets the error of those that it refuses. For the
+// others, it returns the calls to make to the share coordinators, by topic. results maps each of their entries in resp to
+// its call.
 func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) (topics []*topicCalls, results map[*alteredSharePartition]*stateCall) {
 	im := g.image()
+	// g.stored is written as a single record. room is the number of bytes that further topics may add to that record.
 	room := g.stored.room(im)
 	results = map[*alteredSharePartition]*stateCall{}
 	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))

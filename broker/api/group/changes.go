@@ -8,23 +8,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// changes holds what a heartbeat protocol has changed in memory and not yet written.
+// changes holds what a heartbeat protocol has changed in memory and not yet written to __consumer_offsets. A change is
+// either a finished record (group.write), or a mark that some record is out of date (heartbeatGroup.mark). Marked records
+// are encoded only when a write begins. The shard's lock guards all fields.
 //
 // A group has one write in flight at a time. A failed write is repeated before anything newer is written, so the log
 // always holds a state that the group was in, and nothing has to be undone. A record that changes many times during a
 // write is encoded and written once.
 type changes struct {
 	records []coordinator.Record
-	// encode returns the records that are marked as changed. They are written after records. It is nil if none is marked.
+	// encode returns the marked records, which are written after those in the field records. It is nil if none is marked.
 	encode func() []coordinator.Record
 	// waiters holds the callbacks of whenWritten, oldest first.
 	waiters []func(*kerr.Error)
-	covered int // how many of the oldest waiters need only the write in flight
-	writing bool
-	failed  bool // the last write failed, and records begins with its records
+	covered int  // how many of the oldest waiters need only the write in flight
+	writing bool // a write is in flight
+	failed  bool // the last write failed, and its records are at the front of the field records
 }
 
-// maxRecordBytes bounds the key and value of one record, which must fit into a batch.
+// maxRecordBytes bounds the key and value of one record, which must fit into a batch. The 100 bytes are left for the
+// headers of the batch and the record.
 const maxRecordBytes = coordinator.DefaultMaxBatchBytes - 100
 
 func (c *changes) pending() bool { return len(c.records) > 0 || c.encode != nil }
@@ -41,12 +44,12 @@ func (g *group) write(records ...coordinator.Record) {
 func (g *group) whenWritten(done func(*kerr.Error)) {
 	c := &g.changes
 	switch {
-	case g.dead:
+	case g.dead: // the shard no longer has the group
 		done(kerr.NotCoordinator)
 	case c.pending():
 		c.waiters = append(c.waiters, done)
 		g.flush()
-	case c.writing:
+	case c.writing: // nothing is pending, so the write in flight has all that any waiter needs
 		c.waiters = append(c.waiters, done)
 		c.covered = len(c.waiters)
 	default:
@@ -54,12 +57,13 @@ func (g *group) whenWritten(done func(*kerr.Error)) {
 	}
 }
 
-// appendAfterChanges is like Shard.Append, but writes the group's changes first. Its records are not written again
-// after a failure, nor at all if the group is converted meanwhile.
+// appendAfterChanges is like Shard.Append, but writes the group's changes first. Unlike those changes, the given records
+// are not written again after a failure. If the group is converted to another protocol while they wait, they are dropped
+// and done gets REBALANCE_IN_PROGRESS.
 func (g *group) appendAfterChanges(records []coordinator.Record, done func(*kerr.Error)) {
-	owner := g.membership
+	before := g.membership
 	g.whenWritten(func(err *kerr.Error) {
-		if err == nil && g.membership != owner {
+		if err == nil && g.membership != before {
 			err = kerr.RebalanceInProgress
 		}
 		if err != nil {
@@ -70,16 +74,19 @@ func (g *group) appendAfterChanges(records []coordinator.Record, done func(*kerr
 	})
 }
 
-// flush starts to write the changes, unless a write is in flight. The end of that write flushes again.
+// flush starts to write the changes, unless a write is in flight. If that write succeeds, it flushes again.
 func (g *group) flush() {
 	c := &g.changes
 	if c.writing || g.dead || !c.pending() {
 		return
 	}
-	if encode := c.encode; encode != nil && !c.failed { // encoding for each retry would let records grow without bound
+	// A retry leaves the marked records for a later write. Encoding them for each retry would let c.records grow without
+	// bound.
+	if encode := c.encode; encode != nil && !c.failed {
 		c.encode = nil
 		c.records = append(c.records, encode()...)
 	}
+	// If no marks remain, this write has all changes, and so completes every current waiter.
 	if c.encode == nil {
 		c.covered = len(c.waiters)
 	}
@@ -89,7 +96,8 @@ func (g *group) flush() {
 	g.sh.Append(records, func(err *kerr.Error) { g.written(records, err) })
 }
 
-// isTooLarge reports and logs a record that no write could store. The next coordinator computes it again.
+// isTooLarge reports whether a record is too large for any write, and logs it if so. flush drops such a record. The next
+// coordinator computes its content again.
 func (g *group) isTooLarge(r coordinator.Record) bool {
 	size := len(r.Key) + len(r.Value)
 	if size > maxRecordBytes {
@@ -98,7 +106,9 @@ func (g *group) isTooLarge(r coordinator.Record) bool {
 	return size > maxRecordBytes
 }
 
-// written ends the write of records. After a failure it keeps them for the next flush, and fails all waiters.
+// written is called under the lock when the write of records has ended. After a success, it calls the waiters that the
+// write has covered, and starts the next write. After a failure, it keeps the records for the next flush, and fails all
+// waiters.
 func (g *group) written(records []coordinator.Record, err *kerr.Error) {
 	g.resized()
 	c := &g.changes
@@ -106,7 +116,8 @@ func (g *group) written(records []coordinator.Record, err *kerr.Error) {
 	if c.failed {
 		c.records = append(records, c.records...)
 	}
-	// writing stays set, so that a callback that waits again queues behind the others.
+	// c.writing stays set during the callbacks. A callback that calls whenWritten again then queues behind the other
+	// waiters.
 	for len(c.waiters) > 0 {
 		if c.covered == 0 && !c.failed {
 			break // the remaining waiters need the next write

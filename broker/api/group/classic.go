@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// classicGroup is the membership of a group whose members use JoinGroup and SyncGroup.
+// classicGroup is the membership of a group whose members use JoinGroup and SyncGroup. This file has its state and its
+// rules for offsets. The requests and the rebalance are in join.go, sync.go and rebalance.go. The shard's lock guards all
+// fields.
 type classicGroup struct {
 	*group
 	state State
@@ -93,6 +95,8 @@ func (g *classicGroup) tombstones() []coordinator.Record {
 	return []coordinator.Record{groupTombstone(g.id)}
 }
 
+// checkCommit returns the error that rejects an OffsetCommit or TxnOffsetCommit, or nil. A member's accepted OffsetCommit
+// also counts as a heartbeat.
 func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
 	req, transactional := c.req, c.producer != nil
 	if req.Generation < 0 && g.state == Empty {
@@ -108,9 +112,9 @@ func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
 		return err
 	}
 	switch {
-	case req.Generation != g.generation, g.members[req.MemberID].standby:
+	case req.Generation != g.generation, g.members[req.MemberID].standby: // a standby of an exclusive group owns no partition
 		return kerr.IllegalGeneration
-	case transactional:
+	case transactional: // accepted in any state of the group
 		return nil
 	case g.state == CompletingRebalance:
 		return kerr.RebalanceInProgress // the member may already have lost the partition
@@ -119,6 +123,7 @@ func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
 	return nil
 }
 
+// checkFetch accepts every OffsetFetch. The classic protocol does not check who reads the offsets.
 func (g *classicGroup) checkFetch(*string, int32) *kerr.Error { return nil }
 
 func (g *classicGroup) checkOffsetDelete() *kerr.Error {
@@ -128,10 +133,12 @@ func (g *classicGroup) checkOffsetDelete() *kerr.Error {
 	return nil
 }
 
-// retention lets offsets expire only while the group is empty or its subscriptions are known.
+// retention reports whether the offsets of topics that no member subscribes to can expire now. That requires a group that
+// is empty, or stable with known subscriptions. Retention counts from fromMs or from the commit, whichever is later, so
+// -1 means from the commit.
 func (g *classicGroup) retention() (fromMs int64, expires bool) {
 	switch {
-	case g.protocolType == "":
+	case g.protocolType == "": // the group has never had a member
 		return -1, true
 	case g.state == Empty:
 		return g.stateSinceMs, true
@@ -145,7 +152,8 @@ func (g *classicGroup) transitionTo(s State) {
 	g.stateSinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
 }
 
-// validateMember checks the member ID and instance ID of a request.
+// validateMember checks the member ID and instance ID of a request. A static member is fenced if its instance ID now
+// belongs to another member ID.
 func (g *classicGroup) validateMember(memberID string, instance *string) *kerr.Error {
 	if instance != nil {
 		current, ok := g.static[*instance]
@@ -191,10 +199,11 @@ func (g *classicGroup) remove(m *member) {
 		delete(g.static, *m.instance)
 	}
 	if g.leader == m.id {
-		g.leader = "" // elected once, with the next generation: thousands of members may leave before then
+		g.leader = "" // the next generation elects one; doing it now would be repeated for each leader that leaves
 	}
 }
 
+// removePending forgets a member ID that was handed out for a client to join with.
 func (g *classicGroup) removePending(p *pendingMember) {
 	g.sh.Disarm(&p.session)
 	delete(g.pending, p.id)

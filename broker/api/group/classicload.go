@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// install sets a new group to the state in a metadata record.
+// install sets a new group to the state in a metadata record, while its partition is being loaded. It starts no timers. A
+// group with members becomes Stable even if the record was written during a rebalance. Such a record has a null leader,
+// by which start recognizes it.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
 	g.generation = v.Generation
@@ -16,13 +18,14 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 		m := &member{
 			id: x.MemberID, instance: x.InstanceID, clientID: x.ClientID, clientHost: x.ClientHost,
 			sessionMs: x.SessionTimeoutMillis, rebalanceMs: x.RebalanceTimeoutMillis,
+			// The record has the member's metadata only for the protocol that the group chose.
 			protocols:  []protocol{{g.protocol, bytes.Clone(x.Subscription)}},
 			assignment: bytes.Clone(x.Assignment),
 		}
-		if v.Version == 0 || m.rebalanceMs < 0 {
+		if v.Version == 0 || m.rebalanceMs < 0 { // the record has no rebalance timeout
 			m.rebalanceMs = m.sessionMs
 		}
-		g.restoreStandby(m)
+		g.restoreStandby(m) // a standby of an exclusive group is stored with a special assignment
 		g.assignmentRoom += int64(len(m.assignment))
 		g.add(m)
 	}
@@ -38,9 +41,10 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 // heartbeats while the partition had no coordinator. An interrupted rebalance starts again.
 func (g *classicGroup) resume() { g.start("the coordinator was loaded during a rebalance") }
 
-// start starts the timers of a group that was loaded or converted, and a rebalance for the given reason if it needs one.
+// start starts the timers of a group that was loaded or converted. It begins a rebalance, with the given reason, if one
+// was interrupted or the group has more members than group.max.size allows.
 func (g *classicGroup) start(reason string) {
-	if g.state != Stable {
+	if g.state != Stable { // the group is empty
 		return
 	}
 	g.updateSubscriptions()
@@ -56,6 +60,7 @@ func (g *classicGroup) start(reason string) {
 	}
 }
 
+// stop stops all timers for good, and answers the waiting JoinGroup and SyncGroup requests with cause.
 func (g *classicGroup) stop(cause *kerr.Error) {
 	for _, m := range g.members {
 		g.answerJoinError(m, cause)

@@ -12,9 +12,10 @@ import (
 // same timeout, so one timer is enough.
 type commitQueue struct {
 	waiting wait.List[commit, *commit]
-	timer   coordinator.Timer
+	timer   coordinator.Timer // runs expireCommits, at or before the deadline of the oldest commit
 }
 
+// push adds c to the queue and starts its timeout. Like all functions in this file, it needs the shard's lock.
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
 	c.deadline = sh.svc.Timers().Now() + timeout
@@ -44,7 +45,9 @@ func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 	sh.Disarm(&q.timer)
 }
 
-// endCommit replies to c, unless it has timed out, and then runs the functions that waited for the reply. err may be nil.
+// endCommit ends c with err, which is nil for a success. It does nothing if c was already answered, for example after a
+// timeout. Once the shard's lock is released, it sends the reply and then runs c.afterReply, through which OffsetFetch
+// requests wait for earlier commits.
 func (sh *shard) endCommit(c *commit, err *kerr.Error) {
 	if c.answered {
 		return

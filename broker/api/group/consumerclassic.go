@@ -41,7 +41,8 @@ func decodeClassicSubscription(im *meta.Image, protocols []protocol) (s classicS
 	return s, true
 }
 
-// with adds partitions of a topic, if the topic exists.
+// with returns c with the given partitions of a topic added, if the topic exists. A claim lists the partitions that a
+// member says it consumes.
 func (c claim) with(im *meta.Image, topic string, partitions []int32) claim {
 	if t := im.Topic(topic); t != nil {
 		return append(c, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.ID, Partitions: partitions})
@@ -49,10 +50,11 @@ func (c claim) with(im *meta.Image, topic string, partitions []int32) claim {
 	return c
 }
 
+// checkSize refuses a subscription that is too large to be stored in the member's record.
 func (s classicSubscription) checkSize() *refusal {
 	size := 0
 	for _, p := range s.protocols {
-		size += len(p.name) + len(p.metadata) + 7 // two lengths and the tagged fields
+		size += len(p.name) + len(p.metadata) + 7 // 7 bytes for the two encoded lengths and the tagged fields
 	}
 	return checkSubscription(s.topics, size)
 }
@@ -62,9 +64,10 @@ func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequ
 	_, maxSize := g.limits(im)
 	knownInstance := req.InstanceID != nil && g.static[*req.InstanceID] != nil
 	isNew := g.members[req.MemberID] == nil && !knownInstance
+	// shared reports whether all classic members of the group support p.
 	shared := func(p kmsg.JoinGroupRequestProtocol) bool { return g.classicProtocols[p.Name] == g.classicMembers }
 	switch {
-	case !im.Config.Groups.MigrationUpgrade && !im.Config.Groups.MigrationDowngrade:
+	case !im.Config.Groups.MigrationUpgrade && !im.Config.Groups.MigrationDowngrade: // migration is disabled
 		return kerr.InconsistentGroupProtocol
 	case isNew && len(g.members) >= int(maxSize):
 		return kerr.GroupMaxSizeReached
@@ -81,12 +84,16 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", err)
 		return
 	}
+	// Translate the request into a heartbeat. A malformed subscription leaves s empty, and is refused only after the
+	// client has got its member ID. The session timeout is at least 1 ms, because 0 marks a member that is not classic.
 	s, ok := decodeClassicSubscription(im, cloneProtocols(req.Protocols))
 	h := &heartbeat{client: j.client, group: g.id, memberID: req.MemberID, instance: req.InstanceID, rack: s.rack,
 		rebalanceMs: rebalanceTimeout(req), classicSession: ms(max(req.SessionTimeoutMillis, 1))}
 	if req.MemberID == "" {
 		h.memberID = newMemberID(j.client.ID, req.InstanceID)
-		if req.InstanceID == nil && req.Version >= 4 { // any ID can join later, so there is no pending member
+		// The client must join again with this ID (KIP-394). The group accepts any ID then, so it need not remember this
+		// one as a pending member.
+		if req.InstanceID == nil && req.Version >= 4 {
 			j.reject(g.sh, h.memberID, kerr.MemberIDRequired)
 			return
 		}
@@ -100,6 +107,8 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", err)
 		return
 	}
+	// Answer with the member's state as of now, once that state is written. admitClassic may have converted the group to
+	// a classic one, which has then chosen the protocol.
 	id, epoch, name := m.id, m.epoch, s.protocols[0].name
 	if classic, downgraded := g.membership.(*classicGroup); downgraded {
 		name = classic.protocol
@@ -126,8 +135,10 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 		if err != nil {
 			return nil, err
 		}
-		h.epoch = m.epoch // JoinGroup has no generation
+		h.epoch = m.epoch // JoinGroup has no generation, so the member is taken to be at its current epoch
 	}
+	// The steps of a heartbeat follow: charge the memory, find or add the member, apply its subscription, refresh the
+	// group's target assignment, and move the member one step towards its target.
 	r := g.reserve(h, s.topics, func(m *consumerMember) int64 { return s.size() - m.subscription.size() })
 	if r != nil {
 		return nil, r.err
@@ -141,14 +152,16 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	g.refresh()
 	g.reconcile(m, s.claimed, topicsChanged)
 	g.sh.Disarm(m.rebalance)
-	g.armRebalance(m) // until its SyncGroup
-	// A static member may have replaced the last one that used the consumer protocol.
+	g.armRebalance(m) // restart the rebalance timeout, within which the member must send its SyncGroup
+	// A static member may have rejoined with the classic protocol, in place of the last member that used the consumer
+	// protocol. The group then becomes a classic one, which rebalances unless all members have reached their targets.
 	if !wasClassic && g.mayDowngrade() {
 		g.downgrade(g.state() != Stable)
 	}
 	return m, nil
 }
 
+// findClassic returns the member that a request names. A member that uses the consumer protocol counts as unknown.
 func (g *consumerGroup) findClassic(id string, instance *string) (*consumerMember, *kerr.Error) {
 	m, r := g.find(id, instance)
 	switch {
@@ -160,6 +173,8 @@ func (g *consumerGroup) findClassic(id string, instance *string) (*consumerMembe
 	return m, nil
 }
 
+// syncClassic handles a SyncGroup. It either returns an error, or answers y with the member's assignment once the group's
+// changes are written.
 func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error {
 	m, err := g.findClassic(req.MemberID, req.InstanceID)
 	switch {
@@ -170,6 +185,8 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *
 	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol, req.Protocol != nil && *req.Protocol != m.protocols[0].name:
 		return kerr.InconsistentGroupProtocol
 	case m.epoch < g.assignmentEpoch && m.state != memberUnrevoked:
+		// There is a newer target assignment, so the member must join again. A member that has to give up partitions
+		// is exempt: it keeps its old epoch until it has done so, and learns from this response what it may keep.
 		g.armRebalance(m)
 		return kerr.RebalanceInProgress
 	}
@@ -194,7 +211,7 @@ const maxClassicVersion = 3
 // classicAssignment encodes the member's assignment in the version of its subscription.
 func (m *consumerMember) classicAssignment(im *meta.Image) []byte {
 	var v kmsg.ConsumerMemberAssignment
-	if metadata := m.protocols[0].metadata; len(metadata) >= 2 {
+	if metadata := m.protocols[0].metadata; len(metadata) >= 2 { // the metadata begins with its version
 		v.Version = int16(min(binary.BigEndian.Uint16(metadata), maxClassicVersion))
 	}
 	for _, t := range describeAssignment(im, m.assigned.assignment()).TopicPartitions {
@@ -203,6 +220,8 @@ func (m *consumerMember) classicAssignment(im *meta.Image) []byte {
 	return v.AppendTo(nil)
 }
 
+// heartbeatClassic handles a Heartbeat. It returns REBALANCE_IN_PROGRESS if the member must join again to take the next
+// step towards its target, and then starts the member's rebalance timeout.
 func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error {
 	m, err := g.findClassic(req.MemberID, req.InstanceID)
 	if err != nil {
@@ -212,8 +231,12 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 		return kerr.IllegalGeneration
 	}
 	g.resetSession(m)
-	g.refresh() // the other members may all be classic ones, or be gone for a restart
+	// Refresh the target assignment here too. There may be no ConsumerGroupHeartbeat to do it, because the other members
+	// may all be classic ones, or be gone for a restart.
+	g.refresh()
 	g.flush()
+	// The member must rejoin if there is a newer target assignment, or if it has partitions to give up. A member that
+	// waits for partitions of others (memberUnreleased) rejoins once all of them are free.
 	rejoin := m.epoch < g.assignmentEpoch || m.state == memberUnrevoked
 	if !rejoin && m.state == memberUnreleased {
 		_, waiting := g.missingPartitions(m)
@@ -228,6 +251,7 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 
 // leaveClassic removes a member of either protocol, because LeaveGroup is also the request of administrators.
 func (g *consumerGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
+	// An administrator names a static member by its instance ID alone.
 	if m := g.static[orEmpty(instance)]; m != nil && instance != nil && memberID == "" {
 		memberID = m.id
 	}

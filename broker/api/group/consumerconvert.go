@@ -11,13 +11,16 @@ import (
 	"millrace/replication/election"
 )
 
-// upgrade converts a classic group because the member of h joins with the consumer protocol.
+// upgrade converts a classic group to a consumer group, because heartbeat h asks to join with the consumer protocol. The
+// existing members go on using the classic protocol. upgrade does not add the new member. If it refuses, the group stays
+// classic.
 func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	im := g.image()
 	next := newConsumerGroup(g.group)
 	cannot := func(reason string) *refusal {
 		return refuse(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", g.id, reason)
 	}
+	// A static member that replaces an existing one does not enlarge the group.
 	_, replaces := g.static[orEmpty(h.instance)]
 	switch maxSize := int(im.Config.Groups.ConsumerMaxSize); {
 	case !im.Config.Groups.MigrationUpgrade:
@@ -29,6 +32,7 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	case len(g.members) == maxSize && !replaces:
 		return next.refuseFull(int32(maxSize))
 	}
+	// Charge the user for the memory that the conversion adds, and build the new membership beside the old one.
 	r := g.grow(h.client.User(), g.upgradeBytes(), 0)
 	if r != nil {
 		return r
@@ -39,8 +43,12 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 			return cannot(reason)
 		}
 	}
-	next.stale = g.state != Stable // during a rebalance, some partitions have no owner
-	next.size()                    // sets assignmentBytes
+	next.stale = g.state != Stable // during a rebalance some partitions have no owner, so a new assignment is needed
+	next.size()                    // called for its side effect: it sets next.assignmentBytes
+
+	// Nothing can fail from here on. Replace the membership, and mark all records of the new one to be written. The
+	// members' current partitions become the target assignment of the group epoch. The time of that assignment is 0, so
+	// that the next one need not wait for the assignment interval.
 	g.convert(next)
 	next.metadataHash = g.sh.topicHashes.sum(im, next.topics)
 	next.mark(groupPart)
@@ -59,14 +67,15 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	if !ok {
 		return "the embedded consumer protocol is malformed"
 	}
-	// A member has no assignment during a rebalance. With a cooperative assignor it still consumes what it claims.
+	// Find the partitions that the member owns. Normally these are in its assignment. During a rebalance it has none, but
+	// with a cooperative assignor it still consumes the partitions that its subscription lists as owned.
 	owned := s.claimed
 	if len(old.assignment) > 0 {
 		var a kmsg.ConsumerMemberAssignment
 		if a.ReadFrom(old.assignment) != nil {
 			return "the embedded consumer protocol is malformed"
 		}
-		if len(a.UserData) > 0 { // the coordinator could not compute it
+		if len(a.UserData) > 0 { // only the client's assignor could produce such data for later assignments
 			return "an unsupported custom assignor is in use"
 		}
 		owned = nil
@@ -83,7 +92,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	m := g.add(old.id)
 	m.rack = s.rack
 	m.clientID, m.clientHost = old.clientID, old.clientHost
-	m.rebalanceMs, m.classicSession = old.rebalanceMs, ms(max(old.sessionMs, 1))
+	m.rebalanceMs, m.classicSession = old.rebalanceMs, ms(max(old.sessionMs, 1)) // 0 would mean that it is not classic
 	m.epoch, m.previousEpoch = generation, generation
 	g.setInstance(m, old.instance)
 	g.setSubscription(m, s.subscription)
@@ -92,7 +101,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	return ""
 }
 
-// membersLeft converts the group if only classic members remain.
+// membersLeft is called after members have been removed. It converts the group if only classic members remain.
 func (g *consumerGroup) membersLeft() {
 	if g.mayDowngrade() {
 		g.downgrade(true)
@@ -101,12 +110,15 @@ func (g *consumerGroup) membersLeft() {
 	}
 }
 
+// mayDowngrade reports whether the group has only classic members, no more of them than a classic group may have, and a
+// migration policy that allows the conversion.
 func (g *consumerGroup) mayDowngrade() bool {
 	n := len(g.members)
 	return n > 0 && n == g.classicMembers && n <= int(g.sh.svc.opts.Config.MaxSize) && g.image().Config.Groups.MigrationDowngrade
 }
 
-// downgrade converts the group to a classic group whose generation is the group epoch.
+// downgrade converts the group to a classic group whose generation is the group epoch. If rebalance is true, the classic
+// group begins with a rebalance.
 func (g *consumerGroup) downgrade(rebalance bool) {
 	im := g.image()
 	next := newClassicGroup(g.group)
@@ -124,7 +136,7 @@ func (g *consumerGroup) downgrade(rebalance bool) {
 	}
 	next.protocol = next.selectProtocol()
 	if rebalance {
-		next.leader = "" // in the record, this marks a rebalance in progress
+		next.leader = "" // marks a rebalance in progress, both in the record and for start
 	}
 	g.convert(next)
 	g.write(next.groupRecord(nil))

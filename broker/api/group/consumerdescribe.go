@@ -20,13 +20,14 @@ func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroup
 		if r := describeAs(s, name, ConsumerType, func(g *consumerGroup) { g.describe(&out) }); r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		} else if req.IncludeAuthorizedOperations {
-			out.AuthorizedOperations = allGroupOperations
+			out.AuthorizedOperations = allGroupOperations // package access reduces them to those of the client
 		}
 		return out
 	})
 	return resp
 }
 
+// describe fills in the group's entry of the response. The caller must hold the shard's lock.
 func (g *consumerGroup) describe(out *kmsg.ConsumerGroupDescribeResponseGroup) {
 	im := g.image()
 	out.State = g.state().String()
@@ -59,7 +60,8 @@ func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResp
 	return x
 }
 
-// describeAssignment leaves out topics that were deleted.
+// describeAssignment returns a in the form of the response, which also has the names of the topics. It leaves out topics
+// that were deleted.
 func describeAssignment(im *meta.Image, a assign.Assignment) (out kmsg.Assignment) {
 	for _, id := range topicIDs(a) {
 		if t := im.TopicByID(id); t != nil {

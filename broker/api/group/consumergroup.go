@@ -14,26 +14,31 @@ import (
 
 // consumerGroup is the membership of a group that uses the consumer protocol (KIP-848). During a migration it also has
 // members that use the classic protocol (consumerclassic.go).
+//
+// This file keeps track of the members' subscriptions and computes the target assignment from them. The methods limits,
+// newMember, removed and computeTarget belong to heartbeatRules, through which the embedded heartbeatGroup calls the
+// protocol. consumerreconcile.go moves each member to its target.
 type consumerGroup struct {
 	heartbeatGroup[*consumerMember]
 
 	// owners counts the members that hold or still revoke each partition. A count exceeds 1 only during a load, or if
 	// the assignor of a converted classic group gave a partition to several members.
 	owners    map[election.PartitionID]int32
-	assignors counts // the members that ask for each assignor
+	assignors counts // for each assignor, the number of members that ask for it
 	regexes   regexes
 
 	classicMembers   int
-	classicProtocols counts // the classic members that support each protocol
+	classicProtocols counts // for each protocol, the number of classic members that support it
 }
 
+// consumerMember is a member of a consumer group.
 type consumerMember struct {
 	heartbeatMember
 	subscription
 
-	target   assign.Assignment
-	assigned holdings
-	revoking holdings
+	target   assign.Assignment // the partitions that the assignor has chosen for the member
+	assigned holdings          // the partitions that the member may consume now
+	revoking holdings          // the partitions that the member must give up, and may still be consuming
 }
 
 // subscription is what a member of a consumer group asks for.
@@ -41,7 +46,7 @@ type subscription struct {
 	topics    []string // sorted
 	regex     string   // "" if none
 	assignor  *string
-	protocols []protocol // not empty exactly if the member uses the classic protocol
+	protocols []protocol // those of a classic member's JoinGroup; empty for a member of the consumer protocol
 }
 
 func newConsumerGroup(base *group) *consumerGroup {
@@ -56,6 +61,7 @@ func (g *consumerGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
 
 func (g *consumerGroup) newMember() *consumerMember { return &consumerMember{} }
 
+// removed releases the subscription and the partitions of a member that is no longer in the group.
 func (g *consumerGroup) removed(m *consumerMember) {
 	g.countSubscription(m.subscription, -1)
 	g.hold(m, nil, nil)
@@ -64,6 +70,8 @@ func (g *consumerGroup) removed(m *consumerMember) {
 	}
 }
 
+// countSubscription adds n to each of the group's counts that s is part of. n is 1 when a member takes on s, and -1 when a
+// member drops it.
 func (g *consumerGroup) countSubscription(s subscription, n int) {
 	g.watch(s.topics, n)
 	if s.regex != "" {
@@ -86,20 +94,21 @@ func (g *consumerGroup) setSubscription(m *consumerMember, s subscription) {
 	m.subscription = s
 }
 
-// subscribe changes a member's subscription, and reports whether it may now cover other topics.
+// subscribe changes a member's subscription, and reports whether its topic names or its regular expression have changed. If
+// the change can affect the target assignment, the next refresh raises the group epoch.
 func (g *consumerGroup) subscribe(m *consumerMember, s subscription) (topicsChanged bool) {
 	namesChanged, regexChanged := !slices.Equal(s.topics, m.topics), s.regex != m.regex
 	if !namesChanged && !regexChanged && !differs(s.assignor, m.assignor) && slices.EqualFunc(s.protocols, m.protocols, protocol.equal) {
 		return false
 	}
 	im := g.image()
-	assignor := g.assignorName(im)
+	oldAssignor := g.assignorName(im)
 	g.setSubscription(m, s)
 	g.markMember(m, memberPart)
-	// A regular expression that is not resolved yet raises the epoch later, when applyMatches knows its topics.
-	regexResolved := s.regex == "" || g.regexes.byText[s.regex].resolved
-	matchesChanged := regexChanged && regexResolved
-	if namesChanged || matchesChanged || assignor != g.assignorName(im) {
+	// A regular expression is resolved once it has been matched against the topics, which happens in the background. An
+	// expression that is not resolved yet raises the epoch later, in applyMatches.
+	matchesChanged := regexChanged && (s.regex == "" || g.regexes.byText[s.regex].resolved)
+	if namesChanged || matchesChanged || oldAssignor != g.assignorName(im) {
 		g.invalidate()
 	}
 	return namesChanged || regexChanged
@@ -122,7 +131,10 @@ func (g *consumerGroup) assignorName(im *meta.Image) string {
 	return slices.MaxFunc(names, func(a, b string) int { return g.assignors[a] - g.assignors[b] })
 }
 
+// computeTarget runs the group's assignor, and sets the target of each member.
 func (g *consumerGroup) computeTarget(im *meta.Image) {
+	// Describe the members to the assignor; specs[i] stands for members[i]. The standbys of an exclusive group are left
+	// out, and get an empty target.
 	members := make([]*consumerMember, 0, len(g.members))
 	specs := make([]assign.Member, 0, len(g.members))
 	var previous *consumerMember
@@ -134,7 +146,8 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 			g.setTarget(m, nil)
 			continue
 		}
-		if previous == nil || m.regex != previous.regex || !slices.Equal(m.topics, previous.topics) { // usually all are equal
+		// Usually all members have the same subscription, so the topic IDs of the previous member are reused if possible.
+		if previous == nil || m.regex != previous.regex || !slices.Equal(m.topics, previous.topics) {
 			ids = appendTopicIDs(nil, im, sortedSet(slices.Concat(m.topics, g.regexes.topics(m.regex))))
 		}
 		previous = m
@@ -142,6 +155,8 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 		members = append(members, m)
 		specs = append(specs, assign.Member{ID: m.id, InstanceID: orEmpty(m.instance), Rack: orEmpty(m.rack), Topics: ids, Current: m.target})
 	}
+
+	// Describe the subscribed topics. A view has no partitions of its own, so im.Source returns the topic that it shows.
 	var topics []assign.Topic
 	for name := range g.topics {
 		if t := im.Topic(name); t != nil {
@@ -152,11 +167,14 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 			topics = append(topics, spec)
 		}
 	}
+
+	// The assignor returns one target for each of specs.
 	for i, target := range assign.ByName[g.assignorName(im)](specs, topics) {
 		g.setTarget(members[i], target)
 	}
 }
 
+// setTarget sets the target of m. If the target has changed, its record is marked to be written.
 func (g *consumerGroup) setTarget(m *consumerMember, target assign.Assignment) {
 	if !target.Equal(m.target) {
 		m.target = target
@@ -181,6 +199,8 @@ func orEmpty(s *string) string {
 	return *s
 }
 
+// checkCommit returns the error that rejects an offset commit, or nil. A member may commit with an older epoch for the
+// partitions that it has held since that epoch, including those that it is revoking.
 func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (int32, bool) {
 		id := election.PartitionID{Topic: o.topicID, Index: o.partition}
@@ -190,10 +210,10 @@ func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 		return m.revoking.since(id)
 	})
 	// In an exclusive group, a former active member that has rejoined as a standby has a valid epoch and no partitions. It
-	// must not overwrite the offsets of its successor.
+	// must not overwrite the offsets of its successor, so a member without partitions is refused as if its epoch were old.
 	switch m := g.members[c.req.MemberID]; {
 	case err != nil || m == nil || len(m.assigned)+len(m.revoking) > 0 || !g.hasStandbys():
-		return err
+		return err // the rule above does not apply, and err may be nil
 	case m.isClassic() || c.producer != nil:
 		return kerr.IllegalGeneration
 	}
@@ -207,9 +227,11 @@ func (g *consumerGroup) tombstones() (records []coordinator.Record) {
 	return append(records, g.heartbeatGroup.tombstones()...)
 }
 
+// resume starts the timers after a load, and drops the regular expressions to which no member subscribes. A write that was
+// cut short can leave the record of such an expression in the log.
 func (g *consumerGroup) resume() {
 	g.heartbeatGroup.resume()
 	for text := range g.regexes.byText {
-		g.countRegex(text, 0) // drops it if a write that was cut short has left it without members
+		g.countRegex(text, 0) // changes no count, but drops the expression if its count is 0
 	}
 }

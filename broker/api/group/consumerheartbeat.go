@@ -33,9 +33,10 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 		done(r)
 		return
 	}
+	// serveHeartbeat runs the function under the shard's lock, and calls done when the group's changes are written.
 	serveHeartbeat(s, ConsumerType, h, func(g *consumerGroup) *refusal {
 		resp.MemberID, resp.MemberEpoch = &h.memberID, h.epoch
-		if h.epoch < 0 {
+		if h.epoch < 0 { // the member leaves, for good or for the restart of a static member
 			return g.leave(h, g.suspend)
 		}
 		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
@@ -43,6 +44,7 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 	}, done)
 }
 
+// validateConsumerHeartbeat makes the checks that do not depend on the state of the group.
 func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
 	if r := cmp.Or(ConsumerType.checkEnabled(im), h.validate()); r != nil {
 		return r
@@ -59,18 +61,21 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 		return refuse(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case req.ServerAssignor != nil && !slices.Contains(assignors, *req.ServerAssignor):
 		return refuse(kerr.UnsupportedAssignor, "ServerAssignor %.100s is not supported. Supported assignors: %s.", *req.ServerAssignor, strings.Join(assignors, ", "))
-	case h.epoch < 0:
+	case h.epoch < 0: // the subscription of a member that leaves is not used
 		return nil
 	}
+	// The topic names must fit into the member's record. The 0 says that no classic protocol metadata shares the record.
 	if r := checkSubscription(req.SubscribedTopicNames, 0); r != nil {
 		return r
 	}
 	return checkRegex(orEmpty(req.SubscribedTopicRegex))
 }
 
-// heartbeat handles a heartbeat of a member that joins or stays.
+// heartbeat handles a heartbeat of a member that joins or stays. A null field of the request means "unchanged".
 func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal {
-	claimed := claim(req.Topics)
+	claimed := claim(req.Topics) // the partitions that the member says it consumes
+
+	// Reserve the memory by which the subscription grows, before anything changes.
 	r := g.reserve(h, req.SubscribedTopicNames, func(m *consumerMember) int64 {
 		if req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil {
 			return 0
@@ -80,12 +85,17 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	if r != nil {
 		return r
 	}
+
+	// Find or add the member. A member that has missed a response may send its previous epoch, but only if it lists its
+	// partitions and all of them are still assigned to it.
 	m, r := g.admit(h, func(m *consumerMember) bool {
 		return !claimed.mayInclude(func(id election.PartitionID) bool { return !m.assigned.has(id) })
 	})
 	if r != nil {
 		return r
 	}
+
+	// Apply the subscription, update the group epoch and the target assignment, and move the member towards its target.
 	topicsChanged := g.subscribe(m, m.subscription.updatedBy(req))
 	g.refreshRegexes(h.client)
 	g.refresh()
@@ -93,7 +103,8 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	// A client sends all fields after an error or a timeout, when it may have missed an assignment.
+	// The response has the assignment if it has changed, or if the request has all fields. A client sends all fields after
+	// an error or a timeout, when it may have missed an assignment.
 	hasSubscription := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 	hasAllFields := h.rebalanceMs >= 0 && claimed != nil && hasSubscription
 	if changed || hasAllFields {
@@ -106,7 +117,8 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	return nil
 }
 
-// updatedBy returns s with the fields of the request that are not null. Its topics must be a sorted set.
+// updatedBy returns s with the fields of the request that are not null. req.SubscribedTopicNames must be sorted and free of
+// duplicates.
 func (s subscription) updatedBy(req *kmsg.ConsumerGroupHeartbeatRequest) subscription {
 	if req.SubscribedTopicNames != nil {
 		s.topics = req.SubscribedTopicNames
@@ -117,6 +129,6 @@ func (s subscription) updatedBy(req *kmsg.ConsumerGroupHeartbeatRequest) subscri
 	if req.ServerAssignor != nil {
 		s.assignor = req.ServerAssignor
 	}
-	s.protocols = nil
+	s.protocols = nil // only classic members have protocols, and the sender of req is not one
 	return s
 }

@@ -9,7 +9,12 @@ import (
 	"millrace/replication/election"
 )
 
-// holding is a partition with the epoch in which its member got it.
+// This file moves the members of a consumer group from their current assignments to their targets (reconciliation,
+// KIP-848). The rule is that a partition goes to its next member only after the previous member has stopped consuming it.
+// The coordinator learns that from the previous member's heartbeats, which list the partitions that it still consumes.
+
+// holding is a partition with the epoch in which its member got it. The member's commits for the partition may have any
+// epoch from that one to its current one (see checkMemberCommit).
 type holding struct {
 	election.PartitionID
 	epoch int32
@@ -18,6 +23,7 @@ type holding struct {
 // holdings is sorted by partition.
 type holdings []holding
 
+// sorted sorts hs and removes duplicate partitions, in place.
 func (hs holdings) sorted() holdings {
 	slices.SortFunc(hs, func(a, b holding) int { return a.Compare(b.PartitionID) })
 	return slices.CompactFunc(hs, func(a, b holding) bool { return a.PartitionID == b.PartitionID })
@@ -61,6 +67,7 @@ func (hs holdings) byTopic() (runs []holdings) {
 	return runs
 }
 
+// numbers returns the partition numbers. It is meant for one run of byTopic.
 func (hs holdings) numbers() []int32 {
 	numbers := make([]int32, len(hs))
 	for i, h := range hs {
@@ -80,7 +87,8 @@ func (hs holdings) assignment() assign.Assignment {
 // claim holds the partitions that a member says it consumes. It is nil if the request does not list them.
 type claim []kmsg.ConsumerGroupHeartbeatRequestTopic
 
-// mayInclude reports whether the member may be consuming a partition for which match is true.
+// mayInclude reports whether the member may be consuming a partition for which match is true. A nil claim rules nothing
+// out, so the result is then true.
 func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
 	for _, t := range c {
 		for _, p := range t.Partitions {
@@ -92,7 +100,8 @@ func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
 	return c == nil
 }
 
-// hold sets the partitions of a member.
+// hold replaces the assigned and the revoking partitions of a member. It updates g.owners, which counts the members that
+// hold each partition in either way.
 func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	for _, hs := range [...]holdings{assigned, revoking} {
 		for _, h := range hs {
@@ -109,10 +118,11 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	m.assigned, m.revoking = assigned, revoking
 }
 
-// reconcile moves a member one step towards its target, and reports whether its assignment has changed.
+// reconcile moves a member one step towards its target, and reports whether its assignment has changed. topicsChanged says
+// that the member has just changed its subscription.
 //
-// A member first gives up the partitions that its target lacks. Its epoch rises once it no longer claims them. It then
-// gets each partition of its target as soon as no other member holds that partition.
+// A member first gives up the partitions that its target lacks. Its epoch rises once it no longer claims them. It then gets
+// each partition of its target as soon as no other member holds that partition.
 func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChanged bool) (changed bool) {
 	before := m.assigned
 	revoking := m.state == memberUnrevoked && claimed.mayInclude(m.revoking.has)
@@ -120,7 +130,9 @@ func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChange
 	switch {
 	case !revoking && !reconciled:
 		g.approachTarget(m, claimed)
-	case topicsChanged: // the target for the new subscription may be an assignment interval away
+	case topicsChanged:
+		// The target for the new subscription may not be computed until the assignment interval has passed. The member does
+		// not keep the partitions of its former topics for that long.
 		g.revokeUnsubscribed(m, claimed)
 	default:
 		return false
@@ -128,17 +140,22 @@ func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChange
 	return !slices.Equal(before, m.assigned)
 }
 
+// approachTarget takes the next step of a member that is not waiting to revoke partitions and has not reached its target.
 func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	im := g.image()
 	kept, lost := m.assigned.split(func(id election.PartitionID) bool {
 		_, inTarget := slices.BinarySearch(m.target[id.Topic], id.Index)
 		return inTarget && g.isSubscribed(im, m, id.Topic)
 	})
+	// If the member may still consume a lost partition, it must revoke that partition first, and stays in its epoch.
 	if len(lost) > 0 && claimed.mayInclude(lost.has) {
 		g.hold(m, kept, lost)
 		g.advance(m, m.epoch, memberUnrevoked)
 		return
 	}
+
+	// Nothing is left to revoke. The member moves to the assignment epoch and gets the partitions that are free. It is in
+	// the state memberUnreleased while other members hold the rest of its target.
 	free, waiting := g.missingPartitions(m)
 	state := memberStable
 	if waiting {
@@ -150,7 +167,8 @@ func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	}
 }
 
-// missingPartitions returns the partitions of m's target that m can get now, and whether it has to wait for others.
+// missingPartitions looks at the partitions of m's target that are not assigned to m. It returns those that m can get now,
+// and whether another member still holds any of the rest.
 func (g *consumerGroup) missingPartitions(m *consumerMember) (free holdings, waiting bool) {
 	im := g.image()
 	for topic, partitions := range m.target {
@@ -159,8 +177,8 @@ func (g *consumerGroup) missingPartitions(m *consumerMember) (free holdings, wai
 		}
 		for _, p := range partitions {
 			switch id := (election.PartitionID{Topic: topic, Index: p}); {
-			case m.assigned.has(id):
-			case g.owners[id] == 0 || m.revoking.has(id):
+			case m.assigned.has(id): // not missing
+			case g.owners[id] == 0 || m.revoking.has(id): // nobody holds it, or m itself was revoking it
 				free = append(free, holding{id, g.assignmentEpoch})
 			default:
 				waiting = true
@@ -170,6 +188,9 @@ func (g *consumerGroup) missingPartitions(m *consumerMember) (free holdings, wai
 	return free, waiting
 }
 
+// revokeUnsubscribed takes from m the partitions of the topics to which it no longer subscribes. If m may still be
+// consuming any of those, or any that it was already revoking, it has to revoke them all. Otherwise they are released at
+// once. The member's epoch stays the same.
 func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 	im := g.image()
 	kept, lost := m.assigned.split(func(id election.PartitionID) bool { return g.isSubscribed(im, m, id.Topic) })
@@ -185,7 +206,9 @@ func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 	g.advance(m, m.epoch, memberStable)
 }
 
-// suspend prepares a static member for its restart. It has stopped consuming, and its successor will begin at epoch 0.
+// suspend prepares a static member for its restart. The member keeps its assigned partitions. It has stopped consuming, so
+// the partitions that it was revoking are released. The restarted process will join with epoch 0, so the kept partitions
+// count as held since epoch 0.
 func (g *consumerGroup) suspend(m *consumerMember) {
 	g.hold(m, m.assigned, nil)
 	for i := range m.assigned {

@@ -1,7 +1,11 @@
 package group
 
 // This file encodes the values of Kafka's ConsumerGroupMetadata, ConsumerGroupMemberMetadata,
-// ConsumerGroupTargetAssignmentMember and ConsumerGroupCurrentMemberAssignment records.
+// ConsumerGroupTargetAssignmentMember and ConsumerGroupCurrentMemberAssignment records. They are, in that order, the
+// groupPart, memberPart, targetPart and currentPart of a consumer group. The fields follow the order of Kafka's schemas.
+//
+// Every struct in a value ends with its tagged fields. noTags stands for none, and the helpers appendTag, appendInt64Tag
+// and readTag handle the tagged field 0 (recordvalue.go).
 
 import (
 	"bytes"
@@ -12,6 +16,7 @@ import (
 	"millrace/replication/election"
 )
 
+// encode appends the value of one record, without its version. m is nil for the groupPart.
 func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []byte {
 	switch part {
 	case groupPart:
@@ -21,10 +26,12 @@ func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []b
 	case targetPart:
 		return append(appendAssignment(b, m.target), noTags)
 	}
+	// The remaining part is the currentPart.
 	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch), int8(m.state))
 	return append(appendHoldings(appendHoldings(b, m.assigned), m.revoking), noTags)
 }
 
+// decode applies the value of one record during a load. r is nil for the tombstone of a targetPart or a currentPart.
 func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMember) {
 	switch {
 	case part == groupPart:
@@ -36,15 +43,16 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 		m.target = nil
 	case part == targetPart:
 		m.target = readAssignment(r)
-	case r == nil:
+	case r == nil: // the tombstone of the currentPart
 		g.hold(m, nil, nil)
-	default:
+	default: // the currentPart, which ends with the assigned and the revoking partitions
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8())
 		g.hold(m, readHoldings(r, m.epoch), readHoldings(r, m.epoch))
 	}
 }
 
+// replay applies one record during a load. Only consumer groups have records for regular expressions.
 func (g *consumerGroup) replay(k recordKey, value []byte) error {
 	if k.part == regexPart {
 		return g.replayRegex(k.name, value)
@@ -52,6 +60,9 @@ func (g *consumerGroup) replay(k recordKey, value []byte) error {
 	return g.heartbeatGroup.replay(k, value)
 }
 
+// appendMetadata appends the value of the memberPart. Its tagged field 0 is a nullable struct with the session timeout and
+// the protocols of a classic member. The first byte of that field is 0 for null, and otherwise 1. Another tagged field has
+// the member's rank in an exclusive group.
 func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(b, m.instance)
 	b = kbin.AppendCompactNullableString(b, m.rack)
@@ -62,7 +73,8 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendInt32(b, m.rebalanceMs)
 	b = kbin.AppendCompactNullableString(b, m.assignor)
 	if len(m.protocols) == 0 {
-		return appendMemberTags(b, []byte{0}, m.rank) // null; Kafka reads a missing tag as an empty struct
+		// This is not a classic member. The null is written out, because Kafka reads a missing tag as an empty struct.
+		return appendMemberTags(b, []byte{0}, m.rank)
 	}
 	classic := kbin.AppendInt32([]byte{1}, int32(m.classicSession.Milliseconds()))
 	classic = appendArray(classic, m.protocols, func(b []byte, p protocol) []byte {
@@ -71,6 +83,7 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 	return appendMemberTags(b, append(classic, noTags), m.rank)
 }
 
+// readMetadata applies a value that appendMetadata has written.
 func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	var s subscription
 	g.setInstance(m, r.CompactNullableString())
@@ -83,7 +96,7 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	m.classicSession = 0
 	tags := kmsg.ReadTags(r)
 	m.rank = tagReader(tags, rankTag).Int64()
-	if classic := tagReader(tags, 0); classic.Int8() > 0 {
+	if classic := tagReader(tags, 0); classic.Int8() > 0 { // the struct of a classic member is not null
 		m.classicSession = ms(classic.Int32())
 		s.protocols = readArray(classic, func(r *kbin.Reader) protocol {
 			p := protocol{r.CompactString(), bytes.Clone(r.CompactBytes())}
@@ -94,6 +107,8 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	g.setSubscription(m, s)
 }
 
+// appendHoldings appends an array with one struct for each topic: the topic ID, the partitions and, in the tagged field 0,
+// the epoch in which the member got each partition.
 func appendHoldings(b []byte, hs holdings) []byte {
 	return appendArray(b, hs.byTopic(), func(b []byte, run holdings) []byte {
 		b = appendArray(kbin.AppendUuid(b, run[0].Topic), run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.Index) })
@@ -101,7 +116,8 @@ func appendHoldings(b []byte, hs holdings) []byte {
 	})
 }
 
-// readHoldings reads partitions. Older versions of Kafka wrote them without epochs, and they then get the member's.
+// readHoldings reads what appendHoldings has written. Older versions of Kafka wrote no epochs. Each partition then gets
+// memberEpoch, or 0 if memberEpoch is negative, as it is for a static member that has left for a restart.
 func readHoldings(r *kbin.Reader, memberEpoch int32) (hs holdings) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		topic, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)

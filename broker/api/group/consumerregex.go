@@ -16,24 +16,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// regexes holds the regular expressions to which the members of a consumer group subscribe.
+// regexes holds the regular expressions to which the members of a consumer group subscribe. To resolve an expression is to
+// find the topics that match it.
 //
-// Matching one against all topics can take seconds, so it runs on a goroutine of its own and without the lock. A group
-// has at most one such goroutine. A heartbeat starts it, so an idle group costs nothing.
+// Resolving can take seconds, so it runs on a goroutine of its own and without the shard's lock. A group has at most one
+// such goroutine. A heartbeat starts it, so an idle group costs nothing.
 type regexes struct {
 	byText    map[string]*regex
-	resolving bool
-	// resolvedAt is when the last resolution began, on the clock of the timers. topicChanges counts the
-	// creations and deletions of topics until then.
+	resolving bool // the goroutine is running
+	// resolvedAt is when the last resolution began, on the clock of the timers. topicChanges is how many creations and
+	// deletions of topics the service had counted at that time.
 	resolvedAt   time.Duration
 	topicChanges uint64
 	upToDate     bool // a resolution has begun since the load and since the last new expression
 }
 
+// regex is the state of one regular expression.
 type regex struct {
-	members  int
-	resolved bool
-	topics   []string // sorted; the group watches them
+	members  int      // the number of members that subscribe to it
+	resolved bool     // topics is the result of a resolution, and is stored in a record
+	topics   []string // sorted; the group watches them, so a change of one raises the group epoch
 }
 
 // minResolveInterval bounds how often new topics make a group match its regular expressions again.
@@ -42,7 +44,7 @@ const minResolveInterval = time.Second
 // TopicsCreated tells the service that Options.Image has new topics, which regular expressions may match.
 func (s *Service) TopicsCreated() { s.creations.Add(1) }
 
-// checkRegex checks the syntax and the limits.
+// checkRegex refuses a regular expression that has invalid syntax or exceeds the limits of package pattern.
 func checkRegex(text string) *refusal {
 	if err := pattern.Check(text); err != nil {
 		return refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", coordinator.TruncateForLog(text), err)
@@ -58,6 +60,7 @@ func (rs *regexes) topics(text string) []string {
 	return nil
 }
 
+// ensure returns the state of a regular expression. It adds an unknown expression, which makes a resolution due.
 func (rs *regexes) ensure(text string) *regex {
 	if rs.byText == nil {
 		rs.byText = map[string]*regex{}
@@ -69,14 +72,16 @@ func (rs *regexes) ensure(text string) *regex {
 	return rs.byText[text]
 }
 
-// countRegex adds n to the members of a regular expression, and drops one that has no members left. During a load it
-// keeps the topics, because the records of other members may follow.
+// countRegex adds n to the number of members of a regular expression. It drops an expression that has no members left, and
+// queues the tombstone of its record.
 func (g *consumerGroup) countRegex(text string, n int) {
 	r := g.regexes.ensure(text)
 	r.members += n
 	if r.members > 0 {
 		return
 	}
+	// During a load, the records of other members with this expression may follow, so its topics are kept. resume drops the
+	// expression if none does.
 	if loading := g.sh.State() != coordinator.Active; loading && r.resolved {
 		return
 	}
@@ -87,7 +92,8 @@ func (g *consumerGroup) countRegex(text string, n int) {
 	delete(g.regexes.byText, text)
 }
 
-// retention lets nothing expire while a regular expression is not resolved, because it may match any topic.
+// retention keeps the group and its offsets from expiring while a regular expression is not resolved. Offsets of subscribed
+// topics must not expire, and such an expression may match any topic.
 func (g *consumerGroup) retention() (fromMs int64, expires bool) {
 	for _, r := range g.regexes.byText {
 		if !r.resolved {
@@ -97,6 +103,7 @@ func (g *consumerGroup) retention() (fromMs int64, expires bool) {
 	return g.heartbeatGroup.retention()
 }
 
+// setMatches makes topics the result of r, and has the group watch them in place of the previous result.
 func (g *consumerGroup) setMatches(r *regex, topics []string) {
 	g.watch(topics, 1)
 	g.watch(r.topics, -1)
@@ -111,7 +118,8 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	if len(rs.byText) == 0 || rs.resolving {
 		return
 	}
-	changes := s.creations.Load() + s.deletions.Load() // before the image, which then has all those changes
+	// The counters are read before the metadata image, so that the image includes every change that they count.
+	changes := s.creations.Load() + s.deletions.Load()
 	im, now := g.image(), s.Timers().Now()
 	age := now - rs.resolvedAt
 	intervalPassed := age >= im.Config.Groups.RegexRefreshInterval
@@ -119,6 +127,8 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	if rs.upToDate && !intervalPassed && !dueForTopics {
 		return
 	}
+
+	// Start a resolution. The goroutine works on a map of its own, and takes the lock only to apply the result.
 	rs.resolving = true
 	rs.upToDate = true
 	rs.resolvedAt = now
@@ -135,15 +145,17 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 		switch {
 		case err != nil: // the next heartbeat starts again
 			rs.upToDate = false
-		case !g.dead && g.membership == g:
+		case !g.dead && g.membership == g: // the group was neither dropped nor converted to another protocol meanwhile
 			g.applyMatches(im, matches)
 		}
 	})
 }
 
-// matchAll replaces the topics of each regular expression in matches. An expression that exceeds a limit of package pattern
-// keeps its previous topics, because it may have been accepted before the limit existed, or when there were fewer topics.
-// matchAll fails if the client has gone or the service is closed.
+// matchAll resolves each regular expression in matches, and replaces its topics there. Topics that c may not describe are
+// left out. matchAll fails if the client has gone or the service is closed.
+//
+// An expression that exceeds a limit of package pattern keeps its previous topics, because it may have been accepted before
+// the limit existed, or when there were fewer topics.
 func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
@@ -156,7 +168,7 @@ func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][
 		case errors.As(err, new(pattern.LimitError)):
 			pattern.LogRefusal(s.log, c.User(), err)
 			names = slices.Clone(matches[text])
-		case err != nil: // it comes from a record that Kafka wrote, because checkRegex refuses it
+		case err != nil: // checkRegex refuses an invalid expression, so this one was loaded from a record that Kafka wrote
 			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
 		}
 		matches[text] = slices.DeleteFunc(names, func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) })
@@ -178,6 +190,8 @@ func matchTopics(ctx context.Context, user fair.User, im *meta.Image, text strin
 	return names, search.End()
 }
 
+// applyMatches stores the result of a resolution that used the image im. It writes a record for each expression whose
+// topics have changed, and raises the group epoch if the targets may change. It does nothing once the service is closed.
 func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string) {
 	if g.sh.svc.open.Err() != nil {
 		return
@@ -191,12 +205,14 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 			continue
 		}
 		if !g.growAsOwner(matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)) {
-			continue // until the next resolution
+			continue // the group's owner has no memory left for the topics; the next resolution tries again
 		}
+		// A first resolution that matches nothing needs no new target assignment, except as hasTargetForRegex describes.
 		if len(topics) > 0 || r.resolved || g.hasTargetForRegex(text) {
 			g.invalidate()
 		}
 		g.setMatches(r, topics)
+		// The record has the topics, the version of the image, and the time of the resolution.
 		value := appendArray(newValue(), topics, kbin.AppendCompactString)
 		value = kbin.AppendInt64(kbin.AppendInt64(value, im.Version), g.sh.svc.opts.ClusterTime().UnixMilli())
 		g.write(g.record(regexPart, text, append(value, noTags)))
@@ -206,8 +222,8 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 	g.flush()
 }
 
-// hasTargetForRegex reports whether a member with the regular expression has a target. That may stem from the member's
-// previous expression, so it must be computed again even if the new one matches nothing.
+// hasTargetForRegex reports whether a member with the regular expression has a target. The target may stem from the
+// member's previous expression, and must then be computed again even if the new expression matches nothing.
 func (g *consumerGroup) hasTargetForRegex(text string) bool {
 	for _, m := range g.members {
 		if m.regex == text && len(m.target) > 0 {
@@ -220,7 +236,7 @@ func (g *consumerGroup) hasTargetForRegex(text string) bool {
 // replayRegex applies a record of the regexPart. The first heartbeat after the load resolves the expression again.
 func (g *consumerGroup) replayRegex(text string, value []byte) error {
 	r := g.regexes.ensure(text)
-	if value == nil {
+	if value == nil { // a tombstone: forget the topics, and the expression too if it has no members
 		g.setMatches(r, nil)
 		r.resolved = false
 		g.countRegex(text, 0)

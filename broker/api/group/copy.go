@@ -9,7 +9,8 @@ import (
 )
 
 // This file has the request with which a mirror (the "copier") stores the positions of its source cluster's groups, and the
-// rules for replacing a local position.
+// rules for replacing a local position. A position is a committed offset, or the start offset of a share partition.
+// copycommit.go serves the request.
 //
 // A failback turns a local topic into a mirrored one again, and first removes the records that the source does not have. The
 // offset at which the log is truncated is the "cut".
@@ -43,7 +44,7 @@ type Copy struct {
 	Group     string
 	Share     bool // the group is a share group
 	Action    CopyAction
-	ReadMs    int64 // the cluster's time before the source was asked
+	ReadMs    int64 // this cluster's time just before the mirror read the positions from the source
 	Positions []CopiedPosition
 }
 
@@ -53,15 +54,18 @@ type CopiedPosition struct {
 	Partition int32
 	Offset    int64
 	Metadata  string
-	// Capped means that the source's position is higher than Offset.
+	// Capped means that the source's position is higher than Offset. The mirror has lowered it, because the local log does
+	// not reach that far yet.
 	Capped bool
-	// SinceMs is 0 unless a failback has made the topic a mirrored one. A position stored before that time refers to the old log.
+	// SinceMs is the time at which a failback made the topic a mirrored one, or 0 if there was no failback. A position
+	// stored before that time refers to the log as it was before the cut.
 	SinceMs int64
 	// CutEpoch, for RewindPosition, is the first leader epoch of the records after the cut.
 	CutEpoch int32
 }
 
-// Request returns the request for the group's coordinator.
+// Request returns the request for the group's coordinator. It is an OffsetCommit that names no member. The fields that
+// OffsetCommit lacks are in copyTag: those of the Copy on the request, and those of a CopiedPosition on its partition.
 func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: c.Group, Generation: -1}
 	header := kbin.AppendBool(kbin.AppendInt8(kbin.AppendCompactString(nil, c.Copier), int8(c.Action)), c.Share)
@@ -70,7 +74,8 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 		if i == 0 || p.Topic != c.Positions[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{TopicID: p.Topic})
 		}
-		// The source's leader epochs mean nothing here, and a consumer that is given a higher one receives no records.
+		// The leader epoch is sent as unknown. The source's leader epochs mean nothing here, and a consumer whose offset
+		// has a higher epoch than the local partition receives no records.
 		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
 		if p.Capped || p.SinceMs != 0 {
 			out.UnknownTags.Set(copyTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
@@ -81,7 +86,8 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 	return req
 }
 
-// decodeCopy returns a Copy without its group and its positions.
+// decodeCopy decodes the copyTag of a request. The result lacks Group and Positions, which are in the ordinary fields of
+// the request. ok is false if the field is malformed or has an invalid action.
 func decodeCopy(field []byte) (c Copy, ok bool) {
 	r := kbin.Reader{Src: field}
 	c.Copier = r.CompactString()
@@ -109,13 +115,18 @@ type StoredPosition struct {
 	Offset       int64
 	LeaderEpoch  int32
 	MetadataHash uint64
-	// Copied is set if a mirror has stored the position. StoredMs is then the ReadMs of its Copy.
+	// Copied is set if a mirror has stored the position. StoredMs is then the ReadMs of its Copy, and otherwise the time at
+	// which the position was set locally.
 	Copied   bool
 	StoredMs int64
 }
 
+// position returns a committed offset as a StoredPosition.
 func (o *offset) position(partition int32) StoredPosition {
-	return StoredPosition{o.topicID, partition, o.offset, o.leaderEpoch, hashMetadata(o.metadata), o.copied, o.commitMs}
+	return StoredPosition{
+		Topic: o.topicID, Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch,
+		MetadataHash: hashMetadata(o.metadata), Copied: o.copied, StoredMs: o.commitMs,
+	}
 }
 
 func hashMetadata(metadata string) uint64 {
@@ -130,7 +141,9 @@ func (p StoredPosition) Equals(c CopiedPosition) bool {
 	return p.Offset == c.Offset && p.MetadataHash == hashMetadata(c.Metadata)
 }
 
-// YieldsTo reports whether the source's position may replace p.
+// YieldsTo reports whether c, the source's position, may replace p. A position from before a failback is always replaced. A
+// position that was set locally only moves forward. A position that the mirror has stored follows the source in both
+// directions.
 func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	switch {
 	case p.StoredMs < c.SinceMs: // p refers to the log before a failback
@@ -138,12 +151,14 @@ func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	case !p.Copied: // the progress of local consumers is never undone
 		return c.Offset > p.Offset
 	}
-	// A lower offset is a reset on the source, which must be followed, unless it is lower only because it was capped.
+	// A lower offset means that the group was reset on the source, and the local position follows. A capped offset is no
+	// evidence of a reset, because the source's position is higher.
 	return c.Offset >= p.Offset || !c.Capped
 }
 
-// IsBeyond reports whether a committed offset refers to records that a failback has removed. A consumer that was running can
-// commit such an offset after the cut too.
+// IsBeyond reports whether a committed offset refers to records that a failback has removed. cut is the position of a
+// RewindPosition. The time of the commit is not enough to tell, because a consumer that was running can commit such an
+// offset after the cut. The leader epoch of its commit then shows that the offset refers to the old log.
 func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
 	storedBeforeCut := p.StoredMs < cut.SinceMs
 	hasEpochBeforeCut := p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch
@@ -151,10 +166,11 @@ func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
 	return p.Offset > cut.Offset && refersToOldLog
 }
 
-// maxClockLeadMs is how far the cluster's time on another broker may be ahead. A later time means that the clock was set back.
+// maxClockLeadMs is how far the cluster's time on another broker may be ahead of the time on this one.
 const maxClockLeadMs = 5000
 
-// isNewerThan reports whether p comes from a later read of the source than the one at readMs.
+// isNewerThan reports whether p comes from a later read of the source than the one at readMs. A StoredMs more than
+// maxClockLeadMs in the future does not count as later, because it means that the clock was set back.
 func (p StoredPosition) isNewerThan(readMs, nowMs int64) bool {
 	return p.Copied && p.StoredMs > readMs && p.StoredMs <= nowMs+maxClockLeadMs
 }

@@ -9,27 +9,38 @@ import (
 	"millrace/net/fair"
 )
 
-// serveCopy serves a mirror's Copy.Request, given its tagged field. Each mirror counts as one user in the coordinator's limits, so
-// the groups of its source cannot take all of the memory.
+// This file applies a Copy (copy.go), the request with which a mirror stores the positions of a source cluster's group in
+// the local group of the same name. The mirror must not disturb local consumers. It therefore sets and deletes positions
+// only while the group has no members, and never lowers an offset that was committed locally. The exception is a failback,
+// which truncates the local log. RewindPosition then moves offsets back to the point of truncation, even if the group has
+// members, and offsets from before the failback may be replaced by lower ones.
+
+// serveCopy serves an OffsetCommit that Copy.Request has built. field is the value of its copyTag, which has the mirror's
+// name and the action. Each mirror counts as one user in the coordinator's limits, so the groups of its source cannot take
+// all of the memory.
 func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
 	m, ok := decodeCopy(field)
 	c := &commit{user: fair.User{Name: "mirror " + m.Copier, Authenticated: true}, req: req, reply: reply, copy: &m}
 	sh := s.beginCommit(c)
 	if sh == nil {
-		return
+		return // beginCommit has replied
 	}
 	defer sh.Unlock()
+
+	// Reduce c.offsets to the partitions that are to change, and create the group if they need one.
 	g := sh.groups[req.Group]
-	err := kerr.InvalidRequest
+	err := kerr.InvalidRequest // the answer if field could not be decoded
 	if ok {
 		err = sh.checkCopy(g, c)
 	}
-	if err == nil && !m.Share {
+	if err == nil && !m.Share { // for a share group, copyStarts selects the partitions
 		g.selectCopied(c)
 	}
 	if err == nil && g == nil && len(c.offsets) > 0 {
 		g, err = sh.admitCopied(c)
 	}
+
+	// Apply the change. Each case leads to the reply.
 	switch {
 	case err != nil || len(c.offsets) == 0:
 		sh.endCommit(c, err)
@@ -42,12 +53,13 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 }
 
-// checkCopy fails and removes the offsets of c whose topics the mirror no longer copies. It returns the error, if any, that rejects
-// the remaining offsets. g may be nil.
+// checkCopy checks the Copy in c. A partition whose topic the mirror no longer copies, or is about to make writable, gets
+// an error in the response and is removed from c.offsets. The result is the error that rejects all remaining partitions, or
+// nil. g is nil if the group does not exist.
 func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	m, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
-		t := im.Source(im.TopicByID(o.topicID))
+		t := im.Source(im.TopicByID(o.topicID)) // for a view, the topic that stores its records
 		fenced := t == nil || t.Config.CopiedBy != m.Copier || t.Config.CopyEnding
 		if fenced {
 			c.setError(o, kerr.InvalidTopicException)
@@ -68,12 +80,15 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 		return kerr.InconsistentGroupProtocol
 	case m.Action != RewindPosition && !g.isUnused():
 		return kerr.NonEmptyGroup
-	case len(g.writing) > 0: // the later record in the log would win, whatever its offset
+	case len(g.writing) > 0:
+		// Another commit is being written, and its offsets cannot be compared yet. The mirror's record would follow it in
+		// the log and replace it, even with a lower offset.
 		return kerr.UnstableOffsetCommit
 	}
 	return nil
 }
 
+// admitCopied creates the group of a Copy, if the mirror's share of the coordinator's limits allows it.
 func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
 	g, r := sh.admitGroup(c.user, c.req.Group)
 	if r != nil {
@@ -85,18 +100,21 @@ func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
 	return g, nil
 }
 
-// selectCopied keeps the offsets of c that change the group, and gives them the values to store. g may be nil.
+// selectCopied compares each offset of c with the group's committed offset. It keeps in c.offsets those that are to be
+// written or deleted, and gives them the values to store. An offset that is dropped without an error is reported as a
+// success. g may be nil.
 func (g *group) selectCopied(c *commit) {
 	m, kept := c.copy, c.offsets[:0]
 	for _, o := range c.offsets {
 		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
-		p := stored.position(o.partition)
+		p := stored.position(o.partition) // all zeros but the partition, unless exists
 		wanted := c.copiedPosition(o)
 		o.copied, o.commitMs = true, m.ReadMs
 		switch {
-		case g != nil && g.pendingOffsets.has(o.topicPartition):
+		case g != nil && g.pendingOffsets.has(o.topicPartition): // an open transaction has an offset for the partition
 			c.setError(o, kerr.UnstableOffsetCommit)
 		case m.Action == RewindPosition:
+			// Only an offset that refers to records removed by the failback is moved back.
 			if exists && p.IsBeyond(wanted) {
 				// A rewound offset counts as a local one, and keeps the time and the metadata of its commit.
 				o.copied = false
@@ -104,12 +122,16 @@ func (g *group) selectCopied(c *commit) {
 				kept = append(kept, o)
 			}
 		case exists && p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli()):
+			// This request is out of date: the stored offset comes from a later read of the source. The request fails,
+			// unless it asks for exactly what is stored.
 			if m.Action == DeletePosition || !p.Equals(wanted) {
 				c.setError(o, kerr.UnstableOffsetCommit)
 			}
-		case m.Action == DeletePosition && p.Copied:
+		case m.Action == DeletePosition && p.Copied: // the mirror never deletes a local commit
 			kept = append(kept, o)
 		case m.Action == SetPosition:
+			// A local commit yields only to a higher offset. An offset from the mirror also yields to a lower one, unless
+			// the new offset was capped at the local log. An offset from before a failback always yields.
 			if !exists || p.YieldsTo(wanted) {
 				kept = append(kept, o)
 			}
@@ -118,6 +140,7 @@ func (g *group) selectCopied(c *commit) {
 	c.offsets = kept
 }
 
+// deleteCopied deletes the committed offsets of the partitions in c, and replies once the tombstones are written.
 func (g *group) deleteCopied(c *commit) {
 	gone := make([]topicPartition, len(c.offsets))
 	for i, o := range c.offsets {

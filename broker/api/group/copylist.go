@@ -11,11 +11,19 @@ import (
 	"millrace/net/wire"
 )
 
+// This file has both sides of the request with which a mirror reads the local positions of groups, to compare them with
+// those of its source cluster. The request is an OffsetFetch without groups. The question and the answer are entirely in
+// the tagged field copyTag:
+//
+//	request:  Copier | Partitions | Groups
+//	response: error code int16 | number of Partitions covered int32 | ListedGroups, up to the end of the field
+
 // Listing is a mirror's request for the positions of a coordinator's groups in the mirrored topics. Unlike for an ordinary
 // OffsetFetch, the broker does not confirm that it is still the coordinator, so the answer may be out of date.
 type Listing struct {
 	Copier string // the name of the mirror
-	// Partitions are those of the offsets topic. The answer covers at least the first.
+	// Partitions are the partitions of __consumer_offsets whose groups are wanted. An answer covers the first one or more
+	// of them, so the mirror repeats Request and Advance until none is left.
 	Partitions []int32
 	// Groups, unless it is empty, asks for only these groups, with their positions in all topics, mirrored or not.
 	Groups []string
@@ -49,9 +57,16 @@ func (l *Listing) Advance(resp kmsg.Response) (groups []ListedGroup, _ error) {
 		return nil, kerr.ErrorForCode(code)
 	}
 	for r.Ok() && len(r.Src) > 0 {
-		groups = append(groups, ListedGroup{r.CompactString(), r.Bool(), r.Bool(), readArray(r, func(r *kbin.Reader) StoredPosition {
-			return StoredPosition{r.Uuid(), r.Int32(), r.Int64(), r.Int32(), uint64(r.Int64()), r.Bool(), r.Int64()}
-		})})
+		// The fields are read in the order in which appendTo writes them.
+		groups = append(groups, ListedGroup{
+			Group: r.CompactString(), Share: r.Bool(), HasMembers: r.Bool(),
+			Positions: readArray(r, func(r *kbin.Reader) StoredPosition {
+				return StoredPosition{
+					Topic: r.Uuid(), Partition: r.Int32(), Offset: r.Int64(), LeaderEpoch: r.Int32(),
+					MetadataHash: uint64(r.Int64()), Copied: r.Bool(), StoredMs: r.Int64(),
+				}
+			}),
+		})
 	}
 	if !r.Ok() || covered < 1 || covered > len(l.Partitions) {
 		return nil, errors.New("the coordinator has sent a malformed list of groups")
@@ -68,18 +83,23 @@ func (g ListedGroup) appendTo(b []byte) []byte {
 	})
 }
 
-// serveListing serves Listing.Request, given its tagged field.
+// serveListing answers an OffsetFetch that Listing.Request has built. field is the value of its copyTag. If one partition
+// cannot be served, the answer has that error and no groups.
 func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg.OffsetFetchResponse {
 	r := &kbin.Reader{Src: field}
-	l := Listing{r.CompactString(), readArray(r, (*kbin.Reader).Int32), readArray(r, (*kbin.Reader).CompactString)}
+	l := Listing{
+		Copier:     r.CompactString(),
+		Partitions: readArray(r, (*kbin.Reader).Int32),
+		Groups:     readArray(r, (*kbin.Reader).CompactString),
+	}
 	var groups []byte
 	var code int16
-	all := s.Machines()
+	shards := s.Machines() // by partition of the offsets topic
 	covered := 0
 	for ; covered < len(l.Partitions) && code == 0 && len(groups) < maxListingBytes; covered++ {
-		err := kerr.NotCoordinator
-		if i := int(l.Partitions[covered]); i >= 0 && i < len(all) {
-			groups, err = all[i].appendListed(groups, l)
+		err := kerr.NotCoordinator // the answer if there is no such partition
+		if i := int(l.Partitions[covered]); i >= 0 && i < len(shards) {
+			groups, err = shards[i].appendListed(groups, l)
 		}
 		if err != nil {
 			groups, code = nil, err.Code
@@ -90,6 +110,8 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 	return resp
 }
 
+// appendListed appends the shard's groups that l asks for: those in l.Groups, or else all that have a position in a topic
+// of the mirror.
 func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 	sh.Lock()
 	defer sh.Unlock()
@@ -112,6 +134,8 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 	return b, nil
 }
 
+// listed returns the group with its positions in the topics for which selects is true. A view is judged by the topic that
+// stores its records.
 func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
 	im := g.image()
 	share, isShare := g.membership.(*shareGroup)
@@ -123,7 +147,7 @@ func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
 		}
 		for partition := range partitions {
 			if o, ok := g.committed(name, t.ID, partition); ok {
-				o.topicID = t.ID // an old record has none
+				o.topicID = t.ID // an offset that was loaded from an old record has no topic ID
 				out.Positions = append(out.Positions, o.position(partition))
 			}
 		}
@@ -131,6 +155,7 @@ func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
 	if !isShare {
 		return out
 	}
+	// A share group has no committed offsets. Its positions are the marks of the partitions that have share state.
 	for id, stored := range share.stored {
 		if t := im.TopicByID(id); t != nil && selects(t) {
 			for _, partition := range stored.initialized {

@@ -13,15 +13,23 @@ import (
 	"millrace/broker/meta"
 )
 
+// This file applies a mirror's Copy (copy.go) to a share group. The position of a share group in a partition is the start
+// offset of its share state. The share coordinators keep that state, and do not know who has set it. The group therefore
+// keeps a startMark for each mirrored partition, in the record that lists its partitions with state (shareGroup.stored).
+//
+// To move a start offset, the group replaces the partition's whole share state. judgeStart decides when that happens. As
+// for committed offsets, the local position follows the source, but the progress of local consumers is not undone. The
+// exception is a failback, which truncates the local log at an offset called the cut.
+
 // startMark records how the start offset of a share partition in a mirrored topic was last set. If the present start offset differs
 // from the mark, local consumers have moved it. The zero value stands for state from before the topic was mirrored.
 type startMark struct {
-	copied   bool // set by the mirror, and not by a local member or administrator
-	offset   int64
-	storedMs int64
+	copied   bool  // set by the mirror, and not by a local member or administrator
+	offset   int64 // the start offset that the mirror has set, or sharestate.NoOffset if copied is false
+	storedMs int64 // when the mirror read the offset from its source, or when the state was set locally
 }
 
-// startMarkBytes is the size of a mark in the record, with its partition.
+// startMarkBytes is the size of a mark in the record: the partition (4), copied (1), offset (8) and storedMs (8).
 const startMarkBytes = 21
 
 func (m startMark) position(topic meta.ID, partition int32) StoredPosition {
@@ -35,7 +43,7 @@ func (t *storedTopic) setMark(partition int32, m startMark) {
 	t.marks[partition] = m
 }
 
-// appendMarks appends the tagged fields of a stored topic.
+// appendMarks appends the tagged fields of a topic in the group's record. The marks are in the field copyTag.
 func (t *storedTopic) appendMarks(b []byte) []byte {
 	if len(t.marks) == 0 {
 		return append(b, noTags)
@@ -44,20 +52,23 @@ func (t *storedTopic) appendMarks(b []byte) []byte {
 		m := t.marks[partition]
 		return kbin.AppendInt64(kbin.AppendInt64(kbin.AppendBool(kbin.AppendInt32(b, partition), m.copied), m.offset), m.storedMs)
 	})
+	// The number of tagged fields, which is 1, is followed by the tag, the length and the value.
 	return append(kbin.AppendUvarint(kbin.AppendUvarint(append(b, 1), copyTag), uint32(len(field))), field...)
 }
 
+// readMarks reads the tagged fields that appendMarks has written.
 func (t *storedTopic) readMarks(r *kbin.Reader) {
 	field := tagReader(kmsg.ReadTags(r), copyTag)
 	for n := field.CompactArrayLen(); n > 0 && field.Ok(); n-- {
-		t.setMark(field.Int32(), startMark{field.Bool(), field.Int64(), field.Int64()})
+		t.setMark(field.Int32(), startMark{copied: field.Bool(), offset: field.Int64(), storedMs: field.Int64()})
 	}
 }
 
 // isCopy reports whether a mirror writes t. t may be nil.
 func isCopy(t *meta.Topic) bool { return t != nil && t.Config != nil && t.Config.CopiedBy != "" }
 
-// markLocal notes that a local member or administrator sets the state of partitions.
+// markLocal notes that a local member or administrator is about to set the state of the partitions in t. Only the
+// partitions of mirrored topics have marks.
 func (g *shareGroup) markLocal(t *topicCalls) {
 	if !isCopy(t.topic) {
 		return
@@ -67,20 +78,23 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 	}
 }
 
-// copyStarts applies a mirror's Copy, which checkCopy has allowed, to a share group. It first asks the share coordinators for the
-// present start offsets.
+// copyStarts applies a mirror's Copy, which checkCopy has allowed, to a share group, and replies to c. It first asks the
+// share coordinators for the present start offsets.
 func (g *shareGroup) copyStarts(c *commit) {
+	// Only one operation on the share state runs at a time. While this one runs, no member can join.
 	if g.operation != noOperation {
 		g.sh.endCommit(c, kerr.UnstableOffsetCommit)
 		return
 	}
 	g.operation = administering
-	g.mark(groupPart | assignmentPart) // the group may be new
+	g.mark(groupPart | assignmentPart) // the group may be new, and then its own records must be written too
 	end := func(err *kerr.Error) {
 		g.sh.endCommit(c, err)
 		g.endOperation()
 		g.removeIfUnused()
 	}
+
+	// Ask, without the lock, for the start offsets of the partitions that have state. Their lag is not needed.
 	var keys []sharestate.Key
 	for _, o := range c.offsets {
 		if g.stored[o.topicID].has(o.partition) {
@@ -100,7 +114,7 @@ func (g *shareGroup) copyStarts(c *commit) {
 			switch {
 			case g.dead:
 				end(kerr.NotCoordinator)
-			case err != nil || c.answered:
+			case err != nil || c.answered: // c is already answered if it has timed out
 				end(err)
 			default:
 				g.applyStarts(c, starts, end)
@@ -116,14 +130,16 @@ type startChange struct {
 	call *stateCall // nil if only the mark changes
 }
 
-// applyStarts sets the start offsets at the share coordinators, and only then stores the marks. If a failover comes in between, the
-// mirror finds the old mark and repeats the change.
+// applyStarts sets the start offsets at the share coordinators, and only then stores the marks. If a failover of the group
+// coordinator comes in between, the mirror finds the old mark and repeats the change. starts has the present start offsets.
+// end runs once, when the marks are written or the operation has failed.
 func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
 	topics, changes := g.planStarts(c, starts)
+	// finish sets the mark of each change that has succeeded, reports the calls that have failed, and writes the marks.
 	finish := func(err *kerr.Error) {
 		for _, change := range changes {
 			switch t := g.stored[change.topicID]; {
-			case err != nil || t == nil:
+			case err != nil || t == nil: // the whole operation has failed, or the topic was deleted meanwhile
 			case change.call == nil || change.call.err == nil:
 				t.setMark(change.partition, change.mark)
 			case !c.answered:
@@ -132,12 +148,15 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 		}
 		g.endWhenStored(err, end)
 	}
-	if len(topics) == 0 {
+	if len(topics) == 0 { // at most marks change, so no share coordinator is called
 		finish(nil)
 		return
 	}
-	g.raiseEpoch() // so that the state epoch fences a leader that still has the old state
-	if len(g.members) == 0 {
+
+	// The new state gets the group epoch as its state epoch. Raising the epoch fences a partition leader that still has the
+	// old state.
+	g.raiseEpoch()
+	if len(g.members) == 0 { // there is no assignment to compute for the new epoch
 		g.setAssignmentEpoch(0)
 	}
 	for _, t := range topics {
@@ -153,19 +172,23 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	})
 }
 
-// planStarts returns the calls to make. starts has the partitions that have state.
+// planStarts decides what happens to each partition of c. It returns the calls to the share coordinators by topic, and all
+// changes, including those of only a mark. It sets the errors of refused partitions in c. starts has the present start
+// offsets of the partitions that have state.
 func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (topics []*topicCalls, changes []startChange) {
 	im := g.image()
-	room := g.stored.room(im)
+	room := g.stored.room(im) // the bytes left in the group's record
 	for _, o := range c.offsets {
 		topic := im.TopicByID(o.topicID)
 		start, hasState := starts[sharestate.Key{Group: g.id, TopicID: o.topicID, Partition: o.partition}]
 		mark, resets, err := g.judgeStart(c.copy, c.copiedPosition(o), start, hasState)
+		// The first partition of a topic that needs a call adds an entry to topics. For that, the topic's state must fit
+		// into the mirror's share of the memory and into the group's record.
 		sameTopic := len(topics) > 0 && topics[len(topics)-1].topic == topic
 		switch {
 		case topic == nil:
 			err = kerr.UnknownTopicID
-		case !resets || sameTopic:
+		case !resets || sameTopic: // no call is needed, or the topic already has its entry
 		case g.grow(c.user, g.newStatesBytes(topic), 0) != nil || !g.stored.reserve(topic, &room):
 			err = kerr.GroupMaxSizeReached
 		default:
@@ -175,22 +198,27 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 		case err != nil:
 			c.setError(o, err)
 		case resets:
-			changes = append(changes, startChange{o, mark, topics[len(topics)-1].add(g.id, o.partition, mark.offset)})
-		case mark.copied:
-			changes = append(changes, startChange{o, mark, nil})
+			changes = append(changes, startChange{
+				commitOffset: o, mark: mark, call: topics[len(topics)-1].add(g.id, o.partition, mark.offset),
+			})
+		case mark.copied: // otherwise mark is the zero value, and the partition stays as it is
+			changes = append(changes, startChange{commitOffset: o, mark: mark})
 		}
 	}
 	return topics, changes
 }
 
-// judgeStart returns the next mark of a share partition, or the zero value if it keeps its mark. resets means that its state is
-// replaced by one that begins at the mark.
+// judgeStart decides what m does to one share partition. wanted is the position in the request. start is the present start
+// offset, and is valid only if hasState is true.
+//
+// next is the partition's next mark, or the zero value if it keeps its mark. resets means that its state is replaced by one
+// that begins at next.offset.
 func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
 	next = startMark{copied: true, offset: wanted.Offset, storedMs: m.ReadMs}
 	if !hasState && m.Action == SetPosition {
 		return next, true, nil
 	}
-	var p StoredPosition
+	var p StoredPosition // the present mark
 	if t := g.stored[wanted.Topic]; t != nil {
 		p = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
 	}
@@ -201,11 +229,15 @@ func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, has
 		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
 		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
 	case m.Action == RewindPosition, fromLaterRead && p.Equals(wanted), p.Copied && !p.YieldsTo(wanted):
+		// Nothing changes in three cases: a rewind finds no state from before the failback; a later read of the source has
+		// stored the same offset; or the source's offset is below the mirror's mark only because it was capped.
 		return startMark{}, false, nil
-	case fromLaterRead:
+	case fromLaterRead: // the request is out of date, and differs from what is stored
 		return startMark{}, false, kerr.UnstableOffsetCommit
 	}
-	// Compare with the present start offset, which counts as a local position if consumers have moved it away from the mark.
+	// Compare the source's position with the present start offset. If consumers have moved the start offset away from the
+	// mark, it counts as a local position, which yields only to a higher one. State from before a failback is always
+	// replaced.
 	p.Copied = p.Copied && p.Offset == start
 	p.Offset = start
 	followsSource := start != wanted.Offset && p.YieldsTo(wanted)

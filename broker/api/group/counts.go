@@ -3,6 +3,7 @@ package group
 // counts maps names to positive numbers. The zero value is empty.
 type counts map[string]int
 
+// add adds n, which may be negative, to the count of name. A name whose count reaches 0 is removed.
 func (c *counts) add(name string, n int) {
 	if *c == nil {
 		*c = counts{}

@@ -17,6 +17,7 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	names := unique(req.Groups)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(names))
+	// The countdown has one count for each group, and one that is released after the loop. The last Release replies.
 	open := coordinator.NewCountdown(func() { reply(resp) })
 	for i, name := range names {
 		open.Add()
@@ -48,6 +49,8 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		sh.AfterUnlock(func() { done(err) })
 		return
 	}
+	// A share group must delete its state at the share coordinators first. administer runs that after the group's other
+	// operations on the state, and calls the second function without the lock.
 	if share, ok := g.membership.(*shareGroup); ok {
 		share.administer(share.deleteWithState, func(r *refusal) {
 			if r != nil {
@@ -68,6 +71,8 @@ func (s *Service) checkDeletion(g *group) *kerr.Error {
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
 	case s.isRedriveOfQueue(g.id):
+		// The group's offsets record which dead letters of an existing queue have been sent back or discarded. Deleting the
+		// offsets would bring those dead letters back.
 		return kerr.PolicyViolation
 	}
 	return nil
@@ -78,7 +83,7 @@ func (s *Service) checkDeletion(g *group) *kerr.Error {
 func (g *group) delete(done func(*kerr.Error)) {
 	g.deleting = true
 	g.whenIdle(func() {
-		if g.dead {
+		if g.dead { // the shard was unloaded during the wait
 			done(kerr.NotCoordinator)
 			return
 		}

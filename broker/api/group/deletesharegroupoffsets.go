@@ -8,13 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteShareGroupOffsets handles the DeleteShareGroupOffsets request (key 92, version 0).
+// DeleteShareGroupOffsets handles the DeleteShareGroupOffsets request (key 92, version 0). It deletes the group's share
+// state in all partitions of the named topics. The group must exist and have no members. It calls reply once.
 func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
+	// The first function runs under the lock, as the group's only operation on its share state. The second one gets the
+	// result. The argument false says that a missing group is not created.
 	administerShareGroup(s, c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {
@@ -26,6 +29,9 @@ func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShare
 	})
 }
 
+// deleteShareOffsets has the share coordinators delete the state of the topics, and adds an entry for each topic to resp.
+// It calls end once g.stored, the group's list of topics with state, is written, or with the error that fails the whole
+// request.
 func (g *shareGroup) deleteShareOffsets(names []string, resp *kmsg.DeleteShareGroupOffsetsResponse, end func(*kerr.Error)) {
 	im := g.image()
 	noState := "There is no offset information to delete."

@@ -10,10 +10,14 @@ import (
 )
 
 // allGroupOperations has a bit for each ACL operation on a group: READ 3, DELETE 6, DESCRIBE 8, DESCRIBE_CONFIGS 10 and
-// ALTER_CONFIGS 11.
+// ALTER_CONFIGS 11. Handlers report all of them, and package access then removes those that the client lacks.
 const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
-// describeEach describes groups until the response is too large. As in Kafka, a group that is named twice is described twice.
+// describeEach calls describe for each name and collects the results. As in Kafka, a group that is named twice is described
+// twice, but a request gets at most wire.MaxRepeats such repetitions.
+//
+// Each result is counted against the request's memory limit, its cost.Ticket. describeEach stops when the response is too
+// large. The dispatcher then refuses the request, so the client never sees the incomplete list.
 func describeEach[G any](c server.Client, names []string, describe func(name string) G) (groups []G) {
 	mayDescribe := wire.LimitRepeats[string]()
 	ticket := cost.TicketOf(c.Context())
@@ -44,6 +48,7 @@ func (s *Service) DescribeGroups(c server.Client, req *kmsg.DescribeGroupsReques
 	return resp
 }
 
+// describe returns the entry of one group for a DescribeGroups response of the given version.
 func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = name
@@ -64,7 +69,7 @@ func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsRespon
 		}
 		return out
 	}
-	out.State = Empty.String()
+	out.State = Empty.String() // the state of a group that has only offsets, whose kind is ClassicType too
 	if classic, ok := g.membership.(*classicGroup); ok {
 		classic.describe(&out)
 	}

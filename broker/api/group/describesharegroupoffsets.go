@@ -25,19 +25,24 @@ type (
 // request for all topics has to go to the group's coordinator.
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
+
+	// First build the response without positions, and collect in keys the share partitions to look up.
 	var keys []sharestate.Key
-	// indexes has the index of each key in keys. A partition that is named twice is looked up once, because a look-up takes much
-	// more memory than the ticket counts for its answer.
+	// indexes has the index of each key in keys. A partition that is named twice is looked up once, because a look-up takes
+	// much more memory than its entry in the response, and only the entry counts towards the request's memory limit.
 	indexes := map[sharestate.Key]int32{}
+	// A slot is an entry of the response that waits for the position of keys[index].
 	type slot struct {
 		out           *describedSharePartition
 		index         int32
-		onlyConfirmed bool // a mirror has called AskForConfirmedOffsets
+		onlyConfirmed bool // the sender is a mirror, and wants no position for which awaitsMoveBack is true
 	}
 	var slots []slot
 	mayDescribe := wire.LimitRepeats[string]()
-	ticket := cost.TicketOf(c.Context())
+	ticket := cost.TicketOf(c.Context()) // the request's memory limit
 	for _, asked := range req.Groups {
+		// Null topics ask for all topics of the group. The answer can be large, so repetitions of such an entry are
+		// limited.
 		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
 			continue
 		}
@@ -47,7 +52,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		}
 		if !ticket.Add(&out) {
-			reply(resp)
+			reply(resp) // the response is too large, and the dispatcher replaces it with a refusal
 			return
 		}
 		onlyConfirmed := wire.TaggedField(&asked.UnknownTags, confirmedTag) != nil
@@ -55,7 +60,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 			topic := s.opts.Image().TopicByID(t.TopicID)
 			for i, p := range t.Partitions {
 				if topic.Partition(p.Partition) == nil {
-					continue
+					continue // the topic or the partition does not exist, so the entry keeps the start offset -1
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
 				if _, repeated := indexes[key]; !repeated {
@@ -67,6 +72,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
+
+	// Then ask the share coordinators for the positions, from version 1 with the lag, and fill in the slots.
 	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
 		for _, x := range slots {
 			out, p := x.out, positions[x.index]
@@ -83,10 +90,12 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	})
 }
 
-// awaitsMoveBack reports whether p is a position in a queue that dates from before an unclean election. The partition's leader has
-// yet to move the group back, so a mirror that copied p could make its own queue delete unread records.
+// awaitsMoveBack reports whether p is a position in a queue that dates from before the partition's latest unclean election.
+// That election may have truncated the log, so p may lie above new records that the group has not read. The partition's
+// leader has yet to move the group back. A mirror that copied p could make its own queue delete those records.
 func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
 	t := im.TopicByID(k.TopicID)
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0 if there was none.
 	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch
 }
 
@@ -111,6 +120,8 @@ func (s *Service) shareTopicsToDescribe(asked kmsg.DescribeShareGroupOffsetsRequ
 		}
 		return topics, nil
 	}
+	// The request is for all topics, which only the group's coordinator knows. A group that is missing, is being deleted or
+	// is not a share group has no topics, and gets no error.
 	sh, base, err := s.lockGroup(asked.GroupID)
 	if err != nil {
 		return nil, refusalOf(err)
@@ -127,6 +138,7 @@ func (s *Service) shareTopicsToDescribe(asked kmsg.DescribeShareGroupOffsetsRequ
 	return topics, nil
 }
 
+// withoutPositions returns an entry for each partition, with -1 as its start offset and its lag.
 func withoutPositions(partitions []int32) []describedSharePartition {
 	out := make([]describedSharePartition, len(partitions))
 	for i, p := range partitions {

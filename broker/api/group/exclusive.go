@@ -20,14 +20,15 @@ func (g *group) standbyPromoted(member string) {
 	g.sh.svc.log.Info("standby became the exclusive consumer", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(member))
 }
 
-// exclusiveHash is added to the metadata hash of an exclusive group. A change of the config then raises the group epoch,
-// even if it happens during a failover.
+// exclusiveHash is added to the metadata hash of an exclusive group. The hash is stored, and the group epoch rises whenever
+// a heartbeat computes a different one (refreshEpoch). A change of the config therefore causes a new assignment, even if it
+// happens during a failover.
 const exclusiveHash = 1
 
 // seniority is the position of a member in the order of joining.
 type seniority struct {
-	// rank is stored in the member's record. It is 0 until the member is part of an exclusive assignment, so that other
-	// groups write exactly Kafka's records.
+	// rank is stored in the member's record, and is lower for older members. It is 0, and not stored, until the member is
+	// part of an exclusive assignment. Groups that are not exclusive therefore write exactly Kafka's records.
 	rank int64
 	// seq orders the members without a rank. After a load it is the order of their first records.
 	seq int64
@@ -41,15 +42,15 @@ func (s seniority) compare(t seniority) int {
 	return cmp.Or(cmp.Compare(s.rank, t.rank), cmp.Compare(s.seq, t.seq))
 }
 
-// hasStandbys reports whether only the oldest member may consume.
+// hasStandbys reports whether only the oldest member may consume. Streams groups ignore the config.
 func (g *heartbeatGroup[M]) hasStandbys() bool { return g.groupType != StreamsType && g.isExclusive() }
 
 func (g *heartbeatGroup[M]) membersInJoinOrder() []M {
 	return slices.SortedFunc(maps.Values(g.members), func(a, b M) int { return a.base().seniority.compare(b.base().seniority) })
 }
 
-// chooseActive returns the function that reports whether a member is a standby in the next target assignment. In an
-// exclusive group it ranks the new members.
+// chooseActive makes the oldest member of an exclusive group the active one, and gives new members their ranks. It returns
+// a function that reports whether a member is a standby in the next target assignment. Other groups have no standbys.
 func (g *heartbeatGroup[M]) chooseActive() (isStandby func(M) bool) {
 	if len(g.members) == 0 || !g.hasStandbys() {
 		g.activeRank = 0
@@ -57,9 +58,12 @@ func (g *heartbeatGroup[M]) chooseActive() (isStandby func(M) bool) {
 	}
 	members := g.membersInJoinOrder()
 	active := members[0].base()
+	// g.activeRank is the rank of the previous active member, or 0 if there was none. A higher rank means that a standby
+	// takes over. A member that has no rank yet has never been a standby.
 	if g.activeRank != 0 && active.rank > g.activeRank {
 		g.standbyPromoted(active.id)
 	}
+	// The members without a rank are sorted last, so they get the ranks after the highest existing one.
 	var highest int64
 	for _, m := range members {
 		b := m.base()

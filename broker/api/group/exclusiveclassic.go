@@ -16,8 +16,9 @@ type sharing int8
 const (
 	// sharedByAll is the normal case, and that of a single member.
 	sharedByAll sharing = iota
-	// heldByNone comes between the other two if members rejoin without giving up their partitions, as cooperative
-	// consumers do. Everyone gets an empty assignment and may still commit, and another rebalance follows.
+	// heldByNone is an intermediate generation on the way to heldByOldest. It is needed if a future standby rejoins without
+	// giving up its partitions, as cooperative consumers do, because the oldest member must not get those partitions yet.
+	// Everyone gets an empty assignment and may still commit, and another rebalance follows.
 	heldByNone
 	// heldByOldest makes all other members standbys.
 	heldByOldest
@@ -55,9 +56,11 @@ func (g *classicGroup) chooseSharing() {
 	}
 }
 
-// mayStillConsume reports whether m has rejoined while it owns partitions that this group gave it.
+// mayStillConsume reports whether m has rejoined while it owns partitions that this group gave it. The owned partitions are
+// in the member's metadata for the given protocol.
 func (m *member) mayStillConsume(protocol string) bool {
 	var v kmsg.ConsumerMemberMetadata
+	// The group has given nothing to a new member or to a standby. A member without a waiting JoinGroup has not rejoined.
 	if m.isNew || m.standby || m.join == nil || v.ReadFrom(m.metadata(protocol)) != nil {
 		return false
 	}
@@ -73,7 +76,8 @@ func (g *classicGroup) assignable() []*member {
 	return members
 }
 
-// withhold replaces the assignments of the members that must not consume.
+// withhold changes the leader's assignments, which are keyed by member ID. Each member that must not consume gets an empty
+// one.
 func (g *classicGroup) withhold(assignments map[string][]byte) {
 	for id, m := range g.members {
 		if m.standby || g.sharing == heldByNone {
@@ -94,7 +98,7 @@ func (g *classicGroup) restoreStandby(m *member) {
 // followExclusiveConfig starts a rebalance if the generation does not fit the group's config. Each heartbeat calls it.
 func (g *classicGroup) followExclusiveConfig() {
 	switch {
-	case g.state != Stable || len(g.unsynced) > 0:
+	case g.state != Stable || len(g.unsynced) > 0: // wait until every member has fetched its assignment with SyncGroup
 	case g.sharing == heldByNone:
 		g.prepareRebalance("the members have given up their partitions for the exclusive consumer")
 	case g.needsStandbys() != (g.sharing == heldByOldest):

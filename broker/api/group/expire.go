@@ -10,7 +10,7 @@ import (
 	"millrace/net/wait"
 )
 
-// runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms.
+// runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms, until the service is closed.
 func (s *Service) runExpiry() {
 	interval := time.Duration(s.opts.Config.RetentionCheckMs) * time.Millisecond
 	for interval > 0 && wait.Sleep(s.open.Done(), interval) {
@@ -36,7 +36,7 @@ func (g *group) expire() {
 		return
 	}
 	gone, all := g.expired(g.sh.svc.opts.ExpiryMs())
-	if all && g.isUnused() {
+	if all && g.isUnused() { // unused: without members, and without clients that are about to join
 		g.delete(func(err *kerr.Error) {
 			if err == nil {
 				g.sh.svc.log.Info("deleted expired group", "group", coordinator.TruncateForLog(g.id))
@@ -45,7 +45,7 @@ func (g *group) expire() {
 		return
 	}
 	if len(gone) > 0 {
-		g.deleteOffsets(gone, func(*kerr.Error) {})
+		g.deleteOffsets(gone, func(*kerr.Error) {}) // after a failure the offsets remain, and the next check finds them again
 	}
 }
 
@@ -60,13 +60,15 @@ func (g *group) expire() {
 //
 //   - Offsets in a queue, or another topic that names the group in retention.consumed.groups. Depending on auto.offset.reset,
 //     the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
-//   - The progress of a queue's redrive, because the next run would send all dead letters again.
+//   - The offsets of a redrive group, which record the dead letters that have been sent back to their queue. The next
+//     redrive would otherwise send all of them again.
 //   - An offset that a mirror has copied, while its topic is mirrored. The mirror deletes the offset when the source does. If
 //     the source is unreachable, a failover needs the offset.
 //
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
-	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
+	retentionMs := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
+	// fromMs is when the group became empty, or -1 if retention counts from each commit.
 	fromMs, expires := g.membership.retention()
 	if !expires {
 		return nil, false
@@ -78,8 +80,8 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 			continue
 		}
 		for p, o := range partitions {
-			old := nowMs-max(fromMs, o.commitMs) >= retention
-			if o.expireMs >= 0 {
+			old := nowMs-max(fromMs, o.commitMs) >= retentionMs
+			if o.expireMs >= 0 { // the commit had its own retention time
 				old = nowMs >= o.expireMs
 			}
 			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !g.sh.isKeptForMirror(topic, o) {
@@ -98,5 +100,5 @@ func (sh *shard) isKeptForMirror(topic string, o *offset) bool {
 		return false
 	}
 	im := sh.svc.opts.Image()
-	return isCopy(im.Source(im.Topic(topic)))
+	return isCopy(im.Source(im.Topic(topic))) // for a view, Source returns the topic that stores its records
 }

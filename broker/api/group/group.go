@@ -12,17 +12,18 @@ type group struct {
 	sh         *shard
 	id         string
 	membership membership
-	changes    changes
+	changes    changes // what a heartbeat protocol or a conversion has changed in memory and not yet written
 
-	usage          usage
+	usage          usage // the group's owner, and what the group holds of the service's limits
 	offsets        offsetTable
-	pendingOffsets pendingOffsets
+	pendingOffsets pendingOffsets // the offsets of open transactions
 	// writing holds the offset commits that are being written.
 	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
 	idleWaiters  []func() // run when writing becomes empty
-	// writingMarked counts the offsets in writing that have NoLogEpoch, because they were beyond the end of a queue's log
-	// (truncation.go). It is usually nil.
+	// writingMarked counts, by partition, the offsets in writing that were beyond the end of a queue's log. Such an offset
+	// is marked with NoLogEpoch, and later commits for its partition inherit the mark (truncation.go). The map is usually
+	// nil.
 	writingMarked map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
@@ -45,17 +46,20 @@ func (sh *shard) ensureGroup(id string) *group {
 	return g
 }
 
+// image returns the current metadata of the cluster.
 func (g *group) image() *meta.Image { return g.sh.svc.opts.Image() }
 
 func (g *group) isEmpty() bool { return g.membership.summary().state == Empty }
 
-// isUnused reports whether the group has no members and expects none.
+// isUnused reports whether the group has no members, and no pending members: clients that were given a member ID and have
+// yet to join with it.
 func (g *group) isUnused() bool {
 	sum := g.membership.summary()
 	return sum.state == Empty && sum.pending == 0
 }
 
-// convert replaces the group's membership and queues the tombstones of the old one. The offsets stay.
+// convert replaces the group's membership. If the protocol changes, it queues the tombstones of the old membership for the
+// next flush. The offsets stay.
 func (g *group) convert(next membership) {
 	if g.persisted && g.membership.kind() != next.kind() {
 		g.write(g.membership.tombstones()...)
@@ -63,7 +67,7 @@ func (g *group) convert(next membership) {
 	g.membership.stop(kerr.RebalanceInProgress)
 	g.membership = next
 	g.changes.encode = nil // it would encode the records of the old membership
-	g.resized()
+	g.resized()            // schedules a new measurement of the group's memory
 }
 
 // removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
@@ -74,7 +78,8 @@ func (g *group) removeIfUnused() {
 	}
 }
 
-// abandon stops the timers of a group that the shard drops, and answers all waiting requests with NOT_COORDINATOR.
+// abandon ends a group that the shard drops. It releases the group's share of the limits, stops its timers, and answers all
+// waiting requests with NOT_COORDINATOR.
 func (g *group) abandon() {
 	g.dead = true
 	g.release()

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Heartbeat handles the Heartbeat request (key 12, versions 0-4).
+// Heartbeat handles the Heartbeat request (key 12, versions 0-4) of the classic protocol.
 func (s *Service) Heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
 	resp.ErrorCode = codeOf(s.heartbeat(c, req))
@@ -26,6 +26,7 @@ func (s *Service) heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kerr.E
 	return g.heartbeatClassic(req)
 }
 
+// heartbeatClassic restarts the member's session timeout. The error REBALANCE_IN_PROGRESS tells the member to rejoin.
 func (g *classicGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error {
 	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
 		return err
@@ -34,7 +35,7 @@ func (g *classicGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error 
 		return kerr.IllegalGeneration
 	}
 	g.resetSession(g.members[req.MemberID])
-	g.followExclusiveConfig()
+	g.followExclusiveConfig() // may start a rebalance, for example if the group config exclusive has changed
 	if g.state == PreparingRebalance {
 		return kerr.RebalanceInProgress
 	}

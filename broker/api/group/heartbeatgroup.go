@@ -25,9 +25,10 @@ type heartbeatGroup[M protocolMember] struct {
 
 	members    map[string]M
 	static     map[string]M // by instance ID; nil until there is one
-	lastSeq    int64        // seniority.seq of the newest member
+	lastSeq    int64        // the number of the newest member in the order of joining (seniority.seq)
 	activeRank int64        // seniority.rank of the active member of an exclusive group, or else 0
 
+	// epoch is the group epoch, and assignmentEpoch is the group epoch for which the target assignment was computed.
 	// Invariant: member epoch <= assignmentEpoch <= epoch.
 	epoch           int32
 	assignmentEpoch int32
@@ -35,14 +36,16 @@ type heartbeatGroup[M protocolMember] struct {
 	emptySinceMs    int64 // -1 if the group has members, or has never had any
 	stale           bool  // the next refresh raises the epoch
 
+	// The group watches the topics on which its assignment depends. It notices a change of one by comparing hashes.
 	topics       counts // the watched topics, each with the number of its subscriptions
 	metadataHash int64  // of the watched topics at the group epoch
-	hashedAt     int64  // version of the image for which metadataHash was last checked, or notHashed
+	hashedAt     int64  // version of the metadata image for which metadataHash was last checked, or notHashed
 
-	assignmentBytes int64 // the part of the group's usage that is for its assignment
+	assignmentBytes int64 // how much of the memory charged to the group is for its assignment
 
-	marked        recordPart // the group's own records that have changed
-	markedMembers []M
+	// A record is marked when its content changes, and the next flush encodes and writes it (heartbeatrecord.go).
+	marked        recordPart // the group's own records that are marked
+	markedMembers []M        // the members that have marked records
 }
 
 // heartbeatRules is what a protocol adds to a heartbeatGroup.
@@ -69,6 +72,8 @@ type heartbeatRules[M protocolMember] interface {
 // initialEpoch is the group epoch and assignment epoch of a new group. It is above 0, with which members join.
 const initialEpoch = 1
 
+// notHashed is a value of hashedAt that makes the next refresh compute the hash. No image has this version; the lowest is
+// -1.
 const notHashed = -2
 
 func (g *heartbeatGroup[M]) init(base *group, t Type, rules heartbeatRules[M]) {
@@ -98,7 +103,7 @@ func (g *heartbeatGroup[M]) watch(topics []string, n int) {
 	for _, name := range topics {
 		before := len(g.topics)
 		g.topics.add(name, n)
-		if len(g.topics) != before {
+		if len(g.topics) != before { // the set of watched topics has changed
 			g.hashedAt = notHashed
 		}
 	}
@@ -120,7 +125,7 @@ func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) {
 	if g.hashedAt != im.Version {
 		hash := g.sh.topicHashes.sum(im, g.topics)
 		if g.hasStandbys() {
-			hash += exclusiveHash
+			hash += exclusiveHash // so that a change of the group config exclusive raises the epoch too
 		}
 		g.stale = g.stale || hash != g.metadataHash
 		g.metadataHash, g.hashedAt = hash, im.Version
@@ -144,12 +149,14 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	}
 	start := g.sh.svc.opts.ClusterTime()
 	// The age is negative if the clock was set back, or is behind that of the previous coordinator.
+	// The target is computed at once in that case.
 	if age := start.UnixMilli() - g.assignedAtMs; age >= 0 && age < g.timeouts().AssignmentInterval.Milliseconds() {
 		return
 	}
 	size := g.rules.targetBytes(im)
+	// Charge the growth of the assignment to the group's owner (memory.go).
 	if !g.growAsOwner(size - g.assignmentBytes) {
-		return // the members keep their assignments, and each heartbeat tries again
+		return // there is no room; the members keep their assignments, and each heartbeat tries again
 	}
 	g.assignmentBytes = max(g.assignmentBytes, size)
 	g.rules.computeTarget(im)
@@ -159,6 +166,8 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	g.logInfo("computed target assignment", "epoch", g.epoch, "members", len(g.members), "took", end.Sub(start))
 }
 
+// setAssignmentEpoch notes that the target assignment is that of the current group epoch. atMs is when the assignment
+// interval begins, or 0 if the next assignment need not wait.
 func (g *heartbeatGroup[M]) setAssignmentEpoch(atMs int64) {
 	g.assignmentEpoch = g.epoch
 	g.assignedAtMs = atMs
@@ -197,6 +206,7 @@ func (g *heartbeatGroup[M]) retention() (fromMs int64, expires bool) { return g.
 
 func (g *heartbeatGroup[M]) checkOffsetDelete() *kerr.Error { return nil }
 
+// checkFetch returns the error that rejects an OffsetFetch. A member must send its current epoch.
 func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Error {
 	if memberID == nil && epoch < 0 {
 		return nil // an administrator, or a version without these fields
@@ -211,9 +221,10 @@ func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Erro
 	return nil
 }
 
-// checkMemberCommit implements checkCommit. A member's epoch can rise while its commit is under way, so an older epoch
-// is accepted for partitions that the member has held since that epoch (KIP-1251). heldSince returns the epoch in which
-// the member got a partition that it still holds.
+// checkMemberCommit implements checkCommit. The Generation of the request is the member epoch, or negative if the sender is
+// not a member. A member's epoch can rise while its commit is under way, so an older epoch is accepted for partitions that
+// the member has held since that epoch (KIP-1251). heldSince returns the epoch in which the member got a partition, or
+// false if the member does not hold it.
 func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commitOffset) (int32, bool)) *kerr.Error {
 	req, transactional := c.req, c.producer != nil
 	nonMemberOfEmptyGroup := req.Generation < 0 && len(g.members) == 0
@@ -226,6 +237,9 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 		return kerr.UnknownMemberID
 	}
 	b := m.base()
+	// Choose the error for a wrong epoch. STALE_MEMBER_EPOCH came with OffsetCommit version 9, which members of a heartbeat
+	// protocol must use. Classic members get ILLEGAL_GENERATION. So does a TxnOffsetCommit before version 6, which arrives
+	// here as an OffsetCommit of a version below 9 (asOffsetCommit).
 	stale := kerr.StaleMemberEpoch
 	switch {
 	case b.classicSession > 0, transactional && req.Version < 9:
@@ -255,12 +269,13 @@ func (g *heartbeatGroup[M]) resume() {
 		g.emptySinceMs = cmp.Or(g.assignedAtMs, g.sh.svc.opts.ClusterTime().UnixMilli())
 		g.assignedAtMs = 0
 	}
+	// In an exclusive group, the oldest member is the active one.
 	if len(g.members) > 0 && g.hasStandbys() {
 		g.activeRank = g.membersInJoinOrder()[0].base().rank
 	}
 	for _, m := range g.members {
 		g.resetSession(m)
-		if m.base().state == memberUnrevoked {
+		if m.base().state == memberUnrevoked { // the member also gets a full rebalance timeout to give up its partitions
 			g.armRebalance(m)
 		}
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// This file has the life cycle of a member that is common to the consumer, share and streams protocols: joining, the check
+// of its epoch, its timeouts and its removal. The methods change memory and mark the records that have changed
+// (markMember), and a later flush writes those records. Everything runs under the shard's lock.
+
 // heartbeatMember is what the members of all heartbeat protocols have. Each protocol embeds it in its member type.
 type heartbeatMember struct {
 	id          string
@@ -16,13 +20,13 @@ type heartbeatMember struct {
 	rack        *string
 	clientID    string
 	clientHost  string // with a leading slash
-	rebalanceMs int32  // -1 if the protocol has none
-	seniority
+	rebalanceMs int32  // the rebalance timeout, or -1 if the protocol has none
+	seniority          // the position in the order of joining, for exclusive groups
 
 	epoch int32
 	// previousEpoch is accepted besides epoch, because the response with the new epoch may have been lost.
 	previousEpoch int32
-	reportedEpoch int32 // of the latest heartbeat
+	reportedEpoch int32 // the epoch that the member sent in its latest heartbeat
 	state         memberState
 	marked        recordPart // the member's records that have changed
 
@@ -57,11 +61,11 @@ const (
 	staticLeaveEpoch = -2 // the member keeps its assignment for one session timeout, for its restart
 )
 
-// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. Nothing
-// changes if admit refuses h, and the caller must not refuse h afterwards.
+// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. Nothing changes if
+// admit refuses h. Its changes cannot be undone, so the caller must not refuse h after admit has accepted it.
 //
-// ownsOnlyAssigned reports whether the heartbeat claims nothing but the member's assignment. Only then is the previous
-// epoch accepted. It may be nil.
+// ownsOnlyAssigned reports whether all partitions that the heartbeat lists are assigned to the member. Only then is the
+// previous epoch accepted. If ownsOnlyAssigned is nil, the previous epoch is accepted without that check.
 func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (m M, r *refusal) {
 	isNew := false
 	if h.epoch == joinEpoch {
@@ -99,6 +103,8 @@ func (g *heartbeatGroup[M]) find(id string, instance *string) (M, *refusal) {
 	return m, nil
 }
 
+// checkEpoch fences a member that sends neither its current epoch nor, under the condition that admit describes, its
+// previous one.
 func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) bool) *refusal {
 	b := m.base()
 	if epoch == b.epoch {
@@ -120,7 +126,7 @@ func (g *heartbeatGroup[M]) join(h *heartbeat) (m M, isNew bool, r *refusal) {
 		}
 	}
 	if m, ok := g.members[h.memberID]; ok {
-		return m, false, nil
+		return m, false, nil // a known member joins again
 	}
 	if _, maxSize := g.rules.limits(g.image()); len(g.members) >= int(maxSize) {
 		return m, false, g.refuseFull(maxSize)
@@ -134,6 +140,7 @@ func (g *heartbeatGroup[M]) refuseFull(maxSize int32) *refusal {
 	return refuse(kerr.GroupMaxSizeReached, "The %s group has reached its maximum capacity of %d members.", g.groupType, maxSize)
 }
 
+// add adds an empty member, which has no rebalance timeout and no previous epoch yet.
 func (g *heartbeatGroup[M]) add(id string) M {
 	m := g.rules.newMember()
 	b := m.base()
@@ -146,7 +153,9 @@ func (g *heartbeatGroup[M]) add(id string) M {
 	return m
 }
 
-// replace gives a static member the member ID of h. It keeps its assignment, so the group does not rebalance.
+// replace hands the static member m to the process that joins with h, and gives m the member ID of h. The member keeps its
+// assignment, so the group does not rebalance. A new member ID is refused if another member has it, or if the previous
+// process has not left with staticLeaveEpoch.
 func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 	b := m.base()
 	if b.id != h.memberID {
@@ -159,6 +168,7 @@ func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 		}
 		g.logInfo("replaced static group member", "instance", coordinator.TruncateForLog(*h.instance),
 			"old", coordinator.TruncateForLog(b.id), "new", coordinator.TruncateForLog(h.memberID))
+		// The member ID is part of the records' keys, so the old records are deleted and new ones are written.
 		g.write(g.memberTombstones(nil, b.id)...)
 		delete(g.members, b.id)
 		b.id = h.memberID
@@ -180,7 +190,7 @@ func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
 	if differs(h.rack, b.rack) {
 		b.rack = h.rack
 		changed = true
-		g.stale = g.stale || hasRacks(g.image())
+		g.stale = g.stale || hasRacks(g.image()) // if brokers have racks, the member's rack can change the assignment
 	}
 	if h.rebalanceMs >= 0 && h.rebalanceMs != b.rebalanceMs {
 		b.rebalanceMs = h.rebalanceMs
@@ -203,6 +213,7 @@ func differs(sent, stored *string) bool {
 	return stored == nil || *sent != *stored
 }
 
+// setInstance sets the instance ID of m, which may be nil, and updates g.static.
 func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	b := m.base()
 	if b.instance != nil && g.static[*b.instance] == m {
@@ -222,7 +233,7 @@ func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 // has to revoke partitions gets one rebalance timeout for that.
 func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	b := m.base()
-	b.previousEpoch, b.epoch = b.reportedEpoch, epoch
+	b.previousEpoch, b.epoch = b.reportedEpoch, epoch // if the response is lost, the member sends reportedEpoch again
 	b.state = state
 	g.markMember(m, currentPart)
 	g.sh.Disarm(b.rebalance)
@@ -231,6 +242,8 @@ func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	}
 }
 
+// resetSession restarts the member's session timeout. A classic member has chosen its own timeout, and the others get the
+// group's.
 func (g *heartbeatGroup[M]) resetSession(m M) {
 	b := m.base()
 	if b.session.Fire == nil {
@@ -259,15 +272,16 @@ func (g *heartbeatGroup[M]) disarm(m M) {
 	g.sh.Disarm(m.base().rebalance)
 }
 
-// leave handles a heartbeat with a negative epoch. If the member is static and leaves for a restart, leave calls
-// suspended, in which the protocol releases what the member was still revoking.
-func (g *heartbeatGroup[M]) leave(h *heartbeat, suspended func(M)) *refusal {
+// leave handles a heartbeat with a negative epoch. If the member is static and leaves for a restart, it stays in the group,
+// and leave calls suspend, in which the protocol releases what the member was still revoking. suspend may be nil if the
+// protocol has no static members.
+func (g *heartbeatGroup[M]) leave(h *heartbeat, suspend func(M)) *refusal {
 	m, r := g.find(h.memberID, h.instance)
 	switch {
 	case r != nil:
 	case h.epoch == staticLeaveEpoch:
 		g.logInfo("static member left group for a restart", "member", coordinator.TruncateForLog(h.memberID))
-		suspended(m)
+		suspend(m)
 		g.advance(m, staticLeaveEpoch, memberStable)
 	default:
 		g.expel(m, "left")
@@ -279,7 +293,8 @@ func (g *heartbeatGroup[M]) leave(h *heartbeat, suspended func(M)) *refusal {
 // thousands of members may time out at once.
 func (g *heartbeatGroup[M]) expel(m M, reason string) {
 	g.remove(m, reason)
-	g.membership.(interface{ membersLeft() }).membersLeft() // the protocol may have overridden the method
+	// The call goes through the interface, because the protocol may have overridden the method.
+	g.membership.(interface{ membersLeft() }).membersLeft()
 }
 
 // remove removes a member and queues its tombstones. membersLeft must follow.
@@ -289,11 +304,12 @@ func (g *heartbeatGroup[M]) remove(m M, reason string) {
 	g.forget(m)
 }
 
+// forget removes a member from memory and writes nothing. A load calls it for the member's tombstone.
 func (g *heartbeatGroup[M]) forget(m M) {
 	g.disarm(m)
 	delete(g.members, m.base().id)
 	g.setInstance(m, nil)
-	m.base().marked = 0
+	m.base().marked = 0 // so that the next flush does not write the member's records again
 	g.rules.removed(m)
 }
 
@@ -303,7 +319,7 @@ func (g *heartbeatGroup[M]) membersLeft() {
 	if len(g.members) == 0 {
 		g.members, g.static = map[string]M{}, nil // a map does not shrink
 		g.emptySinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
-		g.setAssignmentEpoch(0)
+		g.setAssignmentEpoch(0) // an empty group has no assignment to compute, and its next member need not wait for one
 	}
 	g.flush()
 }

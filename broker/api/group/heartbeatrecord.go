@@ -8,6 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
+// This file maps the groups of the heartbeat protocols to Kafka's records in __consumer_offsets. A group is stored in
+// several records, so that a change rewrites only the parts that it affects. The key of a record is
+//
+//	version int16 | group ID | member ID or regular expression (only for namedParts)
+//
+// The version is not that of a format: it tells the protocol and the part. Each protocol encodes its own values
+// (heartbeatRules). A change marks its parts, and the next flush (changes.go) encodes and writes the marked parts.
+
 // recordPart is the part of a group that one record of a heartbeat protocol holds. Parts are bits, so that they can
 // form a set.
 type recordPart uint8
@@ -43,7 +51,8 @@ var heartbeatKeys = [...]struct {
 	21: {StreamsType, targetPart}, 22: {StreamsType, currentPart}, 23: {StreamsType, extraPart},
 }
 
-// decodeHeartbeatKey decodes what follows the version of a key.
+// decodeHeartbeatKey decodes what follows the version of a key. For an unknown version it returns the zero recordKey and no
+// error, and a load skips the record.
 func decodeHeartbeatKey(version int16, b []byte) (recordKey, error) {
 	if int(version) >= len(heartbeatKeys) || heartbeatKeys[version].part == 0 {
 		return recordKey{}, nil
@@ -59,13 +68,15 @@ func decodeHeartbeatKey(version int16, b []byte) (recordKey, error) {
 	return k, nil
 }
 
-// record returns a record of the group. A nil value makes it a tombstone. Other values begin with newValue.
+// record returns a record of the group. name is the member ID or the regular expression of a named part. A nil value makes
+// the record a tombstone. Any other value must begin with the version that newValue returns.
 func (g *heartbeatGroup[M]) record(part recordPart, name string, value []byte) coordinator.Record {
 	version := 0
 	for heartbeatKeys[version].groupType != g.groupType || heartbeatKeys[version].part != part {
 		version++
 	}
-	key := kbin.AppendString(kbin.AppendInt16(make([]byte, 0, 6+len(g.id)+len(name)), int16(version)), g.id)
+	const fixedBytes = 6 // the version and the lengths of two strings
+	key := kbin.AppendString(kbin.AppendInt16(make([]byte, 0, fixedBytes+len(g.id)+len(name)), int16(version)), g.id)
 	if part&namedParts != 0 {
 		key = kbin.AppendString(key, name)
 	}
@@ -87,13 +98,13 @@ func (g *heartbeatGroup[M]) markMember(m M, parts recordPart) {
 		g.markedMembers = append(g.markedMembers, m)
 	}
 	m.base().marked |= parts
-	g.mark(0)
+	g.mark(0) // marks no part of the group itself, but makes the next flush call encodeMarked
 }
 
-// encodeMarked returns the marked records. A large write may be cut short, so each record follows the records that it is
-// derived from. For example, a member's target follows its subscription.
+// encodeMarked returns the marked records and clears the marks. A large write may be cut short, so each record follows the
+// records that it is derived from. For example, a member's target follows its subscription.
 func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
-	members := func(part recordPart) {
+	appendMembers := func(part recordPart) {
 		for _, m := range g.markedMembers {
 			if b := m.base(); b.marked&part != 0 {
 				b.marked &^= part
@@ -105,13 +116,15 @@ func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 		var none M
 		records = append(records, g.record(groupPart, "", g.rules.encode(newValue(), groupPart, none)))
 	}
-	members(memberPart)
-	members(targetPart)
+	appendMembers(memberPart)
+	appendMembers(targetPart)
 	if g.marked&assignmentPart != 0 {
-		atMs := max(g.assignedAtMs, g.emptySinceMs) // an empty group has no other use for the timestamp; see resume
+		// The timestamp is the time of the assignment. An empty group has no use for that, and stores the time at which it
+		// became empty instead. resume restores emptySinceMs from there.
+		atMs := max(g.assignedAtMs, g.emptySinceMs)
 		records = append(records, g.record(assignmentPart, "", appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), atMs)))
 	}
-	members(currentPart)
+	appendMembers(currentPart)
 	g.marked, g.markedMembers = 0, nil
 	return records
 }
@@ -128,9 +141,11 @@ func (g *heartbeatGroup[M]) tombstones() (records []coordinator.Record) {
 	return append(records, g.record(assignmentPart, "", nil), g.record(extraPart, "", nil), g.record(groupPart, "", nil))
 }
 
-// replay applies a record. A protocol overrides it for its regexPart or extraPart.
+// replay applies a record during a load. A nil value is a tombstone. A protocol overrides replay for its regexPart or
+// extraPart.
 func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 	m, known := g.members[k.name]
+	// Only the tombstones of a known member's parts change anything here.
 	if value == nil {
 		switch {
 		case known && k.part == memberPart:

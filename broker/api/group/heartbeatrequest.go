@@ -19,9 +19,10 @@ type heartbeat struct {
 	epoch       int32
 	instance    *string
 	rack        *string
-	rebalanceMs int32 // -1 if unchanged
+	rebalanceMs int32 // the rebalance timeout, or -1 if unchanged
 
-	classicSession time.Duration // set if the request is a JoinGroup; see heartbeatMember.classicSession
+	// classicSession is the session timeout of a JoinGroup that a consumer group handles as a heartbeat, and otherwise 0.
+	classicSession time.Duration
 }
 
 // checkEnabled refuses the requests of a heartbeat protocol while it is turned off.
@@ -47,24 +48,25 @@ func (h *heartbeat) validate() *refusal {
 		value *string
 	}{{"MemberId", &h.memberID}, {"GroupId", &h.group}, {"InstanceId", h.instance}, {"RackId", h.rack}} {
 		switch {
-		case f.value == nil:
+		case f.value == nil: // the instance ID and the rack are optional
 		case strings.TrimSpace(*f.value) == "":
 			return refuse(kerr.InvalidRequest, "%s can't be empty.", f.name)
-		case len(*f.value) > maxString:
+		case len(*f.value) > maxString: // too long for a record
 			return refuse(kerr.InvalidRequest, "%s is longer than %d bytes.", f.name, maxString)
 		}
 	}
 	switch {
-	case h.epoch == staticLeaveEpoch && h.instance == nil:
+	case h.epoch == staticLeaveEpoch && h.instance == nil: // only a static member can leave for a restart
 		return refuse(kerr.InvalidRequest, "InstanceId can't be null.")
-	case h.epoch < staticLeaveEpoch:
+	case h.epoch < staticLeaveEpoch: // -2 is the lowest epoch with a meaning
 		return refuse(kerr.InvalidRequest, "MemberEpoch is invalid.")
 	}
 	return nil
 }
 
-// serveHeartbeat calls handle, under the lock, with the group of type t that h names. A joining member creates the
-// group. done runs once, without the lock, when the group's changes are written or the request has been refused.
+// serveHeartbeat is the common part of the consumer, share and streams heartbeats. It calls handle, under the shard's lock,
+// with the group that h names. G is the membership that belongs to the type t. done runs once, without the lock, when the
+// group's changes are written or the request has been refused.
 func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(G) *refusal, done func(*refusal)) {
 	sh, err := s.lockShard(h.client.User(), h.group)
 	if err != nil {
@@ -74,20 +76,27 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	defer sh.Unlock()
 	g := sh.groups[h.group]
 	var r *refusal
+
+	// A joining member creates the group, or converts a classic one. A group that was created for a join that is then
+	// refused is removed again.
 	if h.epoch == joinEpoch {
 		if g, r = sh.admitAs(h.client.User(), h.group, t); r == nil {
 			defer g.removeIfUnused()
 			r = g.prepareJoin(t, h)
 		}
 	}
+
+	// The group must now exist and have the type t.
 	m, notFound := membershipAs[G](g, h.group, t)
 	if r = cmp.Or(r, notFound); r != nil {
 		if h.epoch == joinEpoch {
-			r = sh.explainMismatch(h.client, h.group, t, r)
+			r = sh.explainMismatch(h.client, h.group, t, r) // logs and explains a refusal that is due to the group's type
 		}
 		sh.AfterUnlock(func() { done(r) })
 		return
 	}
+
+	// The response may report only what is written. A failed write takes precedence over a refusal from handle.
 	r = handle(m)
 	g.whenWritten(func(err *kerr.Error) {
 		r = cmp.Or(refusalOf(err), r)
@@ -95,21 +104,24 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	})
 }
 
-// prepareJoin converts a classic group to the type t, if that is allowed. As in Kafka, a share group never takes over
-// the ID of a group that exists.
+// prepareJoin converts a classic group to the type t, if that is allowed. A new group, and one with only offsets, counts as
+// an empty classic group. As in Kafka, a share group never takes over the ID of a group that has records in the log.
+//
+// A nil result does not mean that the group has the type t. The caller checks that with membershipAs.
 func (g *group) prepareJoin(t Type, h *heartbeat) *refusal {
 	mayTakeID := t != ShareType || !g.persisted
 	switch {
-	case g.deleting, g.membership.kind() != ClassicType:
+	case g.deleting, g.membership.kind() != ClassicType: // nothing to convert
 	case g.isEmpty() && mayTakeID:
 		g.convert(newMembership(g, t))
-	case t == ConsumerType:
+	case t == ConsumerType: // only the consumer protocol can take over the members of a classic group
 		return g.membership.(*classicGroup).upgrade(h)
 	}
 	return nil
 }
 
-// describeAs calls describe, under the lock, with the group that must have the type t.
+// describeAs calls describe, under the shard's lock, with the group of the given ID. It returns a refusal instead if the
+// protocol is disabled, or the group is unavailable or does not have the type t.
 func describeAs[G membership](s *Service, id string, t Type, describe func(G)) *refusal {
 	if r := t.checkEnabled(s.opts.Image()); r != nil {
 		return r

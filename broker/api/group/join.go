@@ -10,6 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file handles JoinGroup, the first request of a rebalance in the classic protocol. Most requests are not answered
+// here. They are "parked": the member holds its request (member.join) until the rebalance has a new generation, and
+// rebalance.go then answers all members together.
+
 // newMemberJoinTimeout bounds the wait of a new member's JoinGroup. The client cannot send heartbeats yet, and if it
 // times out and retries it counts as another member. Without the bound, a long rebalance would fill up with abandoned
 // members.
@@ -18,7 +22,7 @@ const newMemberJoinTimeout = 5 * time.Minute
 // JoinGroup handles the JoinGroup request (key 11, versions 0-9). It calls reply once, either before it returns or much
 // later on another goroutine. It retains the request's strings and copies its byte slices.
 func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply func(*kmsg.JoinGroupResponse)) {
-	j := &joinOp{&parkedJoin{client: c, resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply}, req}
+	j := &joinOp{parkedJoin: &parkedJoin{client: c, resp: req.ResponseKind().(*kmsg.JoinGroupResponse), reply: reply}, req: req}
 	j.resp.Generation = -1
 	var sh *shard
 	var err *kerr.Error
@@ -38,13 +42,13 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 		return
 	}
 	defer sh.Unlock()
-	g, r := sh.admitAs(c.User(), req.Group, ClassicType)
+	g, r := sh.admitAs(c.User(), req.Group, ClassicType) // creates the group if necessary
 	if r != nil {
 		j.reject(sh, req.MemberID, r.err)
 		return
 	}
 	j.route(g)
-	g.removeIfUnused()
+	g.removeIfUnused() // the group may have been created for a request that was rejected
 }
 
 // route hands the request to the group's membership. A group without members becomes a classic group, unless it is a
@@ -54,6 +58,7 @@ func (j *joinOp) route(g *group) {
 		j.reject(g.sh, j.req.MemberID, kerr.CoordinatorNotAvailable)
 		return
 	}
+	// Classic groups serve classic members, and so do consumer groups during a migration.
 	m, servesClassic := g.membership.(classicServer)
 	keepsMembership := g.membership.kind() == ClassicType || !g.isEmpty() // an empty consumer group is converted below
 	switch {
@@ -61,12 +66,12 @@ func (j *joinOp) route(g *group) {
 		m.joinClassic(j)
 	case !g.isEmpty() || g.membership.kind() == ShareType:
 		j.reject(g.sh, "", kerr.InconsistentGroupProtocol)
-	case j.req.MemberID != "":
+	case j.req.MemberID != "": // the group is empty, so it cannot know this ID
 		j.reject(g.sh, j.req.MemberID, kerr.UnknownMemberID)
 	default:
 		classic := newClassicGroup(g)
 		g.convert(classic)
-		g.flush()
+		g.flush() // writes the tombstones of the previous membership
 		classic.joinClassic(j)
 	}
 }
@@ -100,17 +105,20 @@ type joinOp struct {
 	req *kmsg.JoinGroupRequest
 }
 
-// reject answers with an error. sh is the locked shard.
+// reject answers with an error. sh is the locked shard. The response has no message, so a refusal that is due to the
+// group's type is explained in the log.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
 	sh.explainMismatch(j.client, j.req.Group, ClassicType, refusalOf(err))
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
 	j.send(sh)
 }
 
+// joinClassic answers or parks a JoinGroup for a classic group.
 func (g *classicGroup) joinClassic(j *joinOp) {
 	req := j.req
 	switch {
 	case !g.hasRoomFor(req.MemberID):
+		// If the group already knows the client, it removes the client, so that the rebalance does not wait for it.
 		if m := g.members[req.MemberID]; m != nil {
 			g.removeAndRebalance(m)
 		}
@@ -121,7 +129,7 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", kerr.GroupMaxSizeReached)
 	case !g.accepts(req.ProtocolType, req.Protocols):
 		j.reject(g.sh, req.MemberID, kerr.InconsistentGroupProtocol)
-	case g.reserveJoin(j) != nil:
+	case g.reserveJoin(j) != nil: // the user's share of the coordinator's memory has no room for the member
 		j.reject(g.sh, req.MemberID, kerr.GroupMaxSizeReached)
 	case req.MemberID == "":
 		j.joinNew(g)
@@ -149,18 +157,20 @@ func (g *classicGroup) hasRoomFor(memberID string) bool {
 func (j *joinOp) joinNew(g *classicGroup) {
 	req := j.req
 	id := newMemberID(j.client.ID, req.InstanceID)
+	// A known instance ID without a member ID is a static member that has restarted.
 	if req.InstanceID != nil {
 		if old, ok := g.static[*req.InstanceID]; ok {
 			j.replaceStatic(g, g.members[old], id)
 			return
 		}
 	}
+	// A static member joins in one step, and so does a client that is too old for MEMBER_ID_REQUIRED.
 	if req.InstanceID != nil || req.Version < 4 {
 		j.addMember(g, id)
 		return
 	}
-	// KIP-394: a client that disconnects before it learns its ID must not leave a member behind. It therefore gets the
-	// ID first and then joins with it.
+	// KIP-394: a client that disconnects before it learns its ID must not leave a member behind. It therefore gets the ID
+	// first and then joins with it. Until then it is a pending member, for at most one session timeout.
 	p := &pendingMember{id: id, user: j.client.User()}
 	p.session.Fire = func() { g.expirePending(p) }
 	g.pending[id] = p
@@ -172,6 +182,7 @@ func (j *joinOp) joinNew(g *classicGroup) {
 // joinKnown handles a JoinGroup with a member ID.
 func (j *joinOp) joinKnown(g *classicGroup) {
 	req := j.req
+	// A pending member returns with the ID that joinNew gave it.
 	if p := g.pending[req.MemberID]; p != nil && req.InstanceID == nil {
 		g.removePending(p)
 		j.addMember(g, p.id)
@@ -182,9 +193,9 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 		return
 	}
 	m := g.members[req.MemberID]
-	same := m.matches(req.Protocols)
+	same := m.matches(req.Protocols) // the member's protocols and their metadata are unchanged
 	switch {
-	case g.generationPending && same: // answered once the generation is written
+	case g.generationPending && same: // the new generation is being written, and the request is answered after that
 		g.parkJoin(m, j.parkedJoin)
 	case g.state == CompletingRebalance && same,
 		g.state == Stable && same && g.leader != m.id:
@@ -204,7 +215,7 @@ func (j *joinOp) addMember(g *classicGroup, id string) {
 	m := &member{id: id, instance: j.req.InstanceID, isNew: true, unknownToClient: j.req.MemberID == ""}
 	m.update(j.client, j.req)
 	if g.state == PreparingRebalance && g.inInitialDelay {
-		g.newMemberAdded = true
+		g.newMemberAdded = true // extends the initial rebalance delay
 	}
 	if g.protocolType == "" || g.state == Empty {
 		g.protocolType = j.req.ProtocolType

@@ -16,13 +16,15 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 	if req.Version < 3 {
 		members = []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}}
 	}
+	// lockClassic returns UNKNOWN_MEMBER_ID if the group does not exist or cannot have classic members. g is then nil and
+	// no lock is held. That error is reported for each member, and not for the whole request.
 	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err != nil && err != kerr.UnknownMemberID {
 		resp.ErrorCode = err.Code
 		reply(resp)
 		return
 	}
-	results, left := leaveAll(g, members)
+	results, anyRemoved := leaveAll(g, members)
 	if req.Version >= 3 {
 		resp.Members = results
 	} else {
@@ -33,21 +35,23 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 		return
 	}
 	defer sh.Unlock()
-	if !left {
+	if !anyRemoved {
 		sh.AfterUnlock(func() { reply(resp) })
 		return
 	}
+
+	// Start the rebalance. Appending no records waits for the records that the removal has caused.
 	base := sh.groups[req.Group]
 	g.membersLeft()
 	base.appendAfterChanges(nil, func(*kerr.Error) { sh.AfterUnlock(func() { reply(resp) }) })
 	base.removeIfUnused()
 }
 
-// leaveAll removes members and reports whether it removed any. g may be nil.
-func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results []kmsg.LeaveGroupResponseMember, left bool) {
+// leaveAll removes members, and returns a result for each. If g is nil, all of them are unknown.
+func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results []kmsg.LeaveGroupResponseMember, anyRemoved bool) {
 	results = make([]kmsg.LeaveGroupResponseMember, 0, len(members))
 	_, classic := g.(*classicGroup)
-	removed := map[[2]string]bool{}
+	removed := map[[2]string]bool{} // by member ID and instance ID
 	for _, m := range members {
 		r := kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID}
 		err := kerr.UnknownMemberID
@@ -71,6 +75,8 @@ func (g *classicGroup) membersLeft() {
 	}
 }
 
+// leaveClassic removes a member or a pending member. An administrator names a static member by its instance ID alone. The
+// caller must call membersLeft after the last removal.
 func (g *classicGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
 	if memberID == "" && instance != nil {
 		memberID = g.static[*instance]

@@ -17,6 +17,7 @@ import (
 func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	for sh := range s.EachLocked {
+		// Any other error means that this broker does not serve the partition, which is then skipped.
 		switch err := sh.Ready(); err {
 		case kerr.CoordinatorLoadInProgress:
 			resp.ErrorCode = err.Code

@@ -27,12 +27,20 @@ const (
 	beyondLog
 )
 
-// compareWithLogEnds sets the placements of c. If a local replica does not have an offset, it blocks until the leader has answered.
-// Waiting on the caller's goroutine keeps the requests of a connection in order.
+// compareWithLogEnds sets the placement of each offset of c whose topic names the group in retention.consumed.groups. An
+// offset stays notCompared if the partition's leader is needed and does not answer. setLineages acts on the result: it
+// marks an offset that is beyondLog, so that the topic does not count it as progress, and makes the client retry if a
+// missing comparison matters.
+//
+// compareWithLogEnds blocks while it asks leaders. Waiting on the caller's goroutine keeps the requests of a connection in
+// order.
 func (s *Service) compareWithLogEnds(c *commit) {
 	if c.raises || c.copy != nil { // a queue's leader and a mirror send only offsets within the log
 		return
 	}
+
+	// Compare with this broker's replica first. Its high watermark can lag, and is 0 without a replica that is in sync, so
+	// it can only show that an offset is within the log. For a higher offset, the partition's leader is asked.
 	im := s.opts.Image()
 	requests := coordinator.OffsetQueries{}
 	asked := map[topicPartition]bool{}
@@ -53,6 +61,8 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	if len(requests) == 0 {
 		return
 	}
+
+	// Ask all leaders at once. The end is -1 for a partition that was not asked for, or whose leader has not answered.
 	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
 	defer cancel()
 	ends := requests.Ask(ctx, s.opts.Call)

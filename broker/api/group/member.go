@@ -20,7 +20,7 @@ type protocol struct {
 	metadata []byte // immutable
 }
 
-// member is one member of a group. All fields are guarded by the shard's lock.
+// member is one member of a classic group. All fields are guarded by the shard's lock.
 type member struct {
 	id          string
 	instance    *string // group.instance.id of a static member
@@ -30,11 +30,12 @@ type member struct {
 	rebalanceMs int32
 	protocols   []protocol
 	assignment  []byte // immutable
-	seq         uint64 // join order; breaks ties
+	seq         uint64 // the position in the order of joining; older members have lower numbers
 	standby     bool   // the member gets no partitions and may not commit, because the group is exclusive
 
-	// isNew is set until the first JoinGroup is answered. The client cannot send heartbeats until then, and the session
-	// can expire while the request waits.
+	// isNew is set until the member's first JoinGroup is answered. The client cannot send heartbeats until then. Unlike
+	// other members, a new member is removed when its timer (newMemberJoinTimeout) fires during that wait, because the
+	// client may have given up.
 	isNew bool
 	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
 	unknownToClient bool
@@ -81,7 +82,8 @@ func (m *member) update(c server.Client, req *kmsg.JoinGroupRequest) {
 	m.protocols = cloneProtocols(req.Protocols)
 }
 
-// cloneProtocols is like protocolsOf, but copies the metadata, because the request's bytes belong to its frame.
+// cloneProtocols is like protocolsOf, but copies the metadata. The request's bytes belong to its network buffer, and must
+// not be kept.
 func cloneProtocols(ps []kmsg.JoinGroupRequestProtocol) []protocol {
 	out := protocolsOf(ps)
 	for i := range out {
@@ -110,7 +112,7 @@ func newMemberID(clientID string, instance *string) string {
 		prefix = *instance
 	}
 	prefix = prefix[:min(len(prefix), maxIDPrefix)]
-	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
+	prefix = strings.ToValidUTF8(prefix, "") // the cut may split a character, which a client would send back altered
 	u := naming.NewID()
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }

@@ -26,14 +26,16 @@ type membership interface {
 
 	// size estimates the membership's memory in bytes.
 	size() int64
-	// checkCommit, checkFetch and checkOffsetDelete return the error that rejects a request for the group's offsets.
+	// checkCommit, checkFetch and checkOffsetDelete return the error that rejects an OffsetCommit, an OffsetFetch or an
+	// OffsetDelete, or nil.
 	checkCommit(c *commit) *kerr.Error
 	checkFetch(memberID *string, epoch int32) *kerr.Error
 	checkOffsetDelete() *kerr.Error
 	// subscribes reports whether any member may be consuming the topic.
 	subscribes(topic string) bool
-	// retention reports whether the group and its offsets of unsubscribed topics can expire now. Their retention
-	// counts from fromMs or from their commit, whichever is later.
+	// retention reports whether anything may expire now: the offsets of topics to which no member subscribes, and the group
+	// itself. The retention time of an offset counts from fromMs or from its commit, whichever is later. fromMs is -1 if
+	// only the commit counts.
 	retention() (fromMs int64, expires bool)
 
 	// tombstones returns the records that delete the membership from the log.
@@ -48,25 +50,27 @@ type membership interface {
 type summary struct {
 	state            State
 	protocolType     string
-	members, pending int
+	members, pending int // a pending member has been given a member ID and has not joined with it yet
 }
 
-// classicServer is a membership that serves members of the classic protocol.
+// classicServer is a membership that serves members of the classic protocol: a classicGroup, or a consumerGroup during a
+// migration. The methods run under the shard's lock.
 type classicServer interface {
+	// joinClassic answers a JoinGroup, now or later.
 	joinClassic(j *joinOp)
 	// syncClassic answers y, now or later, unless it returns an error.
 	syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error
 	heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 	// leaveClassic removes one member. An administrator identifies a static member by its instance ID alone.
-	// membersLeft follows the last removal of a request.
 	leaveClassic(memberID string, instance *string) *kerr.Error
+	// membersLeft starts the rebalance. It must be called after the last removal of a request.
 	membersLeft()
 }
 
 // heartbeatMembership is the membership of a heartbeat protocol.
 type heartbeatMembership interface {
 	membership
-	// replay applies one of its records. A nil value is a tombstone.
+	// replay applies one of the membership's records during a load. A nil value is a tombstone.
 	replay(k recordKey, value []byte) error
 }
 
@@ -93,6 +97,7 @@ func (offsetsOnly) retention() (int64, bool)              { return -1, true }
 func (offsetsOnly) resume()                               {}
 func (offsetsOnly) stop(*kerr.Error)                      {}
 
+// checkCommit accepts only commits without a generation, because a generation can come only from a member.
 func (offsetsOnly) checkCommit(c *commit) *kerr.Error {
 	if c.req.Generation >= 0 {
 		return kerr.UnknownMemberID

@@ -9,9 +9,13 @@ import (
 	"millrace/net/fair"
 )
 
-// This file keeps the groups within the coordinator's limits. A request adds an estimate to its group's usage before it
-// changes anything. A little later the group is measured (size.go), which corrects the estimate and releases what has
-// been removed.
+// This file keeps the groups within the coordinator's three limits: the number of groups (Service.groups), their memory
+// (Service.bytes), and the records that wait to be written (Service.queued). Each limit is a fair.Ledger, which gives every
+// user a share. Ledger.Grow refuses what exceeds the user's share, and its last argument is room that must remain free in
+// addition. Ledger.Set never refuses. A whole group is charged to one user, its owner.
+//
+// A request adds an estimate to its group's usage before it changes anything. A little later the group is measured (size.go),
+// which corrects the estimate and releases what has been removed.
 
 const (
 	// measureDelay is how long after a change a group is measured. One measurement covers all changes until then.
@@ -26,17 +30,18 @@ const (
 
 // usage is what a group holds of the service's limits. Its owner is the user who last made it grow.
 type usage struct {
-	count, bytes fair.Holding
-	inFlight     int64     // the part of bytes for state that is applied only when its write ends
-	storedOwner  fair.User // according to the log
+	count, bytes fair.Holding // of Service.groups and Service.bytes
+	inFlight     int64        // the part of bytes for commits that are being written, which a measurement cannot see yet
+	storedOwner  fair.User    // the owner that the log names, or fair.Node if it names none
 }
 
 func refuseOverLimit(err error) *refusal {
 	return refuse(kerr.GroupMaxSizeReached, "The coordinator is at a limit: %v.", err)
 }
 
-// admitGroup is ensureGroup for a request of u. It refuses a new group somewhat before u's share of the memory is used
-// up, so that u's existing groups can still replace members and commit further partitions.
+// admitGroup returns the group with the given ID. If there is none, it creates one that u owns. It refuses a new group
+// somewhat before u's share of the memory is used up, so that u's existing groups can still replace members and commit
+// further partitions.
 func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	if g := sh.groups[id]; g != nil {
 		return g, nil
@@ -45,6 +50,7 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	var held usage
 	err := s.groups.Grow(&held.count, u, 1, 0)
 	if err == nil {
+		// The share must also have room for another eighth of what u holds.
 		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), s.bytes.Held(u)/8)
 	}
 	if err != nil {
@@ -57,15 +63,15 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	return g, nil
 }
 
-// grow adds n bytes to the group, and makes u its owner. It refuses unless there is also room for the expected bytes,
-// which a later call will add.
-func (g *group) grow(u fair.User, n, expected int64) *refusal {
+// grow adds n bytes to the group, and makes u its owner. A negative n counts as 0; only a measurement releases memory. grow
+// refuses unless u's share has room for n and for expectedBytes, which a later call will add.
+func (g *group) grow(u fair.User, n, expectedBytes int64) *refusal {
 	n = max(n, 0)
-	if n+expected == 0 {
-		return nil
+	if n+expectedBytes == 0 {
+		return nil // a request that adds nothing is never refused, and does not change the owner
 	}
 	s := g.sh.svc
-	err := s.bytes.Grow(&g.usage.bytes, u, n, expected)
+	err := s.bytes.Grow(&g.usage.bytes, u, n, expectedBytes)
 	if err != nil {
 		return refuseOverLimit(err)
 	}
@@ -90,6 +96,7 @@ func (g *group) resized() {
 	}
 }
 
+// measureResized replaces the estimates of the groups that have changed by their measured sizes.
 func (sh *shard) measureResized() {
 	for g := range sh.resized {
 		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: g.usage.bytes.User, Amount: g.size()})
@@ -109,11 +116,12 @@ func (g *group) discard() {
 	g.abandon()
 	delete(g.sh.groups, g.id)
 	if g.usage.storedOwner != fair.Node {
-		g.writeOwner(fair.Node)
+		g.writeOwner(fair.Node) // writes the tombstone of the owner's record
 	}
 }
 
-// enqueue takes room in the write queue for n bytes of records. The caller must release it when the write ends.
+// enqueue takes room in the write queue for n bytes of records, and notes it in held. The caller must release held when the
+// write ends.
 func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error {
 	if n > maxWriteBytes {
 		return kerr.InvalidCommitOffsetSize
@@ -127,11 +135,11 @@ func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error 
 
 // reserveCommit takes the memory that c needs while it is written and afterwards. releaseCommit must follow a success.
 func (g *group) reserveCommit(c *commit) *kerr.Error {
-	var records int64
+	var recordBytes int64
 	for i := range c.offsets {
-		records += offsetRecordBytes(g.id, c.offsets[i].topicPartition.topic) + int64(len(c.offsets[i].metadata))
+		recordBytes += offsetRecordBytes(g.id, c.offsets[i].topicPartition.topic) + int64(len(c.offsets[i].metadata))
 	}
-	err := g.sh.svc.enqueue(&c.queued, c.user, records)
+	err := g.sh.svc.enqueue(&c.queued, c.user, recordBytes)
 	if err != nil {
 		return err
 	}
@@ -145,6 +153,8 @@ func (g *group) reserveCommit(c *commit) *kerr.Error {
 	return nil
 }
 
+// releaseCommit gives back the room of c in the write queue when its write has ended. The memory for its offsets stays
+// charged, and the next measurement corrects it.
 func (g *group) releaseCommit(c *commit) {
 	g.sh.svc.queued.Release(&c.queued)
 	if c.growth > 0 {
@@ -153,8 +163,11 @@ func (g *group) releaseCommit(c *commit) {
 	}
 }
 
-// commitGrowth returns the bytes that c adds, or false if it would exceed maxPendingCommits. The first pending offset of
-// a partition counts as replacing the committed one, so that a transactional application at its share goes on working.
+// commitGrowth returns the bytes that c adds to the group, or false if c would exceed maxPendingCommits.
+//
+// The offsets of a transaction are pending, and take memory beside the committed ones until the transaction ends. The first
+// pending offset of a partition nevertheless counts as replacing the committed one. A transactional application can
+// therefore go on committing when its user's share is full.
 func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
@@ -166,10 +179,12 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 		case c.producer != nil && len(pending) >= maxPendingCommits:
 			return 0, false
 		case old != nil && replacesCommitted:
-			n += max(int64(len(o.metadata)-len(old.metadata)), 0) // a later entry for the partition may undo a saving
+			// Only longer metadata counts. Shorter metadata is not credited, because c may have a later entry for the same
+			// partition that undoes the saving.
+			n += max(int64(len(o.metadata)-len(old.metadata)), 0)
 		case c.producer != nil:
 			n += g.offsetBytes(&o.offset) + pendingOffsetBytes
-		case topic == nil && firstOfTopic:
+		case topic == nil && firstOfTopic: // the group's first offset in the topic also pays for the topic's map
 			n += g.offsetBytes(&o.offset) + offsetTopicBytes + int64(len(o.topicPartition.topic))
 		default:
 			n += g.offsetBytes(&o.offset)
@@ -178,8 +193,11 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	return n, true
 }
 
-// reserve takes the memory for a heartbeat, before admit. growth returns by how much the fields of the protocol enlarge
-// the member, which is empty if it is new. There must also be room to assign the partitions of topics.
+// reserve takes the memory that a heartbeat adds. Call it before admit, which changes the group.
+//
+// growth returns by how many bytes the protocol's own fields enlarge a member. For a member that joins, it is called with
+// an empty one. topics are the topics to which the heartbeat subscribes. If one is new to the group, there must also be
+// room to assign its partitions, although that memory is taken only when the target assignment is computed.
 func (g *heartbeatGroup[M]) reserve(h *heartbeat, topics []string, growth func(M) int64) *refusal {
 	m, known := g.members[h.memberID]
 	if !known && h.instance != nil {
@@ -220,17 +238,20 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	if old == nil && req.InstanceID != nil {
 		old = g.members[g.static[*req.InstanceID]]
 	}
+	// n begins with the size of the request's fields. The group stores the protocol type once, so only its change counts.
 	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
 	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
 	switch {
-	case old != nil:
+	case old != nil: // a member rejoins, or a static member is replaced
 		n -= int64(len(old.clientID)) + protocolsBytes(g.protocolType, old.protocols)
 	case req.MemberID == "" && req.InstanceID == nil && req.Version >= 4:
+		// The client only gets its member ID now (KIP-394), and becomes a pending member. There must also be room for the
+		// fields, with which it will join next.
 		return g.grow(j.client.User(), pendingMemberBytes, max(n, 0))
-	case req.MemberID == "" || g.pending[req.MemberID] != nil:
+	case req.MemberID == "" || g.pending[req.MemberID] != nil: // a new member
 		n += memberBytes + int64(len(orEmpty(req.InstanceID)))
 	default:
-		return nil // the member ID is unknown
+		return nil // the member ID is unknown, so joinKnown rejects the request
 	}
 	return g.grow(j.client.User(), n, 0)
 }

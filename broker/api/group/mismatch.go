@@ -15,8 +15,10 @@ func queueNeedsWorkers(id string) string {
 		"Use a share consumer, the HTTP API or `millrace queue work`; see docs/queues.md#workers."
 }
 
-// explainMismatch logs a refusal to join as a member of the type t, if the cause is the kind of the group. It returns the refusal
-// with the reason as its message. The log is all that explains a refused JoinGroup, whose response has no message.
+// explainMismatch explains why c was refused as a member of the type t, if the cause is the kind of the group: the group
+// uses another protocol, or a queue reserves its ID. It logs the reason, and returns r with the reason as its message. It
+// returns any other refusal unchanged. A JoinGroup response has no message, so for JoinGroup the log is the only
+// explanation.
 func (sh *shard) explainMismatch(c server.Client, id string, t Type, r *refusal) *refusal {
 	isMismatch := r.err == kerr.InconsistentGroupProtocol || r.err == kerr.GroupIDNotFound || r.err == kerr.InvalidGroupID
 	if !isMismatch {

@@ -12,8 +12,11 @@ import (
 
 // The leader of a queue's partition deletes the records that the named groups have consumed, so it needs their positions. Instead of
 // fetching every position again and again, it asks each coordinator which groups have moved. This file has both sides of that request.
+//
+// The request is an OffsetFetch without groups, whose tagged field nodeTag holds the leader's MoveCursor. In the response, the
+// same field holds the next cursor, followed by the 8-byte MoveKey of each group and topic that has moved.
 
-// maxMoves bounds a moveLog, and with it a response to 512 KiB.
+// maxMoves bounds the number of keys in a moveLog. A key takes 8 bytes, so a response has at most 512 KiB of them.
 const maxMoves = 1 << 16
 
 // MoveKey is a hash of a group and a topic. A collision only causes an unnecessary request for a position.
@@ -35,23 +38,25 @@ func (c MoveCursor) encode() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.history), c.sequence)
 }
 
+// decodeMoveCursor decodes the cursor at the beginning of b. It returns the zero cursor if b is too short.
 func decodeMoveCursor(b []byte) MoveCursor {
 	if len(b) < moveCursorBytes {
 		return MoveCursor{}
 	}
-	return MoveCursor{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
+	return MoveCursor{history: binary.BigEndian.Uint64(b), sequence: binary.BigEndian.Uint64(b[8:])}
 }
 
-// Request asks a broker which groups have changed their position since c, in the topics that name them in
-// retention.consumed.groups. It leaves out the acknowledgements of share groups, which pass through the partition's leader.
+// Request returns the request that asks a broker which groups have changed their position since c, in the topics that name
+// them in retention.consumed.groups. The answer leaves out the acknowledgements of share groups. Those pass through the
+// partition's leader, which therefore knows them already.
 func (c MoveCursor) Request() kmsg.Request {
 	req := &kmsg.OffsetFetchRequest{Version: 10}
 	req.UnknownTags.Set(nodeTag, c.encode())
 	return req
 }
 
-// Advance applies the response to Request, and returns the moves in it. all means that any group may have moved: the
-// broker has restarted, has forgotten moves, or is too old to know the request.
+// Advance moves c past the response to Request, and returns the moves in the response. If all is true, any group may have
+// moved: this was the first request, or the broker has restarted, has forgotten moves, or is too old to know the request.
 func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 	field := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag)
 	before := *c
@@ -78,6 +83,7 @@ func (l *moveLog) restart() {
 	l.latest = map[MoveKey]uint64{}
 }
 
+// add records a move. A full log first forgets all earlier moves.
 func (l *moveLog) add(k MoveKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,7 +94,8 @@ func (l *moveLog) add(k MoveKey) {
 	l.latest[k] = l.now.sequence
 }
 
-// answer returns the response to MoveCursor.Request.
+// answer returns the response to MoveCursor.Request. A cursor of another history gets no keys, because its caller sees the
+// new history and then fetches every position.
 func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.OffsetFetchResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()

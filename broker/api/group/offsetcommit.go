@@ -14,6 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file has the path of an offset commit. beginCommit resolves its topics and locks the shard, checkCommit checks the
+// sender against the group, and commitChecked checks each offset and reserves memory. writeCommit appends the records, and
+// applyCommit makes the offsets visible once they are written. endCommit (commitqueue.go) sends the reply. A partition that
+// fails on the way gets its error in the response and leaves commit.offsets.
+//
+// TxnOffsetCommit takes the same path. So do the commits of mirrors and of the leaders of queues, which other nodes mark
+// with a tagged field. nodeField returns such a field only if the sender is a node.
+
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
@@ -28,13 +36,13 @@ func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitReque
 	}
 }
 
-// beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has
-// answered c instead. It may block; see compareWithLogEnds.
+// beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has answered
+// c instead. For a commit in a queue it may block, while compareWithLogEnds asks the partition's leader for the log end.
 func (s *Service) beginCommit(c *commit) *shard {
 	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	c.deletions = s.deletions.Load()
 	c.resolve(s.opts.Topics)
-	if c.producer != nil && c.req.Group == "" {
+	if c.producer != nil && c.req.Group == "" { // only TxnOffsetCommit refuses the empty group ID
 		c.fail(kerr.InvalidGroupID)
 		c.offsets = nil
 	}
@@ -66,7 +74,7 @@ func (sh *shard) commit(c *commit) {
 // commitChecked writes the offsets of a commit that its group accepts.
 func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
-	g.setLineages(c)
+	g.setLineages(c) // notes to which leader epoch's log each offset refers, which protects queues (truncation.go)
 	err := g.reserveCommit(c)
 	if err != nil || len(c.offsets) == 0 {
 		g.removeIfUnused()
@@ -85,7 +93,7 @@ type commit struct {
 	resp       *kmsg.OffsetCommitResponse
 	reply      func(*kmsg.OffsetCommitResponse)
 	producer   *coordinator.Producer // nil outside a transaction
-	raises     bool                  // from the leader of a queue; see NewRaiseRequest and NewRewindRequest
+	raises     bool                  // a queue's leader moves the offset, forward (NewRaiseRequest) or back (NewRewindRequest)
 	copy       *Copy                 // nil unless it comes from a mirror
 	offsets    []commitOffset
 	deadline   time.Duration
@@ -95,8 +103,8 @@ type commit struct {
 	// the commit is written, the topics are looked up again.
 	deletions uint64
 
-	queued fair.Holding // of Service.queued
-	growth int64        // added to the group for the offsets
+	queued fair.Holding // the room that the commit's records take in the write queue
+	growth int64        // the bytes of memory that were charged to the group for the offsets
 }
 
 // commitOffset is one partition of a commit that has not failed so far.
@@ -104,10 +112,10 @@ type commitOffset struct {
 	topicPartition
 	offset
 	topic, part int       // indexes of the partition in the response
-	placement   placement // set only for queues; see compareWithLogEnds
+	placement   placement // whether the offset is beyond the log end; set only for queues, by compareWithLogEnds
 }
 
-// resolve builds the response and collects the partitions that exist.
+// resolve builds the response, and collects in c.offsets the partitions that exist. The others get their error.
 func (c *commit) resolve(topics coordinator.Topics) {
 	for _, t := range c.req.Topics {
 		if len(t.Partitions) == 0 {
@@ -115,13 +123,13 @@ func (c *commit) resolve(topics coordinator.Topics) {
 		}
 		rt := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		name, id, missing := resolveTopic(topics, c.req.Version >= 10, t.Topic, t.TopicID)
+		name, id, topicErr := resolveTopic(topics, c.req.Version >= 10, t.Topic, t.TopicID)
 		count, _ := topics.PartitionCount(name)
 		for pi, p := range t.Partitions {
 			rt.Partitions[pi].Partition = p.Partition
 			switch {
-			case missing != nil:
-				rt.Partitions[pi].ErrorCode = missing.Code
+			case topicErr != nil:
+				rt.Partitions[pi].ErrorCode = topicErr.Code
 				continue
 			case p.Partition < 0 || p.Partition >= count:
 				rt.Partitions[pi].ErrorCode = kerr.UnknownTopicOrPartition.Code
@@ -166,17 +174,19 @@ func (c *commit) fail(err *kerr.Error) {
 	}
 }
 
-// checkCommit returns the group of a commit, or the error that rejects the whole commit.
+// checkCommit returns the group of a commit, or the error that rejects the whole commit. It creates a missing group if the
+// sender does not claim to be a member.
 func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 	switch g := sh.groups[c.req.Group]; {
 	case g != nil && g.deleting:
 		return nil, kerr.CoordinatorNotAvailable
 	case c.raises:
 		return g, g.checkRaise(c)
-	case sh.deletesUnread(g, c):
+	case sh.deletesUnread(g, c): // for example an offset reset that would make a queue delete unread records
 		return nil, kerr.PolicyViolation
 	case g != nil:
 		return g, g.membership.checkCommit(c)
+	// In the remaining cases the group does not exist. A generation means that the sender takes itself for a member.
 	case c.req.Generation >= 0 && c.req.Version >= 9:
 		return nil, kerr.GroupIDNotFound
 	case c.req.Generation >= 0:
@@ -194,7 +204,8 @@ func (c *commit) isAnonymous() bool {
 	return c.req.Generation < 0 && c.req.MemberID == "" && c.req.InstanceID == nil
 }
 
-// prepare sets the commit time of each offset and rejects offsets with too much metadata.
+// prepare sets the commit time of each offset, and its expiry time if the request has a retention time (versions 2-4). It
+// rejects offsets with too much metadata.
 func (c *commit) prepare(s *Service) {
 	now := s.opts.ClusterTime().UnixMilli()
 	kept := c.offsets[:0]
@@ -231,7 +242,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	}
 	g.latestCommit = c
 	g.writing = append(g.writing, c)
-	g.countMarked(c, 1)
+	g.countMarked(c, 1) // so that later commits see which of these offsets are beyond the end of a queue's log
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
 		g.releaseCommit(c)
@@ -252,7 +263,8 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	}
 }
 
-// endWriting removes c from g.writing, of which it is usually the first.
+// endWriting removes c from g.writing. c is usually the first element. Otherwise the first element takes its place, so the
+// order is not preserved.
 func (g *group) endWriting(c *commit) {
 	g.countMarked(c, -1)
 	i := slices.Index(g.writing, c)
@@ -271,9 +283,9 @@ func (sh *shard) applyCommit(g *group, c *commit) {
 			continue
 		}
 		g.setOffset(o.topicPartition.topic, o.partition, o.offset)
-		g.pendingOffsets.supersede(o.topicPartition)
+		g.pendingOffsets.supersede(o.topicPartition) // this record is later in the log, so it wins over open transactions
 	}
-	if sh.svc.deletions.Load() != c.deletions {
+	if sh.svc.deletions.Load() != c.deletions { // some topic was deleted since c was resolved
 		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) })
 	}
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file deletes committed offsets, on an OffsetDelete request and when their topic has been deleted. In both cases it
+// writes tombstones, and removes the offsets from memory once the tombstones are written.
+
 // OffsetDelete handles the OffsetDelete request (key 47, version 0). It calls reply once, when the tombstones are
 // written. Offsets of topics that members subscribe to are not deleted.
 func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
@@ -38,6 +41,7 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
+	// The tombstones count against the user's share of the write queue until they are written.
 	var size int64
 	for _, tp := range gone {
 		size += offsetRecordBytes(g.id, tp.topic)
@@ -54,12 +58,14 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 	})
 }
 
-// fillOffsetDelete builds the response and returns the offsets to delete.
+// fillOffsetDelete builds the response and returns the partitions that need a tombstone. A partition without an offset is
+// not an error, and usually needs none. While any commit of the group is being written, however, it gets a tombstone too,
+// because that commit may be about to store an offset for it.
 func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.OffsetDeleteRequest) []topicPartition {
 	var gone []topicPartition
 	for _, t := range req.Topics {
 		rt := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
-		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic)
+		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic) // 0 for an unknown topic
 		for _, p := range t.Partitions {
 			rp := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
 			_, committed := g.offsets[t.Topic][p.Partition]
@@ -105,7 +111,7 @@ func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.R
 func (s *Service) TopicsDeleted(names ...string) {
 	s.deletions.Add(1)
 	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
-		s.Refresh()
+		s.Refresh() // unloads the shards
 	}
 	deleted := make(map[string]struct{}, len(names))
 	for _, name := range names {
@@ -113,12 +119,12 @@ func (s *Service) TopicsDeleted(names ...string) {
 	}
 	for sh := range s.EachLocked {
 		switch sh.State() {
-		case coordinator.NotLeader: // the next load finds the offsets
+		case coordinator.NotLeader: // the broker that loads the partition next looks for orphaned offsets
 		case coordinator.Active:
 			for _, g := range sh.groups {
 				g.deleteOrphanedOffsets(deleted)
 			}
-		default:
+		default: // the groups are not loaded yet; shard.Activated deletes the offsets
 			maps.Copy(sh.deleted, deleted)
 		}
 	}
@@ -129,24 +135,28 @@ func (s *Service) TopicsDeleted(names ...string) {
 func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 	remove := func(gone []topicPartition) {
 		if len(gone) > 0 && !g.deleting && !g.dead {
-			g.deleteOffsets(gone, func(*kerr.Error) {})
+			g.deleteOffsets(gone, func(*kerr.Error) {}) // after a failure, the next load finds the offsets again
 		}
 	}
 	missing, replaced := g.orphanedOffsets(deleted)
 	remove(missing)
 	if len(replaced) > 0 {
-		g.whenIdle(func() { // a tombstone would also delete a commit in flight for the new topic
+		// A tombstone would also delete a commit for the new topic that is being written. Wait until the group has no
+		// commit in flight, and then look again.
+		g.whenIdle(func() {
 			_, replaced := g.orphanedOffsets(deleted)
 			remove(replaced)
 		})
 	}
 }
 
-// orphanedOffsets returns the offsets whose topic is missing, and those whose topic was replaced by another of the same
-// name. The topic ID decides, because a deletion can be reported after commits for the new topic. An offset
-// without a topic ID counts as replaced if its topic is in deleted.
+// orphanedOffsets returns the partitions whose offsets are for a topic that is missing, and those whose offsets are for a
+// topic that was replaced by another of the same name. The topic ID stored with an offset tells whether the topic was
+// replaced. The name in deleted is not enough, because a deletion can be reported after commits for the new topic. Only
+// an offset without a topic ID is judged by deleted.
 //
-// A tombstone deletes the committed and the pending offsets of a partition, so all of them must be for a replaced topic.
+// A tombstone deletes both the committed and the pending offsets of a partition. A partition therefore counts as replaced
+// only if none of those offsets is for the current topic.
 func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
 	for tp := range g.storedPartitions {
 		id, exists := g.sh.svc.opts.Topics.TopicID(tp.topic)

@@ -14,21 +14,25 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1, except in a queue (see addLogStarts).
-// With RequireStable, a partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
+// version 10). An unknown group or partition is not an error and has offset -1. A named group of a queue gets the log
+// start offset instead (see addLogStarts). With RequireStable, a partition for which an open transaction has committed an
+// offset gets UNSTABLE_OFFSET_COMMIT.
 //
-// It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
-// offsets without waiting for the response. Given the old offset, it would consume records twice.
+// OffsetFetch calls reply once, after the groups' earlier commits have been answered. A client may send a commit and
+// fetch its offsets without waiting for the response. Given the old offset, that client would consume records twice.
+// OffsetFetch also confirms that this broker is still the coordinator, because a successor may have acknowledged later
+// commits.
 //
-// It also confirms that this broker is still the coordinator, because a successor may have acknowledged later commits.
-//
-// For a client with a cost.Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
+// A client's request has a cost.Ticket, which holds the memory of its response. OffsetFetch blocks for such a request,
+// because a ticket may wait for memory only on the caller's goroutine. A request of another node has no ticket.
 func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil { // from the leader of a queue
+	// Other nodes use this request, with a tagged field, for two purposes of their own. The leader of a queue asks which
+	// groups have changed their position (moves.go), and a mirror lists the positions in a topic (Listing).
+	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil {
 		reply(s.moves.answer(req, since))
 		return
 	}
-	if field := nodeField(c, &req.UnknownTags, copyTag); field != nil { // from a mirror
+	if field := nodeField(c, &req.UnknownTags, copyTag); field != nil {
 		reply(s.serveListing(req, field))
 		return
 	}
@@ -42,7 +46,9 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 	reply(s.fetchOffsets(req, <-ready, ticket))
 }
 
-// awaitCommits calls done when the offsets of the request's groups may be read, with an error or nil for each group.
+// awaitCommits calls done when the offsets of the request's groups may be read: each group's latest commit has been
+// answered, and its shard has confirmed that this broker is still the coordinator. done gets an error or nil for each
+// group, and runs without a lock.
 func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused []*kerr.Error)) {
 	refused := make([]*kerr.Error, max(len(req.Groups), 1)) // by position in the request
 	open := coordinator.NewCountdown(func() { done(refused) })
@@ -70,17 +76,21 @@ func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused [
 			wait(i, g.Group)
 		}
 	}
-	open.Release()
+	open.Release() // the Countdown's initial count, which kept done from running before all waits had begun
 }
 
 // fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group.
 func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket *cost.Ticket) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	// The request does not bound the size of a response with all offsets, so first wait for the memory of the largest
+	// response. If the ticket refuses, here or in add, the client gets an error in place of resp.
 	if asksForAllOffsets(req) && !ticket.Reserve() {
 		return resp
 	}
+	// add completes the response for one group and charges it to the ticket. It reports whether to go on.
 	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
-		// A node's request has no ticket. The leader of a queue must see that an offset is missing, and its request must not block.
+		// Only clients get log start offsets. The leader of a queue, which has no ticket, must see that an offset is
+		// missing, and its request must not block.
 		if ticket != nil {
 			s.addLogStarts(out)
 		}
@@ -89,7 +99,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 	if req.Version >= 8 {
 		mayDescribe := wire.LimitRepeats[string]()
 		for i, g := range req.Groups {
-			if !mayDescribe(g.Group) {
+			if !mayDescribe(g.Group) { // the request repeats groups too often
 				refused[i] = kerr.InvalidRequest
 			}
 			out := s.fetchGroup(req, g, refused[i])
@@ -100,6 +110,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		}
 		return resp
 	}
+	// Versions 1-7 name a single group. Convert the request to the later form, in which null topics must stay null.
 	one := kmsg.NewOffsetFetchRequestGroup()
 	one.Group = req.Group
 	if req.Topics != nil {
@@ -142,6 +153,7 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 }
 
 // fetchGroup builds the response for one group. A null topic list means all topics with committed offsets.
+// whole is the request that req is part of. If refused is not nil, the response has only that error.
 func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetchRequestGroup, refused *kerr.Error) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.OffsetFetchResponseGroup{Group: req.Group}
 	if refused != nil {
@@ -168,8 +180,11 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
 	}
-	left := g.offsetCount() + wire.MaxRepeats                               // how many more committed offsets the response may have
-	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil // see AskForLogEpochs
+	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
+	// response huge. left is how many more committed offsets the response may have.
+	left := g.offsetCount() + wire.MaxRepeats
+	// The leader of a queue asks which log each offset refers to, in order to detect skipped records (truncation.go).
+	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, missing := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
 		if byID && missing != nil { // an unknown name is not an error
@@ -184,7 +199,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 				left--
 			}
 			switch {
-			case left < 0: // too many duplicates, each of which would add the commit's metadata
+			case left < 0: // the request repeats partitions too often
 				x.Partitions = append(x.Partitions, notFetched(p, kerr.InvalidRequest.Code))
 			case unstable.has(topicPartition{name, p}):
 				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
@@ -197,7 +212,9 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		}
 		out.Topics = append(out.Topics, x)
 	}
-	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil { // from a mirror; see AskForConfirmedOffsets
+	// A mirror must not copy an offset below which the group may have skipped records after an unclean election. See
+	// AskForConfirmedOffsets.
+	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
 		g.hideUnconfirmed(s.opts.Image(), &out)
 	}
 	return out
@@ -222,6 +239,7 @@ func (g *group) committed(topic string, id [16]byte, partition int32) (offset, b
 
 type fetchedPartition = kmsg.OffsetFetchResponseGroupTopicPartition
 
+// fetched returns the entry for a partition, given the results of group.committed.
 func fetched(partition int32, o offset, ok bool) fetchedPartition {
 	if !ok {
 		return notFetched(partition, 0)
@@ -229,10 +247,12 @@ func fetched(partition int32, o offset, ok bool) fetchedPartition {
 	return fetchedPartition{Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: new(o.metadata)}
 }
 
+// notFetched returns the entry for a partition without an offset. code is 0 if the group has simply not committed one.
 func notFetched(partition int32, code int16) fetchedPartition {
 	return fetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
 }
 
+// missingOffsets returns a topic in which every requested partition has the error code.
 func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
 	x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
@@ -241,8 +261,9 @@ func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.Offset
 	return x
 }
 
-// allOffsets returns every committed offset, sorted. With byID it leaves out deleted topics, which no longer have an
-// ID. As in Kafka, it also leaves out partitions that have only a pending offset. g may be nil.
+// allOffsets returns every committed offset, sorted. A partition that is also in unstable gets UNSTABLE_OFFSET_COMMIT.
+// With byID, allOffsets leaves out deleted topics, which no longer have an ID. As in Kafka, it also leaves out partitions
+// that have only a pending offset. g may be nil.
 func (g *group) allOffsets(byID bool, unstable pendingOffsets) []kmsg.OffsetFetchResponseGroupTopic {
 	if g == nil {
 		return nil

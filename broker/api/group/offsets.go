@@ -1,10 +1,14 @@
 package group
 
+// This file keeps a group's offsets in memory. Its methods apply records that are already in the log, either after a
+// write or during a load. They report a change of the group's size with resized, for the memory limits, and a change of
+// its position with moved, for the leaders of queues.
+
 // offset is one committed offset.
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
-	lineage           // protects queues after an unclean election; see truncation.go
+	lineage           // which log the offset refers to, for queues after an unclean election; see truncation.go
 	copied      bool  // a mirror has stored the offset, and commitMs is when the mirror asked its source
 	metadata    string
 	commitMs    int64    // wall-clock time of the commit
@@ -36,7 +40,8 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 	g.moved(topic)
 }
 
-// addPendingOffset applies a transactional commit that is in the log.
+// addPendingOffset applies a transactional commit that is in the log. It also lists the offset's key under the producer
+// in shard.transactions, where the transaction's marker will find it.
 func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 	g.persisted = true
 	g.pendingOffsets.add(tp, o)
@@ -47,6 +52,7 @@ func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 	g.resized()
 }
 
+// dropPendingOffsets discards the offsets that open transactions have committed for a partition.
 func (g *group) dropPendingOffsets(tp topicPartition) {
 	for _, o := range g.pendingOffsets[tp] {
 		delete(g.sh.transactions[o.producerID], groupPartition{g.id, tp})

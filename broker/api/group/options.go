@@ -28,10 +28,12 @@ type Options struct {
 	// MayCreate reports whether a client may create a topic. If nil, it may create all.
 	MayCreate func(c server.Client, topic string) bool
 	// MayMatch reports whether a client's regular expression may match a topic. If nil, it may match all.
-	MayMatch   func(c server.Client, topic string) bool
+	MayMatch func(c server.Client, topic string) bool
+	// ShareState reaches the share coordinators, which store the positions of share groups.
 	ShareState ShareState
-	// HighWatermark returns the high watermark of this broker's replica of a queue's partition. It returns 0 unless the replica is
-	// in sync in the partition's leader epoch according to t.
+	// HighWatermark returns the high watermark of this broker's replica of a queue's partition. It returns 0 unless the
+	// replica is in sync in the leader epoch that t has for the partition. A commit at or below the result is known to be
+	// within the log, so the partition's leader need not be asked (logend.go).
 	HighWatermark func(t *meta.Topic, partition int32) int64
 	// Call sends a request to a broker. It must not block, and calls done once.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))

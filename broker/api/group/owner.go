@@ -8,6 +8,10 @@ import (
 	"millrace/net/fair"
 )
 
+// Each group is charged to one user, its owner, and each user gets a share of the limits on the number and the memory of
+// groups. This file stores the owners in __consumer_offsets, so that the shares still hold after a failover. fair.Node,
+// the zero User, stands for a group without a stored owner.
+
 // ownerKeyVersion marks a record of Millrace's own, which names the user whose share a group uses. Kafka and its tools
 // skip records of unknown types. A tagged field would not do, because not all of a group's records can have one.
 //
@@ -19,15 +23,17 @@ func ownerKey(group string) []byte {
 	return kbin.AppendString(kbin.AppendInt16(nil, ownerKeyVersion), group)
 }
 
+// decodeOwnerKey decodes what follows the version in the key of an owner record.
 func decodeOwnerKey(b []byte) (recordKey, error) {
 	r := kbin.Reader{Src: b}
 	k := recordKey{kind: ownerKind, group: r.String()}
 	return k, r.Complete()
 }
 
-// storeOwner writes the group's owner if the log names a different one. A client without authentication is known only by its
-// address. It is stored only once it holds more than 1/64 of a limit, so that an ordinary cluster without authentication writes
-// exactly Kafka's records.
+// storeOwner writes the group's owner if the log names a different one. An authenticated owner is always written. An
+// owner that is known only by its address is written only once it holds more than 1/64 of the limit on memory or on
+// groups, and in the second case more than one group. An ordinary cluster without authentication therefore writes exactly
+// Kafka's records.
 func (g *group) storeOwner() {
 	s, owner := g.sh.svc, g.usage.bytes.User
 	if owner == g.usage.storedOwner {
@@ -53,6 +59,8 @@ func (g *group) writeOwner(owner fair.User) {
 	})
 }
 
+// replayOwner applies an owner record during a load. The group's own records may come later, so the owner is kept in
+// loadedOwners until countLoaded runs. A nil value is a tombstone.
 func (sh *shard) replayOwner(group string, value []byte) {
 	if value == nil {
 		delete(sh.loadedOwners, group)
@@ -61,8 +69,8 @@ func (sh *shard) replayOwner(group string, value []byte) {
 	}
 }
 
-// countLoaded charges the loaded groups to their owners, whatever the limits. A group without a record belongs to
-// fair.Node until it grows. countLoaded deletes the records of groups that no longer exist.
+// countLoaded charges the loaded groups to their owners, even beyond the limits. A group without an owner record belongs
+// to fair.Node until it grows.
 func (sh *shard) countLoaded() {
 	for id, g := range sh.groups {
 		owner := sh.loadedOwners[id]
@@ -71,6 +79,8 @@ func (sh *shard) countLoaded() {
 		sh.svc.groups.Set(&g.usage.count, fair.Holding{User: owner, Amount: 1})
 		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: owner, Amount: g.size()})
 	}
+	// The owner records that are left belong to groups that no longer exist. If the write of their tombstones fails, the
+	// next load tries again.
 	var tombstones []coordinator.Record
 	for id := range sh.loadedOwners {
 		tombstones = append(tombstones, coordinator.Record{Key: ownerKey(id)})

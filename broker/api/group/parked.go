@@ -7,12 +7,16 @@ import (
 	"millrace/net/server"
 )
 
+// In a classic group, a JoinGroup or SyncGroup often cannot be answered until other members have sent theirs. Such a
+// request is parked: it is stored in its member, at most one of each kind, and answered later. joinDisconnected and
+// syncDisconnected take the shard's lock. The callers of all other methods must hold it.
+
 // parked is a JoinGroup that waits for the rebalance, or a SyncGroup that waits for the leader's assignment.
 type parked[Response any] struct {
 	client       server.Client
 	resp         *Response
 	reply        func(*Response)
-	stopWatching func() bool // the result of Service.whenGone, while a member of a classic group waits
+	stopWatching func() bool // cancels the callback for the closing of the client's connection; set by parkJoin and parkSync
 }
 
 type (
@@ -33,21 +37,21 @@ func (g *classicGroup) parkJoin(m *member, j *parkedJoin) {
 	j.stopWatching = g.sh.svc.whenGone(j.client, func() { g.joinDisconnected(m, j) })
 }
 
-// joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined. If the
-// client does not know its member ID yet, the member is removed at once. Otherwise it has one session timeout to rejoin. Kafka
-// keeps such members until one session timeout after the rebalance.
+// joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined. A
+// new dynamic member whose client does not know its member ID cannot come back, and is removed at once. Any other member
+// has one session timeout to rejoin. Kafka keeps such members until one session timeout after the rebalance.
 func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
 	if m.join != j || g.members[m.id] != m {
-		return
+		return // the request has been answered, or the member removed, in the meantime
 	}
 	g.answerJoinError(m, kerr.RebalanceInProgress)
 	if m.isNew && m.unknownToClient && m.instance == nil {
 		g.removeAndRebalance(m)
 		return
 	}
-	m.isNew = false
+	m.isNew = false // its first JoinGroup is over
 	g.resetSession(m)
 }
 
@@ -74,7 +78,7 @@ func (g *classicGroup) answerJoinError(m *member, err *kerr.Error) {
 	})
 }
 
-// parkSync makes a SyncGroup wait for the assignment.
+// parkSync makes a SyncGroup wait for the assignment. It first answers any earlier SyncGroup of the member.
 func (g *classicGroup) parkSync(m *member, y *parkedSync) {
 	g.answerSyncError(m, kerr.RebalanceInProgress)
 	m.sync = y

@@ -9,10 +9,12 @@ import "slices"
 // is the record which compaction keeps. coordinator.Load applies the same rule.
 type pendingOffsets map[topicPartition][]pendingOffset
 
+// pendingOffset is an offset that waits for the marker of its producer's transaction.
 type pendingOffset struct {
 	offset
 	producerID int64
-	// superseded is set once a later record has taken effect. The partition is still unstable until the marker arrives.
+	// superseded is set once a later record for the partition has taken effect, so that this offset never will. The entry
+	// stays until the marker arrives, and OffsetFetch reports the partition as unstable until then.
 	superseded bool
 }
 
@@ -31,7 +33,8 @@ func (ps pendingOffsets) has(tp topicPartition) bool { return len(ps[tp]) > 0 }
 // supersede records that a commit outside any transaction has taken effect for the partition.
 func (ps pendingOffsets) supersede(tp topicPartition) { markSuperseded(ps[tp]) }
 
-// end removes the producer's entry for the partition, and returns its offset if that takes effect.
+// end applies a commit or abort marker: it removes the producer's entry for the partition. takesEffect reports whether
+// the caller must store o as the committed offset.
 func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (o offset, takesEffect bool) {
 	entries := ps[tp]
 	i := slices.IndexFunc(entries, func(e pendingOffset) bool { return e.producerID == producerID })
@@ -41,10 +44,10 @@ func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (
 	o = entries[i].offset
 	takesEffect = commit && !entries[i].superseded
 	if takesEffect {
-		markSuperseded(entries[:i])
+		markSuperseded(entries[:i]) // their records are earlier in the log
 	}
 	ps[tp] = slices.Delete(entries, i, i+1)
-	if len(entries) == 1 {
+	if len(entries) == 1 { // entries still has its old length, so the only entry was removed
 		delete(ps, tp)
 	}
 	return o, takesEffect

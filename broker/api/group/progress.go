@@ -11,10 +11,10 @@ import (
 type Progress struct {
 	ID   string
 	Type Type
-	// Topics has the topics that a member subscribes to, and those with offsets. A share group lists the partitions that have
-	// share state, with the offset 0.
+	// Topics has the topics that the group subscribes to, and those in which it has offsets. The positions of a share
+	// group are with the share coordinators, so it only lists the partitions that have state there, each with Offset 0.
 	Topics map[string][]PartitionOffset
-	// Subscribed has the topics that a member subscribes to now.
+	// Subscribed is true for the topics that a member subscribes to now.
 	Subscribed map[string]bool
 }
 
@@ -31,7 +31,9 @@ func (s *Service) Progress() (all []Progress) {
 	for sh := range s.EachLocked {
 		if len(sh.groups) > 0 && sh.Ready() == nil {
 			for _, g := range sh.groups {
-				if !naming.IsRedriveGroup(g.id) { // the dead letters that wait for a queue's redrive do not count as lag
+				// A redrive group only records which dead letters of a queue have been sent back or discarded. The
+				// remaining dead letters do not count as lag.
+				if !naming.IsRedriveGroup(g.id) {
 					all = append(all, g.progress())
 				}
 			}
@@ -55,7 +57,7 @@ func (g *group) progress() Progress {
 	}
 	if share, ok := g.membership.(*shareGroup); ok { // its positions are with the share coordinators
 		for id, t := range share.stored {
-			if share.image().TopicByID(id) != nil {
+			if share.image().TopicByID(id) != nil { // stored may still list a deleted topic
 				for _, p := range t.initialized {
 					out.Topics[t.name] = append(out.Topics[t.name], PartitionOffset{Partition: p})
 				}

@@ -7,6 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// Each member of a classic group lists the protocols that it supports, in order of preference. For consumers these are
+// the names of assignors, and the metadata of each holds the subscription. This file chooses the group's protocol and
+// decodes the subscriptions, which keep the offsets of their topics from expiring or being deleted.
+
 // accepts reports whether a member with these protocols can join. It must have the group's protocol type and a protocol
 // that all members support.
 func (g *classicGroup) accepts(protocolType string, ps []kmsg.JoinGroupRequestProtocol) bool {
@@ -43,7 +47,8 @@ func (g *classicGroup) selectProtocol() string {
 	return best
 }
 
-// updateSubscriptions recomputes the set of topics that the members subscribe to.
+// updateSubscriptions recomputes the set of topics that the members subscribe to. It leaves g.subscribed nil if the
+// subscriptions are unknown.
 func (g *classicGroup) updateSubscriptions() {
 	g.subscribed = nil
 	if g.protocolType != consumerProtocol {
@@ -58,7 +63,8 @@ func (g *classicGroup) updateSubscriptions() {
 	g.subscribed = topics
 }
 
-// subscribes reports whether any member may be consuming the topic.
+// subscribes reports whether any member may be consuming the topic. Consumers whose subscriptions are unknown may be
+// consuming any topic.
 func (g *classicGroup) subscribes(topic string) bool {
 	if g.subscribed != nil {
 		_, ok := g.subscribed[topic]
@@ -71,7 +77,7 @@ func (g *classicGroup) subscribes(topic string) bool {
 // version of the metadata begins with an int16 version and an array of topic names.
 func addSubscription(topics map[string]struct{}, b []byte) bool {
 	r := kbin.Reader{Src: b}
-	r.Int16()
+	r.Int16() // skips the version
 	for n := r.Int32(); n > 0 && r.Ok(); n-- {
 		topics[string(r.Span(int(r.Uint16())))] = struct{}{}
 	}

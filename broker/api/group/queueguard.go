@@ -27,14 +27,17 @@ func (s *Service) isQueueGroup(id string) bool {
 	return s.opts.Image().Topic(id).KeepsFor(id) && s.opts.Image().GroupConfig(id).Share.DeadLetterTopic != ""
 }
 
-// isRedriveOfQueue reports whether a group stores the redrive progress of a queue that exists. Deleting its offsets would bring back
-// dead letters that have been sent or discarded.
+// isRedriveOfQueue reports whether id is the redrive group of a queue that exists. A redrive sends a queue's dead letters
+// back to the queue, and the offsets of the redrive group say which dead letters have been sent or discarded. Deleting
+// the offsets would bring those dead letters back.
 func (s *Service) isRedriveOfQueue(id string) bool {
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
 	return ok && s.isQueueGroup(queue)
 }
 
-// admitAs is admitGroup for a group that is to have members of the type t. It refuses the IDs that queues reserve.
+// admitAs returns the group that a member of the type t wants to join, and creates it within u's limits if necessary (see
+// admitGroup). It refuses the IDs that queues reserve: a redrive group cannot have members, and the ID of a queue's group
+// can only become a share group.
 func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
 	switch {
 	case naming.IsRedriveGroup(id):
@@ -50,25 +53,28 @@ func (c *commit) isChecked() bool {
 	return wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil
 }
 
-// deletesUnread reports whether c must be refused to protect a queue. The usual case is an offset reset with Kafka's tools, which
-// moves a stopped group forward and does not know that the skipped records would be deleted. g may be nil.
-//
-// A consumer that assigns its partitions itself sends the same commits as such a tool. Only an offset that a member has committed is
-// therefore protected.
+// deletesUnread reports whether c must be refused to protect a queue. The usual case is an offset reset with Kafka's
+// tools, which moves a stopped group forward and does not know that the skipped records would be deleted. g is nil if the
+// group does not exist.
 func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	switch {
-	case g == nil && sh.svc.isQueueGroup(c.req.Group): // the new consumer group would also lock the workers out
+	case g == nil && sh.svc.isQueueGroup(c.req.Group):
+		// The commit would also create a classic group with the ID that the queue's share consumers need.
 		return true
 	case c.isChecked():
 		return false
-	case naming.IsRedriveGroup(c.req.Group):
+	case naming.IsRedriveGroup(c.req.Group): // only Millrace's own tools may move it
 		return true
-	case g == nil:
+	case g == nil: // there is no position to protect yet
 		return false
 	}
+	// A reset is a commit outside a transaction that names no member, to a group that has had members and has none now.
+	// Every other commit passes.
 	if _, memberless := g.membership.(offsetsOnly); memberless || c.producer != nil || !c.isAnonymous() || !g.isUnused() {
 		return false
 	}
+	// A consumer that assigns its partitions itself sends the same commits as a reset. The commit is therefore refused
+	// only if it raises an offset that a member has committed, in a topic that names the group.
 	return slices.ContainsFunc(c.offsets, func(o commitOffset) bool {
 		topic := o.topicPartition.topic
 		stored, exists := g.committed(topic, o.topicID, o.partition)
@@ -84,7 +90,7 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 	for _, tp := range partitions {
 		if leader := im.Topic(tp.Topic).Partitions[tp.Partition].Leader; leader >= 0 && s.opts.Call != nil && !asked[tp] {
 			asked[tp] = true
-			queries.Add(tp, leader, -1, coordinator.EarliestTimestamp)
+			queries.Add(tp, leader, -1, coordinator.EarliestTimestamp) // -1: in any leader epoch
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
@@ -92,17 +98,18 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 	return queries.Ask(ctx, s.opts.Call).Offset
 }
 
-// addLogStarts replaces a missing offset of a named group in a queue by the partition's log start offset. A consumer could otherwise
-// begin at the log end, and its first commit would delete the whole backlog.
+// addLogStarts completes an OffsetFetch response. Where a named group has no offset in a queue, it fills in the
+// partition's log start offset. A consumer could otherwise begin at the log end, and its first commit would delete the
+// whole backlog.
 //
-// If a leader does not answer, the client has to retry. A guess such as 0 is not safe, because some clients go to the log end when
-// their offset is below the log start. addLogStarts blocks.
+// If a leader does not answer, the group gets COORDINATOR_LOAD_IN_PROGRESS, so that the client retries. A guess such as 0
+// is not safe, because some clients go to the log end when their offset is below the log start. addLogStarts blocks.
 func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	im := s.opts.Image()
 	var partitions []meta.TopicPartition
 	var offsets []*int64 // in out, one for each of partitions
 	for _, asked := range out.Topics {
-		t := cmp.Or(im.Topic(asked.Topic), im.TopicByID(asked.TopicID))
+		t := cmp.Or(im.Topic(asked.Topic), im.TopicByID(asked.TopicID)) // the version decides which of the two is set
 		if !t.KeepsFor(out.Group) {
 			continue
 		}
@@ -125,7 +132,8 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	}
 }
 
-// keptTargets returns the highest start offset that req asks for in each partition of a queue that names the group.
+// keptTargets returns the start offsets in req that could delete records, which are those above 0 in topics that name the
+// group. For a partition that req repeats, it returns the highest.
 func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
 	targets := map[sharestate.Key]int64{}
 	for _, asked := range req.Topics {
@@ -143,13 +151,17 @@ func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sh
 	return targets
 }
 
-// checkNoSkip refuses the targets of keptTargets if one lies beyond an unfinished record. It blocks.
+// checkNoSkip refuses a reset of a share group that may skip unfinished records. A target, from keptTargets, is safe if
+// it is at most the group's present start offset or the partition's log start offset. checkNoSkip blocks while it asks
+// the share coordinators for the first and the partitions' leaders for the second.
 func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) *refusal {
 	keys := slices.Collect(maps.Keys(targets))
 	found := make(chan []sharestate.Position, 1)
-	s.opts.ShareState.Positions(keys, false, func(all []sharestate.Position) { found <- all })
+	const withLag = false
+	s.opts.ShareState.Positions(keys, withLag, func(all []sharestate.Position) { found <- all })
 	for i, position := range <-found {
 		k, t := keys[i], im.TopicByID(keys[i].TopicID)
+		// If the position could not be read, its StartOffset is -1, so the error is reported below.
 		if targets[k] <= position.StartOffset {
 			continue
 		}

@@ -15,10 +15,16 @@ import (
 	"millrace/net/wire"
 )
 
+// This file has requests that the leader of a partition sends to a group coordinator, and the code that serves them. The
+// leader of a queue moves a group past records that nobody can receive (NewRaiseRequest), and gives a share group its
+// first position (NewStartRequest). The leader of any partition has lost share state created again (NewRecreateRequest).
+// Each is one of Kafka's requests with the tagged field nodeTag.
+
 // nodeTag is the tagged field that marks the requests of a queue's leader to a group coordinator.
 const nodeTag = 10100
 
 // nodeField returns the value of a tagged field, or nil if the request has none or does not come from a node.
+// These fields bypass checks that apply to clients, so a client's field is ignored.
 func nodeField(c server.Client, tags *kmsg.Tags, tag uint32) []byte {
 	if tags.Len() == 0 || c.User() != fair.Node {
 		return nil
@@ -26,18 +32,20 @@ func nodeField(c server.Client, tags *kmsg.Tags, tag uint32) []byte {
 	return wire.TaggedField(tags, tag)
 }
 
-// NewRaiseRequest returns a commit that moves a group's existing offset forward, even if the group has members.
-// It fails with UNSTABLE_OFFSET_COMMIT if the group's own commit is, or may be, at least as high.
+// NewRaiseRequest returns a commit that moves a group's existing committed offset forward, even if the group has members.
+// The commit fails with UNSTABLE_OFFSET_COMMIT if the group has no committed offset, if that offset is already at least
+// as high, or if another commit for the partition is under way.
 func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64, leaderEpoch int32) *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: leaderEpoch}},
 	}}}
-	req.UnknownTags.Set(nodeTag, []byte{1})
+	req.UnknownTags.Set(nodeTag, []byte{1}) // a mere marker; a rewind has its parameters here
 	return req
 }
 
-// checkRaise is checkCommit for NewRaiseRequest and NewRewindRequest. The offsets keep their metadata and lineage. g may be nil.
-// The later record in the log wins, so a raise must not follow a commit that is being written or is part of a transaction.
+// checkRaise takes the place of the usual checks of a commit for NewRaiseRequest, and for NewRewindRequest, which moves a
+// group back after an unclean election (truncation.go). It returns the error that rejects c. Otherwise the new offsets in
+// c inherit the metadata and the lineage of the stored ones, except where checkRewind changes them. g may be nil.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
@@ -46,6 +54,8 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
+		// The later record in the log wins. If a commit is being written or is part of an open transaction, c would
+		// replace it without having been compared with it.
 		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
 			return kerr.UnstableOffsetCommit
 		}
@@ -64,6 +74,7 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	return nil
 }
 
+// isWriting reports whether a commit for the partition is being written.
 func (g *group) isWriting(tp topicPartition) bool {
 	return slices.ContainsFunc(g.writing, func(c *commit) bool {
 		return slices.ContainsFunc(c.offsets, func(o commitOffset) bool { return o.topicPartition == tp })
@@ -73,15 +84,20 @@ func (g *group) isWriting(tp topicPartition) bool {
 // NewStartRequest returns a request that gives a share group state in the partitions of a topic that have none, as a first
 // member would. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not
 // exist and create is false.
+//
+// The tagged field holds create in one byte, followed by the topic's name.
 func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffsetsRequest {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	req.UnknownTags.Set(nodeTag, append(kbin.AppendBool(nil, create), topic...))
 	return req
 }
 
-// NewRecreateRequest returns a request that gives a share group state in a partition whose share coordinator has none, although the
-// group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not list the partition.
-// A coordinator of version 1.0.0 takes it for a NewStartRequest without a topic, which fails too.
+// NewRecreateRequest returns a request that gives a share group state in a partition whose share coordinator has none,
+// although the group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not list the
+// partition.
+//
+// The request is a NewStartRequest without a topic name, plus the one partition in Topics. A coordinator running Millrace
+// 1.0.0 ignores Topics, and fails the request for lack of a topic name.
 func NewRecreateRequest(group, topic string, partition int32, startOffset int64) *kmsg.AlterShareGroupOffsetsRequest {
 	req := NewStartRequest(group, "", false)
 	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
@@ -90,7 +106,8 @@ func NewRecreateRequest(group, topic string, partition int32, startOffset int64)
 	return req
 }
 
-// startShareGroup serves NewStartRequest and NewRecreateRequest, given the tagged field.
+// startShareGroup serves NewStartRequest and NewRecreateRequest. field is the value of nodeTag, and must not be empty.
+// done runs without the lock.
 func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field []byte, done func(*kerr.Error)) {
 	id := req.GroupID
 	create := field[0] != 0
@@ -102,9 +119,9 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 	withShareGroup(s, fair.Node, id, create, func(r *refusal) { done(r.err) }, func(g *shareGroup) {
 		answer := func(err *kerr.Error) { g.sh.AfterUnlock(func() { done(err) }) }
 		switch {
-		case g.operation != noOperation:
+		case g.operation != noOperation: // only one operation on the share state may run at a time
 			answer(kerr.CoordinatorLoadInProgress)
-		case len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1:
+		case len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1: // only NewRecreateRequest sets Topics
 			g.recreate(g.image().Topic(req.Topics[0].Topic), req.Topics[0].Partitions[0], answer)
 		default:
 			g.start(topic, answer)
@@ -130,6 +147,8 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 
 // start serves NewStartRequest.
 func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
+	// The sender's metadata says that the topic names the group, and this broker's does not. One of the two is behind, so
+	// the error is one that can be retried.
 	if !g.isNamedBy(topic) {
 		done(kerr.CoordinatorLoadInProgress)
 		return
@@ -139,7 +158,7 @@ func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 		done(nil)
 		return
 	}
-	g.mark(groupPart | assignmentPart) // the group may be new
+	g.mark(groupPart | assignmentPart) // writes the group's own records, which a new group does not have yet
 	g.operation = initializing
 	g.setState(topics, func(err *kerr.Error) {
 		g.initialized(topics, err)

@@ -10,6 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file runs the rebalance of a classic group, in these steps:
+//
+//	prepareRebalance  starts the join phase, in which the members' JoinGroup requests wait (m.join is not nil)
+//	completeJoin      ends that phase, chooses the leader and the protocol, and writes the new generation
+//	beginGeneration   answers the JoinGroup requests once the generation is written
+//
+// The leader's SyncGroup then completes the rebalance (sync.go). A static member is one with a group.instance.id
+// (m.instance), and all others are dynamic. The file also has the timeouts that remove members. Everything here,
+// including the callbacks of timers and writes, runs under the shard's lock.
+
 // rebalance starts a rebalance. If the group is already in PreparingRebalance, it checks whether all members have
 // joined.
 func (g *classicGroup) rebalance(reason string) {
@@ -28,6 +38,7 @@ func (g *classicGroup) prepareRebalance(reason string) {
 			g.answerSyncError(m, kerr.RebalanceInProgress)
 		}
 	}
+	// Abandon the current generation. The callbacks of its writes notice that it has been superseded.
 	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
@@ -45,6 +56,7 @@ func (g *classicGroup) prepareRebalance(reason string) {
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
+	// Only one generation is written at a time. If a write is in flight, its callback completes the join phase.
 	if g.allJoined() && !g.writingGeneration {
 		g.completeJoin()
 		return
@@ -52,6 +64,7 @@ func (g *classicGroup) prepareRebalance(reason string) {
 	g.armJoin(g.rebalanceTimeout(), g.completeJoin)
 }
 
+// armJoin sets the timer of the join phase to call f after d, in place of its previous function.
 func (g *classicGroup) armJoin(d time.Duration, f func()) {
 	g.joinTimer.Fire = f
 	g.sh.Arm(&g.joinTimer, d)
@@ -69,7 +82,8 @@ func (g *classicGroup) expireInitialDelay() {
 	g.completeJoin()
 }
 
-// allJoined reports whether every member, including pending ones, has sent its JoinGroup.
+// allJoined reports whether every member has a waiting JoinGroup, and no client that was given a member ID (a pending
+// member) has yet to join with it.
 func (g *classicGroup) allJoined() bool {
 	return g.awaitingJoin == len(g.members) && len(g.pending) == 0
 }
@@ -93,7 +107,8 @@ func (g *classicGroup) completeJoin() {
 	}
 	g.inInitialDelay = false
 	if len(g.members) > 0 && !g.electLeader() {
-		// Only static members are left, and none has rejoined yet. Their rebalance timeout may be 0.
+		// Only static members are left, and none has rejoined yet, so the join phase goes on. Wait at least a second,
+		// because their rebalance timeout may be 0.
 		g.armJoin(max(g.rebalanceTimeout(), time.Second), g.completeJoin)
 		return
 	}
@@ -103,15 +118,18 @@ func (g *classicGroup) completeJoin() {
 		return
 	}
 	g.protocol = g.selectProtocol()
-	g.chooseSharing()
+	g.chooseSharing() // picks the standbys if the group is exclusive
 	g.updateSubscriptions()
 	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
 		m.assignment = nil
-		if m.join != nil { // an absent static member keeps its full session timeout
+		// expireSync removes the members in unsynced. A static member that has not rejoined is left out, so that it
+		// keeps its full session timeout.
+		if m.join != nil {
 			g.unsynced[m.id] = struct{}{}
 		}
 	}
+	// Write the generation before any member learns of it, so that a restart cannot use its number again.
 	generation := g.generation
 	g.generationPending, g.writingGeneration = true, true
 	g.persist(nil, func(err *kerr.Error) {
@@ -121,6 +139,7 @@ func (g *classicGroup) completeJoin() {
 			g.beginGeneration(err)
 			return
 		}
+		// The generation was superseded during the write. The next one may have been waiting for the write to end.
 		g.completeJoinIfAll()
 	})
 }
@@ -147,19 +166,23 @@ func (g *classicGroup) becomeEmpty() {
 	g.assignmentRoom = 0
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
-	g.persist(nil, func(*kerr.Error) {}) // losing this record only brings expired members back
+	g.persist(nil, func(*kerr.Error) {}) // after a failed write, a load merely restores members that then time out
 }
 
-// persist writes the group's metadata record.
+// persist writes the group's metadata record, and calls done under the lock. If assignments is not nil, the record has
+// them in place of the members' present assignments.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
 	g.resized()
 	svc := g.sh.svc
 	record := g.groupRecord(assignments)
+	// The record counts against the owner's share of the write queue. The record of an empty group is exempt, because it
+	// is small and must not be lost. The charge is capped at maxWriteBytes, above which enqueue always refuses.
 	var held fair.Holding
-	if len(g.members) > 0 { // the record of an empty group is small, and must not be lost
+	if len(g.members) > 0 {
 		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
 		if refused != nil {
+			// Write nothing, but report the refusal as a write would: after the earlier writes have completed.
 			g.appendAfterChanges(nil, func(*kerr.Error) { done(refused) })
 			return
 		}
@@ -203,7 +226,7 @@ func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 	if g.leader != m.id {
 		return
 	}
-	for _, x := range g.assignable() {
+	for _, x := range g.assignable() { // all members, or only the oldest if the group is exclusive
 		listed := kmsg.JoinGroupResponseMember{MemberID: x.id, InstanceID: x.instance, ProtocolMetadata: x.metadata(g.protocol)}
 		r.Members = append(r.Members, listed)
 	}
@@ -235,7 +258,7 @@ func (g *classicGroup) resetSession(m *member) {
 // response. A new member is removed even then, because its client may have abandoned it.
 func (g *classicGroup) expireSession(m *member) {
 	if g.members[m.id] != m {
-		return
+		return // already removed
 	}
 	awaitsResponse := m.join != nil || m.sync != nil
 	if awaitsResponse && !m.isNew {

@@ -11,12 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file encodes and decodes the records of __consumer_offsets for committed offsets and classic groups, in Kafka's
+// format. decodeKey also recognizes the keys of all other records.
+
 // Versions of the keys and values of __consumer_offsets. Key versions 0 and 1 are offset commits, and version 2 is
 // group metadata. Higher key versions belong to the heartbeat protocols (heartbeatrecord.go).
 const (
 	offsetKeyVersion = 1
 	groupKeyVersion  = 2
 
+	// The first three are the versions that are written, and the last two the highest that can be read.
 	groupValueVersion         = 3
 	offsetValueVersion        = 3 // without a topic id
 	offsetValueTopicIDVersion = 4
@@ -28,14 +32,16 @@ const (
 // strings.
 const maxString = math.MaxInt16
 
-// offsetRecord returns the record for one committed offset.
+// offsetRecord returns the record for one committed offset. Millrace's additions, the copied flag and the lineage
+// (truncation.go), are tagged fields. Only the version with a topic ID has tagged fields, so the other versions drop
+// them.
 func offsetRecord(group, topic string, partition int32, o offset) coordinator.Record {
 	v := kmsg.OffsetCommitValue{Version: offsetValueVersion}
 	if o.topicID != ([16]byte{}) {
 		v.Version = offsetValueTopicIDVersion
 		v.TopicID = o.topicID
 	}
-	if o.copied { // by a mirror
+	if o.copied { // a mirror has stored the offset
 		v.UnknownTags.Set(copyTag, []byte{1})
 	}
 	o.lineage.store(&v.UnknownTags)
@@ -71,8 +77,8 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}
-	rebalancing := g.leader == "" || g.state == CompletingRebalance
-	if !rebalancing || assignments != nil { // the leader's assignments end the rebalance
+	emptyOrRebalancing := g.leader == "" || g.state == CompletingRebalance
+	if !emptyOrRebalancing || assignments != nil { // the leader's assignments end the rebalance
 		v.Leader = &g.leader
 	}
 	for _, m := range g.membersInJoinOrder() {
@@ -86,7 +92,7 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 			x.Assignment = assignments[m.id]
 		}
 		if m.standby {
-			x.Assignment = storedStandby
+			x.Assignment = storedStandby // a placeholder by which a load recognizes a standby of an exclusive group
 		}
 		v.Members = append(v.Members, x)
 	}
@@ -134,7 +140,7 @@ type recordKey struct {
 	name      string // a member ID or a regular expression, if the part has one
 }
 
-// decodeKey decodes a record key of any version.
+// decodeKey decodes a record key of any version. An unknown version is not an error, and yields otherKind.
 func decodeKey(key []byte) (recordKey, error) {
 	version, err := keyVersion(key)
 	switch {

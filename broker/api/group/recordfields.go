@@ -13,6 +13,8 @@ import (
 // fields holds the fields of a record's key or value, by the names under which tools show them.
 type fields = map[string]any
 
+// partNames names the kinds of record that a heartbeat protocol has. The type that is shown is the group's type followed
+// by this name, as in "consumer_member".
 var partNames = map[recordPart]string{
 	groupPart: "group", assignmentPart: "assignment", memberPart: "member", targetPart: "target_assignment",
 	currentPart: "current_assignment", regexPart: "regex", extraPart: "topics",
@@ -87,13 +89,15 @@ func classicFields(value []byte) (fields, error) {
 	}, nil
 }
 
-// heartbeatFields reads the fields with which a value begins. It cannot use heartbeatRules.decode, which changes a group.
+// heartbeatFields decodes a value of a heartbeat protocol. It reads only the leading fields, in the order of Kafka's
+// schemas, and returns an error for the kinds of record that it does not decode. It cannot use the decoders of a load
+// (heartbeatRules.decode), because those apply the value to a group.
 func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 	err = readValue(value, func(r *kbin.Reader) {
 		switch {
 		case k.part == groupPart, k.part == assignmentPart:
 			f = fields{"epoch": r.Int32()}
-		case k.groupType == StreamsType:
+		case k.groupType == StreamsType: // its other records have their own layouts, and are not decoded
 		case k.part == memberPart:
 			f = fields{}
 			if k.groupType == ConsumerType {
@@ -115,6 +119,7 @@ func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 	return f, err
 }
 
+// assignmentFields reads an assignment, and returns its partitions by topic ID.
 func assignmentFields(r *kbin.Reader) map[string][]int32 {
 	byTopicID := map[string][]int32{}
 	for id, partitions := range readAssignment(r) {

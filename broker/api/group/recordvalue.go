@@ -1,7 +1,8 @@
 package group
 
 // This file encodes the field types of the record values of the heartbeat protocols. All those values have version 0
-// and use the flexible encoding, in which every struct ends with its tagged fields.
+// and use the flexible encoding, in which every struct ends with its tagged fields: their number, and then the tag, the
+// length and the bytes of each. Numbers, tags and lengths are unsigned varints, so a value below 128 is a single byte.
 
 import (
 	"bytes"
@@ -16,10 +17,11 @@ import (
 	"millrace/net/wire"
 )
 
-// newValue returns the beginning of a value, which is its version.
+// newValue returns the beginning of a value: the version 0, as an int16.
 func newValue() []byte { return make([]byte, 2, 64) }
 
-// readValue checks the version of a value and has read decode the rest.
+// readValue checks the version of a value, and calls read to decode the rest. It returns an error if read runs out of
+// bytes.
 func readValue(value []byte, read func(*kbin.Reader)) error {
 	r := &kbin.Reader{Src: value}
 	if version := r.Int16(); version != 0 {
@@ -35,15 +37,17 @@ func readValue(value []byte, read func(*kbin.Reader)) error {
 // noTags is the encoding of a struct's tagged fields if it has none.
 const noTags = 0
 
-// appendTag appends tagged fields that consist of tag 0.
+// appendTag appends the tagged fields of a struct that has exactly one, whose tag is 0 and whose bytes are field.
 func appendTag(b, field []byte) []byte {
 	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
 }
 
-// rankTag is the tagged field of a member record that holds seniority.rank. Kafka does not define it, and skips it.
+// rankTag is the tagged field of a member record that holds the member's rank, which is its position in the order of
+// joining an exclusive group. Kafka does not define the field, and skips it.
 const rankTag = 10_000
 
-// appendMemberTags appends the tagged fields of a member record: tag 0 unless first is nil, and the rank unless it is 0.
+// appendMemberTags appends the tagged fields of a member record. first is the value of tag 0, and is left out if it is
+// nil. The rank is left out if it is 0.
 func appendMemberTags(b, first []byte, rank int64) []byte {
 	countAt := len(b) // the index of the byte that holds the number of tagged fields
 	if first != nil {
@@ -55,7 +59,7 @@ func appendMemberTags(b, first []byte, rank int64) []byte {
 		return b
 	}
 	b[countAt]++
-	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank)
+	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank) // 8 is the length of the field
 }
 
 // tagReader returns a reader of one tagged field. If the field is absent, it yields zeros and empty arrays.
@@ -66,7 +70,8 @@ func tagReader(tags kmsg.Tags, tag uint32) *kbin.Reader {
 // readTag reads tagged fields and returns the tagReader of tag 0.
 func readTag(r *kbin.Reader) *kbin.Reader { return tagReader(kmsg.ReadTags(r), 0) }
 
-// appendInt64Tag appends tagged fields that consist of an integer with tag 0 and default 0.
+// appendInt64Tag appends the tagged fields of a struct whose only one is the int64 v, with tag 0. The field is left out
+// if v is 0, its default.
 func appendInt64Tag(b []byte, v int64) []byte {
 	if v == 0 {
 		return append(b, noTags)
@@ -103,6 +108,8 @@ func appendAssignment(b []byte, a assign.Assignment) []byte {
 	})
 }
 
+// readAssignment reads what appendAssignment has written. It drops topics without partitions, and returns nil if no topic
+// is left.
 func readAssignment(r *kbin.Reader) (a assign.Assignment) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		id, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)

@@ -6,6 +6,10 @@ import (
 	"millrace/broker/api/coordinator"
 )
 
+// This file rebuilds a shard's groups from its partition of __consumer_offsets. During a load, package coordinator calls
+// Replay for each record in the order in which the records took effect, and then ReplayOpen. It holds the shard's lock
+// for both. A nil value is a tombstone.
+
 // Replay applies one record. It skips records of unknown kinds. It logs and skips a record that cannot be
 // decoded, because failing the load would leave all groups of the partition without a coordinator for good.
 func (sh *shard) Replay(key, value []byte) error {
@@ -15,7 +19,7 @@ func (sh *shard) Replay(key, value []byte) error {
 	return nil
 }
 
-// ReplayOpen restores the pending offsets.
+// ReplayOpen restores the pending offsets from the records of the transactions that are still open.
 func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
 	for _, r := range records {
 		if err := sh.replayPending(r); err != nil {
@@ -31,7 +35,8 @@ func (sh *shard) skipUnreadable(key []byte, err error) {
 	}
 }
 
-// skipMisplaced warns, once for each load, of a record whose group sends its requests to another partition.
+// skipMisplaced warns, once for each load, of a record whose group ID now hashes to another partition. That happens when
+// partitions are added to the offsets topic. The group's requests go to the other partition, so the record is not used.
 func (sh *shard) skipMisplaced(group string) {
 	if sh.misplaced++; sh.misplaced == 1 {
 		sh.svc.log.Warn("ignoring groups that were stored before partitions were added to "+OffsetsTopic+"; their old offsets are not used",
@@ -47,7 +52,8 @@ func (sh *shard) replay(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	isNoOp := k.kind == offsetKind && k.group == "" && k.topic == "" && value == nil // see coordinator.Options.NoOp
+	// A no-op record changes nothing. A coordinator writes it to confirm that it still leads (coordinator.Options.NoOp).
+	isNoOp := k.kind == offsetKind && k.group == "" && k.topic == "" && value == nil
 	switch {
 	case k.kind == otherKind, isNoOp:
 		return nil
@@ -81,6 +87,7 @@ func (sh *shard) replayOffset(k recordKey, value []byte) error {
 	return nil
 }
 
+// replayPending restores one pending offset. Only offsets are written in transactions, so it ignores other records.
 func (sh *shard) replayPending(r coordinator.OpenRecord) error {
 	k, err := decodeKey(r.Key)
 	if err != nil || k.kind != offsetKind {
@@ -97,8 +104,10 @@ func (sh *shard) replayPending(r coordinator.OpenRecord) error {
 	return nil
 }
 
+// replayClassic applies the metadata record of a classic group, which replaces the whole membership.
 func (sh *shard) replayClassic(id string, value []byte) error {
 	if value == nil {
+		// If the group has another type by now, the tombstone is only that of its former classic membership.
 		if g := sh.groups[id]; g != nil && g.membership.kind() == ClassicType {
 			g.replayDeletion()
 		}
@@ -120,7 +129,7 @@ func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 	g := sh.groups[k.group]
 	if g == nil || g.membership.kind() != k.groupType {
 		if value == nil {
-			return nil
+			return nil // the tombstone is for a membership that the group does not have
 		}
 		g = sh.ensureGroup(k.group)
 		g.membership = newMembership(g, k.groupType)

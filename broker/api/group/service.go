@@ -20,16 +20,18 @@ type Service struct {
 	*coordinator.Runtime[*shard]
 	opts  Options
 	log   *slog.Logger
-	moves moveLog      // for the leaders of queues
+	moves moveLog      // which named groups have changed their position; the leaders of queues ask for it
 	spawn func(func()) // runs a function on a new goroutine; tests replace it
-	// whenGone runs a function, without a lock, once a client's connection has closed. Tests replace it too.
+	// whenGone runs a function, without a lock, once a client's connection has closed. stop cancels that. Tests replace
+	// whenGone too.
 	whenGone func(server.Client, func()) (stop func() bool)
 
+	// Each Ledger is a limit of which every user gets a share.
 	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
-	queued        fair.Ledger // see maxQueuedBytes
+	queued        fair.Ledger // the bytes of the records that wait to be written
 
-	deletions   atomic.Uint64 // counts topic deletions; see commit.deletions
-	creations   atomic.Uint64 // counts the calls of TopicsCreated
+	deletions   atomic.Uint64 // counts the calls of TopicsDeleted, so that work in progress can notice one
+	creations   atomic.Uint64 // counts the calls of TopicsCreated, likewise
 	assignments atomic.Int64  // counts computed target assignments
 	promotions  atomic.Int64  // standbys that became the exclusive consumer
 
@@ -74,16 +76,17 @@ func (s *Service) Close() {
 	s.Runtime.Close()
 }
 
-// lockShard is LockKey for a group's ID.
+// lockShard locks and returns the shard of a group. Users take turns at a shard's lock, and u is the user whose turn this
+// call takes. If the group cannot be served here, lockShard takes no lock and returns the error for the client.
 func (s *Service) lockShard(u fair.User, group string) (*shard, *kerr.Error) {
-	if len(group) > maxString {
+	if len(group) > maxString { // too long for a record's key
 		return nil, kerr.InvalidGroupID
 	}
 	return s.LockKey(u, group)
 }
 
-// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist. Users take turns
-// at a shard's lock, and all callers of lockGroup count as the one user fair.Node.
+// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist. The shard is locked in
+// both cases. All callers of lockGroup share the turns of one user, fair.Node.
 func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
 	sh, err := s.lockShard(fair.Node, id)
 	if err != nil {
@@ -92,8 +95,9 @@ func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
 	return sh, sh.groups[id], nil
 }
 
-// lockClassic is like lockGroup for a request of a member of the classic protocol. If the group cannot have such a
-// member, the error is UNKNOWN_MEMBER_ID.
+// lockClassic is like lockShard for a request of a member of the classic protocol, and also returns the membership that
+// serves the request. If the group does not exist or cannot have such a member, the error is UNKNOWN_MEMBER_ID. After an
+// error the shard is not locked.
 func (s *Service) lockClassic(u fair.User, id string) (*shard, classicServer, *kerr.Error) {
 	if id == "" {
 		return nil, nil, kerr.InvalidGroupID

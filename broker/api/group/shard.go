@@ -19,12 +19,15 @@ type shard struct {
 	unreadable int // number of records that the load could not decode
 	misplaced  int // number of loaded records that belong to another partition
 
-	// pendingByAge holds each user's pending members, oldest first.
+	// pendingByAge holds each user's pending members, oldest first. A pending member is a client of a classic group that
+	// was given a member ID and has not yet joined with it.
 	pendingByAge map[fair.User]*list.List
 
-	loadedOwners map[string]fair.User // by group; empty once the shard is active
-	resized      map[*group]struct{}  // to be measured when measuring fires
-	measuring    coordinator.Timer
+	// loadedOwners holds, by group ID, the user to whom the log charges each group. It is empty once the shard is active.
+	loadedOwners map[string]fair.User
+	// resized holds the groups that have changed. Their memory is measured again when the timer measuring fires.
+	resized   map[*group]struct{}
+	measuring coordinator.Timer
 
 	commits commitQueue // offset commits that have not been answered
 
@@ -33,12 +36,14 @@ type shard struct {
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
 	// queuedMarkers counts, by producer ID, the markers that are being written and do not bump the producer's epoch
-	// (transaction version below 2). It outlasts an unload.
+	// (transaction version below 2). The producer's verifications wait for these markers. The counts survive an unload,
+	// because the callback of each write still decrements its count.
 	queuedMarkers map[int64]int
 
-	topicHashes topicHashes
+	topicHashes topicHashes // hashes of topic metadata, by which the heartbeat protocols notice that a topic has changed
 
-	// deleted holds the topics that were deleted while the shard was waiting to become active.
+	// deleted holds the topics that were deleted while the shard was waiting to become active. Activated deletes their
+	// offsets.
 	deleted map[string]struct{}
 }
 
@@ -65,7 +70,8 @@ func (sh *shard) reset() {
 	sh.resized = map[*group]struct{}{}
 }
 
-// Activated starts the timers of the loaded groups, and deletes their offsets of topics that no longer exist.
+// Activated is called at the end of a load. It charges the loaded groups to their owners, starts their timers, and
+// deletes their offsets of topics that no longer exist.
 func (sh *shard) Activated() {
 	sh.countLoaded()
 	deleted := sh.deleted
@@ -85,7 +91,9 @@ func (sh *shard) Unload(cause *kerr.Error) {
 	sh.Disarm(&sh.measuring)
 	sh.reset()
 	if sh.State() == coordinator.NotLeader {
-		clear(sh.deleted) // another leader may accept commits for new topics of these names
+		// Another leader may now accept commits for new topics with these names. A later load here must not take those
+		// offsets for offsets of the deleted topics.
+		clear(sh.deleted)
 	}
 }
 

@@ -13,6 +13,9 @@ import (
 // shareGroup is the membership of a share group (KIP-932). Members may share a partition, so nothing is revoked and a
 // member takes its target at once. The group has no committed offsets: its positions are with the share coordinators,
 // and a partition is assigned only when its state has been created there.
+//
+// The embedded heartbeatGroup has the members and the epochs. It calls back limits, newMember, removed and computeTarget,
+// which are part of heartbeatRules. The methods from summary on implement membership.
 type shareGroup struct {
 	heartbeatGroup[*shareMember]
 
@@ -24,9 +27,11 @@ type shareGroup struct {
 
 	// checkedEpoch is the group epoch at which the group last looked for partitions without state.
 	checkedEpoch int32
-	retryAtMs    int64 // when a failed initialization may be repeated
+	retryAtMs    int64 // when a failed initialization may be repeated; 0 after a success
 }
 
+// shareMember is a member of a share group. target is its part of the latest target assignment, and assigned is what it
+// has been told so far.
 type shareMember struct {
 	heartbeatMember
 	topics           []string // the subscription, sorted
@@ -39,21 +44,26 @@ func newShareGroup(base *group) *shareGroup {
 	return g
 }
 
+// limits returns the group's timeouts and its maximum number of members.
 func (g *shareGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
 	return im.GroupConfig(g.id).Share.Heartbeats, im.Config.Groups.ShareMaxSize
 }
 
 func (g *shareGroup) newMember() *shareMember { return &shareMember{} }
 
+// removed releases the subscription of a member that has left the group.
 func (g *shareGroup) removed(m *shareMember) { g.watch(m.topics, -1) }
 
+// subscribe replaces the subscription of m. watch adjusts the group's count of subscribers for each topic.
 func (g *shareGroup) subscribe(m *shareMember, topics []string) {
 	g.watch(topics, +1)
 	g.watch(m.topics, -1)
 	m.topics = topics
 }
 
-// computeTarget assigns the partitions that have state.
+// computeTarget sets the target of each member, and marks the changed targets to be written. It assigns only partitions
+// that have state. The assignor takes a partition count, so a topic's partitions count only up to the first one without
+// state.
 func (g *shareGroup) computeTarget(im *meta.Image) {
 	var topics []assign.Topic
 	for name := range g.topics {
@@ -68,7 +78,7 @@ func (g *shareGroup) computeTarget(im *meta.Image) {
 	input := make([]assign.Member, len(members))
 	for i, m := range members {
 		input[i] = assign.Member{ID: m.id, Current: m.target}
-		if !isStandby(m) {
+		if !isStandby(m) { // a standby of an exclusive group is given no topics, and so gets no partitions
 			input[i].Topics = appendTopicIDs(nil, im, m.topics)
 		}
 	}
@@ -100,21 +110,25 @@ func (g *shareGroup) summary() summary {
 	return sum
 }
 
+// A share group has no committed offsets. Requests that change them fail, and OffsetFetch finds none.
+
 func (g *shareGroup) checkCommit(*commit) *kerr.Error       { return kerr.GroupIDNotFound }
 func (g *shareGroup) checkOffsetDelete() *kerr.Error        { return kerr.GroupIDNotFound }
 func (g *shareGroup) checkFetch(*string, int32) *kerr.Error { return nil }
 
 // retention lets only a group without share state expire. The state is the only record of what a queue has yet to
 // deliver, so it stays until the group or the topic is deleted.
+// fromMs is -1, which means that the group adds no time of its own from which the retention counts.
 func (g *shareGroup) retention() (fromMs int64, expires bool) {
 	g.stored.dropDeleted(g.image())
 	return -1, len(g.stored) == 0 && g.operation == noOperation
 }
 
+// stop stops the timers and fails the queued operations.
 func (g *shareGroup) stop(cause *kerr.Error) {
 	g.heartbeatGroup.stop(cause)
 	for _, start := range slices.Clone(g.queued) {
-		start() // finds the group dead
+		start() // administer sees that the group is dead, and answers with an error
 	}
 	g.queued = nil
 }

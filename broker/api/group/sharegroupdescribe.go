@@ -25,6 +25,7 @@ func (s *Service) ShareGroupDescribe(c server.Client, req *kmsg.ShareGroupDescri
 	return resp
 }
 
+// describe fills in the group's state and members. The caller must hold the lock.
 func (g *shareGroup) describe(out *kmsg.ShareGroupDescribeResponseGroup) {
 	out.GroupState = g.summary().state.String()
 	out.GroupEpoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch

@@ -16,7 +16,8 @@ const promptHeartbeatMs = 100
 // maxShareMemberIDBytes is the length of a UUID. A member with a longer ID could not open a share session.
 const maxShareMemberIDBytes = 36
 
-// ShareGroupHeartbeat handles the ShareGroupHeartbeat request (key 76, version 1).
+// ShareGroupHeartbeat handles the ShareGroupHeartbeat request (key 76, version 1). It calls reply once, when the group's
+// changes are written or the request has been refused.
 func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeartbeatRequest, reply func(*kmsg.ShareGroupHeartbeatResponse)) {
 	resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	done := func(r *refusal) {
@@ -25,6 +26,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 		}
 		reply(resp)
 	}
+	// The share protocol has no rebalance timeout, which -1 stands for.
 	h := &heartbeat{client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch, rack: req.RackID, rebalanceMs: -1}
 	if r := s.checkShareHeartbeat(h, req.SubscribedTopicNames); r != nil {
 		done(r)
@@ -35,6 +37,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 	serveHeartbeat(s, ShareType, h, func(g *shareGroup) *refusal { return g.heartbeat(h, topics, resp) }, done)
 }
 
+// checkShareHeartbeat checks the request without looking at the group.
 func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {
 	if r := ShareType.checkEnabled(s.opts.Image()); r != nil {
 		return r
@@ -49,21 +52,24 @@ func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {
 		return r
 	}
 	for _, name := range topics {
+		// A view is a topic that shows the records of another topic, and has no partitions of its own.
 		if t := s.opts.Image().Topic(name); t != nil && t.IsView() {
 			return refuse(kerr.InvalidRequest, "A share group cannot read the view %s. Subscribe to its source and set the group config share.filter.", name)
 		}
 	}
-	return checkSubscription(topics, 0)
+	return checkSubscription(topics, 0) // the names, with 0 further bytes, must fit into the member's record
 }
 
 // heartbeat applies a heartbeat and fills in its response. topics is nil if the subscription is unchanged.
+// The caller must hold the lock.
 func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGroupHeartbeatResponse) *refusal {
 	if h.epoch == leaveEpoch {
-		return g.leave(h, nil)
+		return g.leave(h, nil) // nil, because the callback is for static members, which share groups do not have
 	}
 	if h.epoch == joinEpoch && g.operation == administering {
 		return refuse(kerr.CoordinatorLoadInProgress, "The offsets of the group are being changed.")
 	}
+	// Take the memory for the member and its subscription first, because the heartbeat must not be refused after admit.
 	r := g.reserve(h, topics, func(m *shareMember) int64 {
 		if topics == nil {
 			return 0
@@ -73,6 +79,7 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if r != nil {
 		return r
 	}
+	// Find or add the member. Share members report no owned partitions, so admit gets no function to check them.
 	m, r := g.admit(h, nil)
 	if r != nil {
 		return r
@@ -82,8 +89,10 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 		g.markMember(m, memberPart)
 		g.invalidate()
 	}
+	// Bring the group epoch and the target assignment up to date, and start to create the share state that is missing.
 	g.refresh()
 	g.initializeSubscribed()
+	// The response has the assignment if it has changed, or if the member has sent its subscription, as it does to join.
 	if changed := g.reconcile(m); changed || topics != nil {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
 		for _, id := range topicIDs(m.assigned) {
@@ -93,7 +102,9 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	}
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	awaitsState := g.operation == initializing && g.retryAtMs == 0 // not after a failure, which may last
+	// Ask for an early heartbeat if partitions are about to be ready. That excludes an initialization that has failed
+	// before (retryAtMs is set), because the failure may last.
+	awaitsState := g.operation == initializing && g.retryAtMs == 0
 	awaitsTarget := g.assignmentEpoch < g.epoch && len(m.assigned) == 0
 	if awaitsState || awaitsTarget {
 		resp.HeartbeatIntervalMillis = min(resp.HeartbeatIntervalMillis, promptHeartbeatMs)

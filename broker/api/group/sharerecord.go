@@ -11,6 +11,12 @@ import (
 	"millrace/broker/meta"
 )
 
+// This file encodes the values of Kafka's records for share groups. It also has storedTopics, the list of the partitions
+// that have state at the share coordinators, which is the content of one of those records. A recordPart says which record
+// is meant; see heartbeatrecord.go.
+
+// encode appends the value of a record, without its version. m is nil for groupPart. The other parts are a member's
+// subscription, its target assignment and its current assignment.
 func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 	switch part {
 	case groupPart:
@@ -28,12 +34,13 @@ func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 	return append(b, noTags)
 }
 
+// decode applies a value that encode has written. r is nil for the tombstone of a targetPart or currentPart.
 func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 	switch {
 	case r == nil && part == targetPart:
 		m.target = nil
 		return
-	case r == nil:
+	case r == nil: // currentPart
 		m.assigned = nil
 		return
 	case part == groupPart:
@@ -55,6 +62,7 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 	kmsg.SkipTags(r)
 }
 
+// replay applies one record during a load. The extraPart of a share group is its storedTopics.
 func (g *shareGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
@@ -66,7 +74,8 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 	return readValue(value, g.stored.decode)
 }
 
-// writeStored queues the ShareGroupStatePartitionMetadata record.
+// writeStored queues g.stored, as the ShareGroupStatePartitionMetadata record, for the group's next write. It first drops
+// the deleted topics, and the marks of topics that are no longer mirrored.
 func (g *shareGroup) writeStored() {
 	im := g.image()
 	g.stored.dropDeleted(im)
@@ -83,10 +92,15 @@ func (g *shareGroup) writeStored() {
 type storedTopics map[meta.ID]*storedTopic
 
 type storedTopic struct {
-	name                      string
-	initializing, initialized []int32             // sorted
-	deleting                  bool                // the deletion of all its partitions' state has begun
-	marks                     map[int32]startMark // only while the topic is mirrored
+	name string
+	// initializing has the partitions whose state has been requested, and initialized those whose state is known to
+	// exist. Both are sorted.
+	initializing, initialized []int32
+	// deleting is set once the deletion of all the partitions' state has begun.
+	deleting bool
+	// marks says, by partition, whether the mirror or a local client last set the start offset (copyshare.go). It is
+	// kept only while the topic is mirrored.
+	marks map[int32]startMark
 }
 
 // leadingInitialized returns how many partitions, from 0 on and without a gap, have state. t may be nil.
@@ -113,7 +127,7 @@ func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 	return s[id]
 }
 
-// begin enters partitions whose state is about to be set.
+// begin enters partitions whose state is about to be set. Those that are already initialized stay so.
 func (s storedTopics) begin(topic *meta.Topic, partitions []int32) {
 	t := s.ensure(topic.ID, topic.Name)
 	t.deleting = false
@@ -135,8 +149,10 @@ func (s storedTopics) dropDeleted(im *meta.Image) {
 
 // storedBytes is an upper bound on the bytes that a topic takes in the record, where it can occur in two lists.
 func storedBytes(t *meta.Topic) int {
+	// An entry has the name and at most 24 bytes for the ID, the lengths and the tag count. A partition is in only one of
+	// the lists, as an int32.
 	n := 2*(24+len(t.Name)) + 4*len(t.Partitions)
-	if isCopy(t) { // a mirrored topic also has marks
+	if isCopy(t) { // a mirrored topic also has marks, in a tagged field with at most 16 bytes of framing
 		n += 16 + startMarkBytes*len(t.Partitions)
 	}
 	return n
@@ -153,7 +169,8 @@ func (s storedTopics) room(im *meta.Image) int {
 	return left
 }
 
-// reserve reports whether the record has room for the partitions of t, and takes that room.
+// reserve reports whether the record has room for the partitions of t, and subtracts their size from *room, which began
+// as the result of storedTopics.room. A topic that is already listed is already counted.
 func (s storedTopics) reserve(t *meta.Topic, room *int) bool {
 	need := 0
 	if s[t.ID] == nil {
@@ -179,13 +196,15 @@ var partitionLists = [...]func(*storedTopic) *[]int32{
 	func(t *storedTopic) *[]int32 { return &t.initialized },
 }
 
+// encode appends three arrays of topics: those with initializing partitions, those with initialized partitions, and those
+// that are being deleted. The marks are a tagged field of the entries in the second array.
 func (s storedTopics) encode(b []byte) []byte {
 	appendTopic := func(b []byte, id meta.ID) []byte { return kbin.AppendCompactString(kbin.AppendUuid(b, id), s[id].name) }
 	for _, list := range partitionLists {
 		b = appendArray(b, s.ids(func(t *storedTopic) bool { return len(*list(t)) > 0 }), func(b []byte, id meta.ID) []byte {
 			t := s[id]
 			b = appendArray(appendTopic(b, id), *list(t), kbin.AppendInt32)
-			if list(t) == &t.initialized {
+			if list(t) == &t.initialized { // this is the second array
 				return t.appendMarks(b)
 			}
 			return append(b, noTags)
@@ -197,12 +216,13 @@ func (s storedTopics) encode(b []byte) []byte {
 	return append(b, noTags)
 }
 
+// decode adds the topics of a value that encode has written.
 func (s storedTopics) decode(r *kbin.Reader) {
 	for _, list := range partitionLists {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			t := s.ensure(r.Uuid(), r.CompactString())
 			*list(t) = sortedSet(readArray(r, (*kbin.Reader).Int32))
-			t.readMarks(r)
+			t.readMarks(r) // consumes the entry's tagged fields, with or without marks
 		}
 	}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {

@@ -14,6 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// The positions of a share group, its share state, are stored by the share coordinators, which may be on other brokers.
+// This file creates, replaces and deletes that state. The group lists the partitions that may have state in g.stored,
+// which is a record of its own. An operation writes that list, makes one call for each partition without the shard's
+// lock, and writes the list again with the results. A failover in between therefore cannot leave state that no group
+// lists.
+//
+// One operation runs at a time. It begins by setting g.operation and ends with endOperation. Unless a comment says
+// otherwise, the methods of shareGroup here are called under the shard's lock.
+
 // ShareState reaches the share coordinators. It is implemented by sharestate.Client.
 type ShareState interface {
 	Initialize(k sharestate.Key, owner fair.User, stateEpoch int32, startOffset int64, done func(*kerr.Error))
@@ -52,7 +61,7 @@ func (t *topicCalls) add(group string, partition int32, startOffset int64) *stat
 	return c
 }
 
-// succeeded returns the partitions whose calls have not failed.
+// succeeded returns the partitions whose calls have not failed. Before the calls are made, those are all partitions.
 func (t *topicCalls) succeeded() (partitions []int32) {
 	for _, c := range t.calls {
 		if c.err == nil {
@@ -70,8 +79,9 @@ func (t *topicCalls) err() (err *kerr.Error) {
 	return err
 }
 
-// callShareState writes the stored topics, and then makes the calls. The write also shows that this broker is still the
-// coordinator. done runs under the lock, and gets an error only if the write failed or the group is dead.
+// callShareState writes g.stored, and then runs call, without the lock, for each stateCall of topics. The write also
+// shows that this broker is still the coordinator. done runs under the lock when all calls have ended. It gets an error
+// only if the write failed or the group is dead. The result of each call is in its stateCall.
 func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, func(*kerr.Error)), done func(*kerr.Error)) {
 	g.writeStored()
 	g.whenWritten(func(err *kerr.Error) {
@@ -86,7 +96,7 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 				err = kerr.NotCoordinator
 			}
 			for _, t := range topics {
-				g.moved(t.topic.Name)
+				g.moved(t.topic.Name) // tells the leaders of a queue that the group's position may have changed
 			}
 			done(err)
 		})
@@ -107,11 +117,14 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
 		g.stored.begin(t.topic, t.succeeded())
-		g.markLocal(t)
+		g.markLocal(t) // in a mirrored topic, notes that the start offsets do not come from the mirror
 	}
 	g.callInitialize(topics, g.epoch, done)
 }
 
+// callInitialize has the share coordinators create or replace the state of partitions. They refuse with
+// FENCED_STATE_EPOCH if the existing state has a higher state epoch than epoch. The state is charged to the group's
+// owner.
 func (g *shareGroup) callInitialize(topics []*topicCalls, epoch int32, done func(*kerr.Error)) {
 	owner := g.usage.bytes.User
 	g.callShareState(topics, func(c *stateCall, done func(*kerr.Error)) {
@@ -143,8 +156,9 @@ func (g *shareGroup) deleteState(topics []*meta.Topic, done func([]*topicCalls, 
 	})
 }
 
-// confirmCoordinator calls done with nil if this broker still coordinates the group. It takes the lock, and done runs
-// without it.
+// confirmCoordinator calls done with nil if this broker still coordinates the group. ShareState.Delete calls it before
+// each retry, because no epoch fences a deletion, and a late one would remove state that a successor has created.
+// confirmCoordinator takes the lock, and done runs without it.
 func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
@@ -156,7 +170,8 @@ func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 	g.sh.Confirm(ms(g.sh.svc.opts.Config.CommitTimeoutMs), answer)
 }
 
-// initializeSubscribed starts to create the state of the subscribed partitions that have none.
+// initializeSubscribed starts to create the state of the subscribed partitions that have none. Each heartbeat calls it.
+// It looks once in each group epoch, but not during another operation or the backoff after a failure.
 func (g *shareGroup) initializeSubscribed() {
 	if g.checkedEpoch == g.epoch || g.operation != noOperation || g.sh.svc.opts.Now().UnixMilli() < g.retryAtMs {
 		return
@@ -168,8 +183,13 @@ func (g *shareGroup) initializeSubscribed() {
 	}
 }
 
-// uninitialized returns the topics' partitions without state. As in Kafka, a partition that was added to a topic
-// starts at offset 0, whatever share.auto.offset.reset says, so that the group misses none of its records.
+// uninitialized returns the calls that create state for the partitions of the named topics that have none, and charges
+// the group for their memory. It leaves out a topic that exceeds the memory limit or does not fit into the record of
+// g.stored.
+//
+// A topic that is new to the group starts at NoOffset, which lets each partition's leader choose by
+// share.auto.offset.reset. As in Kafka, a partition that was added to a topic later starts at offset 0, so that the group
+// misses none of its records.
 func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls) {
 	im := g.image()
 	room := g.stored.room(im)
@@ -190,8 +210,8 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 			}
 		}
 		switch {
-		case len(t.calls) == 0:
-		case !g.growAsOwner(g.newStatesBytes(topic)):
+		case len(t.calls) == 0: // all partitions have state
+		case !g.growAsOwner(g.newStatesBytes(topic)): // the group's owner is at the memory limit
 			g.retryInitializationLater()
 		case g.stored.reserve(topic, &room):
 			topics = append(topics, t)
@@ -204,7 +224,7 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 
 // retryInitializationLater makes the first heartbeat after initializeBackoff look for partitions without state again.
 func (g *shareGroup) retryInitializationLater() {
-	g.checkedEpoch = 0
+	g.checkedEpoch = 0 // no group has the epoch 0
 	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 }
 
@@ -219,7 +239,9 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	failure := err
 	for _, t := range topics {
 		for _, c := range t.calls {
-			if c.err == kerr.FencedStateEpoch { // a deleted group of this ID has left state, which is as good as new state
+			// The partition already has state with a higher epoch, left by a deleted group of the same ID. Use that
+			// state.
+			if c.err == kerr.FencedStateEpoch {
 				c.err = nil
 			}
 		}
@@ -230,7 +252,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 		}
 	}
 	if failure != nil {
-		if g.retryAtMs == 0 { // once for each run of failures
+		if g.retryAtMs == 0 { // log only the first of consecutive failures
 			g.sh.svc.log.Warn("failed to initialize share partitions; retrying", "group", coordinator.TruncateForLog(g.id), "err", failure)
 		}
 		g.retryInitializationLater()
@@ -240,6 +262,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	if partitions == 0 {
 		return
 	}
+	// Store the result, and have the next heartbeat assign the new partitions.
 	g.logInfo("initialized share partitions", "partitions", partitions)
 	g.writeStored()
 	if len(g.members) > 0 {
@@ -251,6 +274,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	g.flush()
 }
 
+// endOperation ends the running operation and starts the queued ones, until one of them is running.
 func (g *shareGroup) endOperation() {
 	g.operation = noOperation
 	for len(g.queued) > 0 && g.operation == noOperation {
@@ -260,8 +284,8 @@ func (g *shareGroup) endOperation() {
 	}
 }
 
-// administer runs op when no other operation is running, provided that the group has no members. op calls end once.
-// Everything runs under the lock, except done.
+// administer runs op, an administrator's change of the share state, when no other operation is running. It refuses if the
+// group has members. op must call end once, and done then gets the result. Everything runs under the lock, except done.
 func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refusal)) {
 	answer := func(r *refusal) { g.sh.AfterUnlock(func() { done(r) }) }
 	switch {
@@ -280,9 +304,11 @@ func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refus
 	}
 }
 
-// administerShareGroup is shareGroup.administer for the group that a request names. With create, the group need not exist.
+// administerShareGroup locks the share group that a request names, and calls its administer method. With create, a group
+// that does not exist is created and charged to u.
 //
-// As a method, it would make every package that uses a Service compile the generic heartbeatGroup again.
+// It is not a method of Service, because every package that uses a Service would then compile the generic heartbeatGroup
+// again.
 func administerShareGroup(s *Service, u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
 	r := ShareType.checkEnabled(s.opts.Image())
 	if r == nil && id == "" {
@@ -297,7 +323,9 @@ func administerShareGroup(s *Service, u fair.User, id string, create bool, op fu
 	})
 }
 
-// withShareGroup calls either serve under the lock, or refused without it. With create, the group need not exist.
+// withShareGroup looks up the share group id, and calls either serve under the lock, or refused without it. With create,
+// a group that does not exist is created and charged to u. The new group is removed again unless serve queues a record
+// for it.
 func withShareGroup(s *Service, u fair.User, id string, create bool, refused func(*refusal), serve func(*shareGroup)) {
 	sh, base, err := s.lockGroup(id)
 	if err != nil {
@@ -333,6 +361,7 @@ func (g *shareGroup) endWhenStored(err *kerr.Error, end func(*kerr.Error)) {
 }
 
 // deleteWithState deletes the group's share state, and then the group.
+// If the deletion fails for any partition, the group stays, so that the request can be repeated.
 func (g *shareGroup) deleteWithState(end func(*kerr.Error)) {
 	im := g.image()
 	g.stored.dropDeleted(im)

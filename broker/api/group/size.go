@@ -8,8 +8,12 @@ import (
 	"millrace/broker/meta"
 )
 
-// This file estimates the memory of a group. Where each of many records repeats the group's ID, the ID counts each
-// time, because deleting the group builds all their tombstones at once.
+// This file estimates the memory of a group, which is charged to its owner under group.coordinator.max.bytes. The size
+// methods measure what a group holds. Most other functions estimate what a request would add, so that memory.go can
+// refuse the request before it changes anything.
+//
+// The key of each record of an offset or a member repeats the group's ID. The ID counts once for each such record,
+// because deleting the group builds all their tombstones at once.
 
 // The estimated bytes of one group, offset, member and so on, with its entries in maps but without its strings.
 const (
@@ -28,21 +32,26 @@ const (
 	expansion = 16
 )
 
+// recordsPerMember is the number of records that a member of a heartbeat protocol has: its subscription, its target and
+// its current assignment.
+const recordsPerMember = 3
+
 func emptyGroupBytes(id string) int64 { return groupBytes + listedBytes(id) }
 
-// listedBytes returns the size that is charged for a name that ListGroups returns. Each byte beyond nameBytes is multiplied by
-// expansion. ListGroups has no pages, so a user who filled the groups' memory with long names would otherwise make its response too
-// large for an administrator's client.
+// listedBytes returns the size that is charged for a name that ListGroups returns. Each byte beyond the first nameBytes
+// counts expansion times, as a penalty. ListGroups has no pages, so a user who filled the groups' memory with long names
+// would otherwise make its response too large for an administrator's client.
 func listedBytes(name string) int64 {
 	return int64(len(name) + (expansion-1)*max(len(name)-nameBytes, 0))
 }
 
 func (g *group) offsetBytes(o *offset) int64 { return offsetBytes + int64(len(g.id)+len(o.metadata)) }
 
-// offsetRecordBytes returns the size of an offset's record without metadata.
+// offsetRecordBytes estimates the size of an offset's record without metadata. 64 bytes stand for its fixed fields.
 func offsetRecordBytes(group, topic string) int64 { return 64 + int64(len(group)+len(topic)) }
 
 // size estimates the group's memory in bytes. It visits all of the group's state.
+// usage.inFlight is the memory reserved for commits that are being written.
 func (g *group) size() int64 {
 	n := emptyGroupBytes(g.id) + g.usage.inFlight + g.membership.size()
 	for topic, partitions := range g.offsets {
@@ -56,7 +65,7 @@ func (g *group) size() int64 {
 			n += g.offsetBytes(&entries[i].offset) + pendingOffsetBytes
 		}
 	}
-	for _, r := range g.changes.records { // they accumulate while writes fail
+	for _, r := range g.changes.records { // unwritten records, which accumulate while writes fail
 		n += nameBytes + int64(len(r.Key)+len(r.Value))
 	}
 	return n
@@ -64,6 +73,8 @@ func (g *group) size() int64 {
 
 func (offsetsOnly) size() int64 { return 0 }
 
+// size counts assignmentRoom, the size of the latest assignment, in place of the members' present assignments, which a
+// rebalance clears.
 func (g *classicGroup) size() int64 {
 	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
 	for _, m := range g.members {
@@ -72,12 +83,13 @@ func (g *classicGroup) size() int64 {
 	return n
 }
 
-// protocolsBytes returns the size of a member's protocols, including the topics that are decoded from a consumer's metadata.
+// protocolsBytes returns the size of a member's protocols, including the topics that are decoded from a consumer's
+// metadata. Only the protocol that the group chooses is decoded, so the longest list of topics counts.
 func protocolsBytes(protocolType string, protocols []protocol) int64 {
 	var n, topics int64
 	for _, p := range protocols {
 		n += nameBytes + int64(len(p.name)+len(p.metadata))
-		if protocolType == consumerProtocol && len(p.metadata) >= 6 {
+		if protocolType == consumerProtocol && len(p.metadata) >= 6 { // an int16 version and an int32 count
 			declared := int64(binary.BigEndian.Uint32(p.metadata[2:])) // the number of topics follows the version
 			possible := int64(len(p.metadata) / 2)                     // each name takes at least two bytes
 			topics = max(topics, min(declared, possible))
@@ -86,10 +98,11 @@ func protocolsBytes(protocolType string, protocols []protocol) int64 {
 	return n + topics*nameBytes
 }
 
-// upgradeBytes bounds what converting the group to the consumer protocol adds.
+// upgradeBytes bounds what converting the group to the consumer protocol adds: each member gets records of its own, and
+// its assignment and subscription are decoded.
 func (g *classicGroup) upgradeBytes() (n int64) {
 	for _, m := range g.members {
-		n += 3*int64(len(g.id)) + expansion*int64(max(len(m.assignment), len(m.protocols[0].metadata)))
+		n += recordsPerMember*int64(len(g.id)) + expansion*int64(max(len(m.assignment), len(m.protocols[0].metadata)))
 	}
 	return n
 }
@@ -102,7 +115,8 @@ func namesBytes(names []string) int64 {
 	return int64(n)
 }
 
-// partitionCount returns 0 for a topic that does not exist.
+// partitionCount returns the number of partitions of a topic, or of its source if the topic is a view. It returns 0 for a
+// topic that does not exist.
 func partitionCount(im *meta.Image, topic string) int64 {
 	t := im.Topic(topic)
 	if t == nil {
@@ -118,7 +132,9 @@ func countPartitions(a assign.Assignment) (n int64) {
 	return n
 }
 
-func (g *heartbeatGroup[M]) emptyMemberBytes() int64 { return memberBytes + 3*int64(len(g.id)) }
+func (g *heartbeatGroup[M]) emptyMemberBytes() int64 {
+	return memberBytes + recordsPerMember*int64(len(g.id))
+}
 
 // membersBytes returns the size of all members and their assignments. sizes returns, for one member, the bytes of the protocol's
 // own fields, of its target and of its current assignment. Of the targets and the current assignments, only the larger total
@@ -135,6 +151,9 @@ func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int
 	return n + g.assignmentBytes
 }
 
+// size returns the size of the subscription of a consumer group's member, without the topics that its regular expression
+// matches. protocols is set for a member that uses the classic protocol. Its topics are already in s.topics, so
+// protocolsBytes gets no protocol type and does not count them again.
 func (s subscription) size() int64 {
 	n := namesBytes(s.topics) + protocolsBytes("", s.protocols)
 	if s.regex != "" {
@@ -163,6 +182,7 @@ func matchesBytes(topics []string, members int) int64 {
 	return namesBytes(topics) + topicIDBytes*int64(len(topics)*members)
 }
 
+// targetBytes returns the size of the next target assignment, which has every partition of the subscribed topics.
 func (g *consumerGroup) targetBytes(im *meta.Image) (n int64) {
 	for name := range g.topics {
 		n += partitionCount(im, name) * assignedPartitionBytes
@@ -172,6 +192,7 @@ func (g *consumerGroup) targetBytes(im *meta.Image) (n int64) {
 
 func (g *shareGroup) size() int64 {
 	n := g.membersBytes(func(m *shareMember) (own, target, current int64) {
+		// An assigned partition is only an int32 here.
 		return namesBytes(m.topics), 4 * countPartitions(m.target), 4 * countPartitions(m.assigned)
 	})
 	for _, t := range g.stored {
@@ -180,6 +201,7 @@ func (g *shareGroup) size() int64 {
 	return n
 }
 
+// statesBytes returns what the group is charged for that many partitions with state at the share coordinators.
 func (g *shareGroup) statesBytes(partitions int) int64 {
 	return int64(partitions) * int64(sharePartitionBytes+len(g.id))
 }
@@ -196,7 +218,8 @@ func (g *shareGroup) newStatesBytes(topic *meta.Topic) int64 {
 // targetBytes is 0, because only partitions with state are assigned, and statesBytes already covers their assignment.
 func (g *shareGroup) targetBytes(*meta.Image) int64 { return 0 }
 
-// topologyBytes includes the maps in which the topology, its layout and its group list the topics. t may be nil.
+// topologyBytes returns the size of the topology of a streams group, given its encoding. Each topic counts three times,
+// because the topology, its layout and its group each have it in a map. t may be nil.
 func topologyBytes(t *streams.Topology, encoded []byte) int64 {
 	if t == nil {
 		return 0
@@ -204,6 +227,7 @@ func topologyBytes(t *streams.Topology, encoded []byte) int64 {
 	return int64(expansion*len(encoded) + 3*nameBytes*len(t.Topics()))
 }
 
+// instanceSize returns the size of what a streams member reports about its application instance.
 func instanceSize(in streams.Instance) int64 {
 	n := len(in.ProcessID)
 	if in.Endpoint != nil {
@@ -240,6 +264,8 @@ func (g *streamsGroup) size() int64 {
 	})
 }
 
+// targetBytes returns the size of the next target assignment. A task's standbys are on other members than the active
+// task, which bounds their number.
 func (g *streamsGroup) targetBytes(im *meta.Image) int64 {
 	standbys := min(int(im.GroupConfig(g.id).Streams.StandbyReplicas), max(len(g.members)-1, 0))
 	return taskBytes * g.currentLayout(im).CountTasks(standbys)

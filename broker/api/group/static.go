@@ -7,24 +7,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// A static member of a classic group has a group.instance.id, which lets a restarted process take the member's place
+// without a rebalance (KIP-345). This file handles that replacement. It runs under the shard's lock.
+
 // replaceStatic handles a client that joins with the group.instance.id of a member but without its member ID, as a
 // restarted process does. The client replaces the member under a new ID, and the old ID is fenced. A stable group whose
 // protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
+// id is the new member ID.
 func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
 	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id), "instance", coordinator.TruncateForLog(*old.instance),
 		"old", coordinator.TruncateForLog(old.id), "new", coordinator.TruncateForLog(id), "state", g.state.String())
 	oldLeader := g.leader
 	m := g.swapStatic(old, id)
-	j.updateMember(g, m)
+	j.updateMember(g, m) // also makes the request wait, as m.join
 	if g.state == Stable && g.selectProtocol() == g.protocol {
 		j.persistReplacement(g, old, m, oldLeader)
 		return
 	}
-	// In CompletingRebalance the leader may be assigning partitions to the old ID.
+	// In all other cases the group rebalances. That includes CompletingRebalance, where the leader may be assigning
+	// partitions to the old ID.
 	g.rebalance("static member " + id + " rejoined")
 }
 
-// swapStatic replaces old with a copy that has the given member ID.
+// swapStatic replaces old with a copy that has the given member ID, and returns the copy. The copy takes over old's
+// leadership and any SyncGroup that old still owes. Waiting requests of old get FENCED_INSTANCE_ID.
 func (g *classicGroup) swapStatic(old *member, id string) *member {
 	g.answerJoinError(old, kerr.FencedInstanceID)
 	g.answerSyncError(old, kerr.FencedInstanceID)
@@ -35,7 +41,7 @@ func (g *classicGroup) swapStatic(old *member, id string) *member {
 	_, unsynced := g.unsynced[old.id]
 	g.remove(old)
 	g.add(m)
-	m.seq = old.seq
+	m.seq = old.seq // keeps the member's place in the order of joining
 	if unsynced {
 		g.unsynced[id] = struct{}{}
 	}
@@ -48,9 +54,9 @@ func (g *classicGroup) swapStatic(old *member, id string) *member {
 // persistReplacement writes the group with the new member ID and then answers the request. If the write fails, the old
 // ID becomes valid again, because that is the ID in the log.
 func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader string) {
-	parked := m.join
+	request := m.join
 	g.persist(nil, func(err *kerr.Error) {
-		if g.members[m.id] != m || m.join != parked {
+		if g.members[m.id] != m || m.join != request {
 			return // already answered: the member was replaced again, removed or disconnected
 		}
 		if g.state != Stable {
@@ -68,17 +74,19 @@ func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader s
 				// The leader gets the member list and is told to skip the assignment.
 				r.SkipAssignment = g.leader == m.id
 			} else {
-				// A client that cannot skip the assignment must not see itself as the leader.
+				// A client that cannot skip the assignment must not see itself as the leader. If it has replaced the
+				// leader, oldLeader is its former ID, which it does not recognize.
 				r.LeaderID, r.Members = oldLeader, nil
 			}
 		})
 	})
 }
 
-// restoreStatic restores the old member after a failed write.
+// restoreStatic undoes the replacement of old by m after a failed write. It restores the member ID, and also the
+// protocols and timeouts that the JoinGroup had changed.
 func (g *classicGroup) restoreStatic(m, old *member) {
 	back := g.swapStatic(m, old.id)
-	g.countProtocols(back, -1)
+	g.countProtocols(back, -1) // takes the new protocols out of the group's counts
 	back.protocols = old.protocols
 	back.sessionMs, back.rebalanceMs = old.sessionMs, old.rebalanceMs
 	back.isNew, back.unknownToClient = old.isNew, old.unknownToClient

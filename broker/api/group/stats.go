@@ -32,7 +32,9 @@ func (s *Service) Stats() Stats {
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				sum := g.membership.summary()
-				if !naming.IsRedriveGroup(g.id) { // it only stores the progress of a queue's redrive
+				// A redrive group has no consumers. It only records which dead letters of a queue have been sent back or
+				// discarded.
+				if !naming.IsRedriveGroup(g.id) {
 					st.Groups[sum.state]++
 					st.Types[g.membership.kind()]++
 				}
@@ -45,7 +47,8 @@ func (s *Service) Stats() Stats {
 	return st
 }
 
-// emitOffsets emits every committed offset of every group. No lock is held while emit runs.
+// emitOffsets reads the metric group_offset. It calls emit for every committed offset, with the labels group, topic and
+// partition. It copies the offsets of one shard at a time, so that no lock is held while emit runs.
 func (s *Service) emitOffsets(emit func(float64, ...string)) {
 	type row struct {
 		group     string

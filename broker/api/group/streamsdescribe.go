@@ -27,6 +27,7 @@ func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDe
 	return resp
 }
 
+// describe fills in the group's state, topology and members. The caller must hold the lock.
 func (g *streamsGroup) describe(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) {
 	out.State = g.summary().state.String()
 	out.Epoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch

@@ -14,16 +14,21 @@ import (
 )
 
 // streamsGroup is the membership of a Kafka Streams application (KIP-1071). Its members are assigned tasks instead of
-// partitions. Package streams has the logic.
+// partitions. The application declares a topology, and its layout is that topology applied to the topics that exist. The
+// layout has the tasks, or else the problem that keeps the application from running. Package streams computes layouts and
+// assignments.
+//
+// The embedded heartbeatGroup has the members and the epochs. It calls back limits, newMember, computeTarget and removed,
+// which are part of heartbeatRules.
 type streamsGroup struct {
 	heartbeatGroup[*streamsMember]
 
 	topology      *streams.Topology // from the first member; it stays until the group is deleted
-	topologyBytes int64
-	layout        *streams.Layout // see currentLayout
-	layoutAt      int64           // version of the image for which layout was last checked
-	holders       streams.Holders
-	creation      topicCreation
+	topologyBytes int64             // estimated memory of the topology
+	layout        *streams.Layout   // cached by currentLayout
+	layoutAt      int64             // version of the image for which layout was last checked
+	holders       streams.Holders   // the members that may be running each task
+	creation      topicCreation     // of the topology's missing internal topics
 
 	// validatedEpoch is the topology's epoch if its topics were ready at the group epoch, and otherwise notValidated.
 	validatedEpoch int32
@@ -35,6 +40,7 @@ type streamsGroup struct {
 	endpoints    endpointTable
 }
 
+// notValidated stands in for a topology epoch that is not known to be valid. It is below every real one.
 const notValidated = -1
 
 // assignorSettings holds the group configs whose change starts a rebalance, in the form in which they are stored.
@@ -64,16 +70,19 @@ func newStreamsGroup(base *group) *streamsGroup {
 	return g
 }
 
+// limits returns the group's timeouts and its maximum number of members.
 func (g *streamsGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
 	return im.GroupConfig(g.id).Streams.Heartbeats, im.Config.Groups.StreamsMaxSize
 }
 
 func (g *streamsGroup) newMember() *streamsMember {
 	m := &streamsMember{}
-	m.TopologyEpoch = notValidated
+	m.TopologyEpoch = notValidated // until the member's first heartbeat is applied
 	return m
 }
 
+// setTopology replaces the topology, and watches its topics, so that a change to one of them raises the group epoch. t
+// may be nil.
 func (g *streamsGroup) setTopology(t *streams.Topology) {
 	if g.topology != nil {
 		g.watch(g.topology.Topics(), -1)
@@ -88,6 +97,7 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 }
 
 // currentLayout returns the topology applied to the topics of im. The group must have a topology.
+// The layout is computed again only if the partition count of one of its topics has changed.
 func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 	count := func(name string) (int32, bool) {
 		return int32(partitionCount(im, name)), im.Topic(name) != nil
@@ -106,7 +116,9 @@ func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 	return g.layout
 }
 
-// refreshStreams is refresh for a streams group. It returns the reason if the target assignment has to wait.
+// refreshStreams brings the group epoch and the target assignment up to date in a heartbeat, in place of
+// heartbeatGroup.refresh. In a streams group the epoch also rises when the readiness of the topics or the assignor's
+// settings change. If the target assignment has to wait, refreshStreams returns the reason as a status for the member.
 func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
 	settings := assignorSettingsOf(&im.GroupConfig(g.id).Streams)
 	validated := int32(notValidated)
@@ -128,6 +140,7 @@ func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
 	return nil
 }
 
+// computeTarget sets the target of each member, and marks the changed targets to be written.
 func (g *streamsGroup) computeTarget(im *meta.Image) {
 	sorted := g.sortedMembers()
 	members := make([]*streams.Member, len(sorted))
@@ -143,6 +156,7 @@ func (g *streamsGroup) computeTarget(im *meta.Image) {
 }
 
 // reconcile takes a member one step towards its target, and reports whether its assigned tasks have changed.
+// owned has the tasks that the member's heartbeat reports.
 func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed bool) {
 	if m.state == memberStable && m.epoch == g.assignmentEpoch {
 		return false
@@ -152,10 +166,12 @@ func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed
 	if changed = !before.SameRoles(m.Assigned()); changed {
 		g.endpointChanged(m)
 	}
+	// advance sets the member's epoch and state, and has its record written. The fourth result, StillRevoking, changes
+	// nothing.
 	switch progress {
-	case streams.Revoking:
+	case streams.Revoking: // the member keeps its epoch until it has given up tasks
 		g.advance(m, m.epoch, memberUnrevoked)
-	case streams.Waiting:
+	case streams.Waiting: // for tasks that others hold; the record is not written again if nothing has changed
 		if changed || m.state != memberUnreleased || m.epoch != g.assignmentEpoch {
 			g.advance(m, g.assignmentEpoch, memberUnreleased)
 		}
@@ -191,6 +207,7 @@ func (g *streamsGroup) refreshEndpoints() bool {
 	return true
 }
 
+// removed releases the tasks of a member that has left the group.
 func (g *streamsGroup) removed(m *streamsMember) {
 	g.holders.Set(&m.Member, nil, nil)
 	g.endpointChanged(m)
@@ -208,11 +225,13 @@ func (g *streamsGroup) summary() summary {
 	return sum
 }
 
+// subscribes reports whether the group has members and its topology reads the topic.
 func (g *streamsGroup) subscribes(topic string) bool {
-	_, reads := g.taskOf(topic, 0)
+	_, reads := g.taskOf(topic, 0) // any partition would do
 	return reads && len(g.members) > 0
 }
 
+// taskOf returns the task that reads a partition, or false if the group does not read the topic.
 func (g *streamsGroup) taskOf(topic string, partition int32) (streams.Task, bool) {
 	if g.topology == nil {
 		return streams.Task{}, false
@@ -220,6 +239,8 @@ func (g *streamsGroup) taskOf(topic string, partition int32) (streams.Task, bool
 	return g.topology.TaskOf(topic, partition)
 }
 
+// checkCommit returns the error that rejects a commit. A commit with an older member epoch is accepted for the partitions
+// whose tasks have been active on the member since that epoch.
 func (g *streamsGroup) checkCommit(c *commit) *kerr.Error {
 	return g.checkMemberCommit(c, func(m *streamsMember, o commitOffset) (int32, bool) {
 		if task, ok := g.taskOf(o.topicPartition.topic, o.partition); ok {
@@ -229,9 +250,10 @@ func (g *streamsGroup) checkCommit(c *commit) *kerr.Error {
 	})
 }
 
-// resume starts the endpoint table at a random epoch. If it started at 0, it could reach the epoch of a table that a
-// member has from the previous coordinator, and that member would miss the changes.
+// resume starts the timers after a load. The endpoint table is not stored, so resume starts it at a random epoch. If the
+// table started at 0, it could reach the epoch of a table that a member has from the previous coordinator, and that
+// member would miss the changes.
 func (g *streamsGroup) resume() {
 	g.heartbeatGroup.resume()
-	g.endpoints.epoch = rand.Int32N(1 << 30)
+	g.endpoints.epoch = rand.Int32N(1 << 30) // leaves room to count up within an int32
 }

@@ -75,7 +75,7 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 	case repeatsTask(req.TaskOffsets) || repeatsTask(req.TaskEndOffsets):
 		return refuse(kerr.InvalidRequest, "A list of offsets has a task more than once.")
 	case !joins:
-		return nil
+		return nil // the remaining checks are for a joining member
 	case h.rebalanceMs < 0:
 		return refuse(kerr.InvalidRequest, "A joining member must send RebalanceTimeoutMs.")
 	case req.ActiveTasks == nil || len(req.ActiveTasks)+len(req.StandbyTasks)+len(req.WarmupTasks) > 0:
@@ -98,11 +98,14 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 	return nil
 }
 
+// repeatsTask reports whether a task occurs more than once. A topicPartition serves as the key, with the subtopology ID
+// in the place of the topic.
 func repeatsTask(offsets []kmsg.TaskOffset) bool {
 	task := func(o kmsg.TaskOffset) topicPartition { return topicPartition{o.SubtopologyID, o.Partition} }
 	return len(wire.LastOfEach(offsets, task)) < len(offsets)
 }
 
+// instanceBytes returns about how many bytes the request's process ID, endpoint and client tags take in a record.
 func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
 	n = len(orEmpty(req.ProcessID))
 	if req.UserEndpoint != nil {
@@ -114,15 +117,19 @@ func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
 	return n
 }
 
+// serve applies a valid heartbeat to the group and fills in its response. The caller must hold the lock.
 func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	h.resp.MemberID, h.resp.MemberEpoch = h.memberID, h.epoch
-	if h.epoch < 0 {
+	if h.epoch < 0 { // the member leaves
 		g.noteShutdown(h)
+		// The callback runs if a static member leaves for a restart. That member keeps its tasks.
 		return g.leave(&h.heartbeat, func(m *streamsMember) { g.holders.Suspend(&m.Member) })
 	}
 	im := g.image()
 	owned := streams.OwnedBy(h.req)
-	first := len(g.members) == 0
+	firstMember := len(g.members) == 0
+
+	// Check the request, take its memory, and find or add the member. Nothing may refuse the heartbeat after admit.
 	if r := g.checkAgainstTopology(im, h); r != nil {
 		return r
 	}
@@ -130,27 +137,35 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if r != nil {
 		return r
 	}
+	// admit accepts the member's previous epoch only if the member runs no tasks beyond its assignment.
 	m, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
 	if r != nil {
 		return r
 	}
+
+	// Apply the request, and update the target assignment.
 	conf := &im.GroupConfig(g.id).Streams
 	if g.topology == nil {
 		g.setTopology(h.topology)
-		g.write(g.record(extraPart, "", h.encoded))
+		g.write(g.record(extraPart, "", h.encoded)) // the topology's record
 	}
-	if first {
+	if firstMember {
 		g.delayedUntil = g.sh.svc.opts.Now().Add(conf.InitialRebalanceDelay)
 	}
 	g.updateInstance(m, h.req)
 	g.noteShutdown(h)
 	delayed := g.refreshStreams(im)
-	// A member that reports other tasks than it has may have missed a response.
+
+	// Move the member towards its target. The response has the member's tasks if they have changed, if the member joins,
+	// or if it reports different tasks, in which case it may have missed a response.
 	if changed := g.reconcile(m, owned); changed || h.epoch == joinEpoch || owned.Differ(m.Assigned()) {
 		tasks := m.Assigned().Describe()
 		h.resp.ActiveTasks, h.resp.StandbyTasks, h.resp.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
-	if g.refreshEndpoints() && !first {
+	// The endpoint table tells the members where to send interactive queries. A member gets it when it joins, and when
+	// its copy has another epoch. A change that the first member finds needs no new epoch, because no other member has a
+	// copy.
+	if g.refreshEndpoints() && !firstMember {
 		g.endpoints.epoch++
 	}
 	if e := g.endpoints; e.epoch != h.req.EndpointInformationEpoch || h.epoch == joinEpoch {
@@ -161,6 +176,8 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
 	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
 	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
+	// Report the conditions of the group, which unlike errors leave the member in it. Each is nil if it does not apply.
+	// topicProblem also starts to create missing internal topics.
 	for _, status := range []*streams.Status{g.staleTopology(m), delayed, g.topicProblem(h.client), g.shutdownRequest(), missingTags(h.req, m, conf)} {
 		if status != nil {
 			h.resp.Status = append(h.resp.Status, *status)
@@ -171,17 +188,20 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 
 // checkAgainstTopology refuses a heartbeat whose topology or tasks do not fit the group's topology.
 func (g *streamsGroup) checkAgainstTopology(im *meta.Image, h *streamsHeartbeat) *refusal {
+	// A joining member sends its topology. One with an older topology epoch may join, and gets the status StaleTopology.
+	// Any other member must have exactly the group's topology.
 	if h.topology != nil {
 		if g.topology != nil && h.topology.Epoch >= g.topology.Epoch && !bytes.Equal(h.encoded, appendTopology(newValue(), g.topology)) {
 			return refuse(kerr.InvalidRequest, "The group has a different topology. Streams groups do not support topology updates.")
 		}
 		return nil
 	}
+	// An existing member must report only tasks that the topology has.
 	m, r := g.find(h.memberID, h.instance)
 	if r != nil {
 		return r
 	}
-	if g.topology == nil { // its record was unreadable
+	if g.topology == nil { // the load could not read the topology's record
 		return refuse(kerr.FencedMemberEpoch, "The coordinator has no topology. The member must rejoin.")
 	}
 	if err := g.currentLayout(im).CheckOwned(&m.Member, streams.OwnedBy(h.req)); err != nil {
@@ -195,18 +215,20 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 	m.Offsets = g.topology.UpdatedOffsets(m.Offsets, req.TaskOffsets)
 	m.EndOffsets = g.topology.UpdatedOffsets(m.EndOffsets, req.TaskEndOffsets)
 	next := m.Updated(req)
-	if !next.SameForAssignor(m.Instance) { // always true of a new member, whose topology epoch is unknown
-		g.invalidate()
+	if !next.SameForAssignor(m.Instance) { // a new member always differs, because its topology epoch is not set yet
+		g.invalidate() // raises the group epoch at the next refresh
 		g.markMember(m, memberPart)
 	}
 	if !next.SameEndpoint(m.Instance) {
-		m.partitions = nil
+		m.partitions = nil // the member's entry in the endpoint table
 		g.endpoints.stale = true
 		g.markMember(m, memberPart)
 	}
 	m.Instance = next
 }
 
+// noteShutdown remembers the first member that asks to shut down the application. From then on every response has the
+// status of shutdownRequest, until the group is empty.
 func (g *streamsGroup) noteShutdown(h *streamsHeartbeat) {
 	if h.req.ShutdownApplication && g.shutdownBy == "" && len(g.members) > 0 {
 		g.shutdownBy = h.memberID
@@ -228,6 +250,8 @@ func (g *streamsGroup) staleTopology(m *streamsMember) *streams.Status {
 	return streams.NewStatus(streams.StaleTopology, "The member has topology epoch %d, and the group has %d.", m.TopologyEpoch, g.topology.Epoch)
 }
 
+// missingTags returns a status if the member lacks client tags that the group's config lists for rack-aware assignment.
+// Version 0 of the heartbeat does not have that status.
 func missingTags(req *kmsg.StreamsGroupHeartbeatRequest, m *streamsMember, conf *config.StreamsGroup) *streams.Status {
 	missing := slices.DeleteFunc(slices.Clone(conf.RackAwareTags), func(key string) bool { _, ok := m.Tags[key]; return ok })
 	if len(missing) == 0 || req.Version < 1 {

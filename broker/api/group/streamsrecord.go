@@ -2,7 +2,11 @@ package group
 
 // This file encodes the values of Kafka's records for streams groups: StreamsGroupMetadataValue,
 // StreamsGroupMemberMetadataValue, StreamsGroupTargetAssignmentMemberValue, StreamsGroupCurrentMemberAssignmentValue and
-// StreamsGroupTopologyValue.
+// StreamsGroupTopologyValue. In this package they are groupPart, memberPart, targetPart, currentPart and extraPart.
+//
+// The fields are in the order of Kafka's schemas, and in the flexible encoding: every struct ends with its tagged fields,
+// which are written as the byte noTags if there are none. Each read function decodes what the append function of the
+// same name writes. The read functions rely on Go evaluating the calls in an expression from left to right.
 
 import (
 	"maps"
@@ -23,9 +27,10 @@ const (
 	rackAwareTagsKey   = "rack.aware.assignment.tags"
 )
 
-// streamsStateShift is the difference between a memberState and its value in the records of streams groups.
+// streamsStateShift is added to a memberState in the records of streams groups, which number the states from 1.
 const streamsStateShift = 1
 
+// encode appends the value of a record, without its version. m is nil for groupPart.
 func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byte {
 	switch part {
 	case groupPart:
@@ -44,6 +49,7 @@ func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byt
 	return append(b, noTags)
 }
 
+// decode applies a value that encode has written. r is nil for the tombstone of a targetPart or currentPart.
 func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember) {
 	switch {
 	case part == groupPart:
@@ -52,7 +58,7 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 	case r == nil && part == targetPart:
 		m.Target = nil
 		return
-	case r == nil:
+	case r == nil: // currentPart
 		g.holders.Set(&m.Member, nil, nil)
 		return
 	case part == memberPart:
@@ -62,15 +68,19 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 		m.rebalanceMs = r.Int32()
 		m.Instance = readInstance(r)
 	case part == targetPart:
-		m.Target = readTasks(r, 0)
+		m.Target = readTasks(r, 0) // the tasks of a target have no epochs
 	case part == currentPart:
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8() - streamsStateShift)
+		// The assigned tasks come first, and then those being revoked. A task without a stored epoch gets the member's
+		// epoch, or 0 if that is negative because a static member has left for a restart.
 		g.holders.Set(&m.Member, readTasks(r, max(m.epoch, 0)), readTasks(r, max(m.epoch, 0)))
 	}
 	kmsg.SkipTags(r)
 }
 
+// replay applies one record during a load. If the topology's record is a tombstone or is invalid, the group is left
+// without a topology.
 func (g *streamsGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
@@ -90,6 +100,8 @@ func (g *streamsGroup) replay(k recordKey, value []byte) error {
 	return nil
 }
 
+// appendGroup appends the group epoch and the metadata hash, followed by the validated epoch and the assignor's settings
+// as tagged fields.
 func (g *streamsGroup) appendGroup(b []byte) []byte {
 	settings := map[string]string{standbyReplicasKey: g.settings.standbyReplicas}
 	if g.settings.rackAwareTags != "" {
@@ -116,7 +128,7 @@ func (g *streamsGroup) readGroup(r *kbin.Reader) {
 func appendInstance(b []byte, in streams.Instance) []byte {
 	b = kbin.AppendCompactString(kbin.AppendInt32(b, in.TopologyEpoch), in.ProcessID)
 	if e := in.Endpoint; e == nil {
-		b = kbin.AppendInt8(b, -1)
+		b = kbin.AppendInt8(b, -1) // a nullable struct begins with -1 if it is null, and otherwise with 1
 	} else {
 		b = append(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), e.Host), e.Port), noTags)
 	}
@@ -133,6 +145,7 @@ func readInstance(r *kbin.Reader) streams.Instance {
 	return in
 }
 
+// appendKeyValue appends a pair of strings. kmsg.TopicInfoConfig serves for any such pair, not only for topic configs.
 func appendKeyValue(b []byte, kv kmsg.TopicInfoConfig) []byte {
 	return append(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value), noTags)
 }
@@ -156,7 +169,8 @@ func readStringMap(r *kbin.Reader) map[string]string {
 	return m
 }
 
-// appendTasks appends one array for each role.
+// appendTasks appends one array of tasks for each role: active, standby and warm-up. With withEpochs, each entry of the
+// active tasks has a tagged field with the epoch in which the member got each task.
 func appendTasks(b []byte, tasks streams.Tasks, withEpochs bool) []byte {
 	for role := range streams.NumRoles {
 		b = appendArray(b, tasks.List(role), func(b []byte, ids kmsg.TaskIDs) []byte {

@@ -12,18 +12,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// topicCreation is the creation of a streams group's internal topics. A group has at most one request in flight.
+// topicCreation is the state of creating a streams group's internal topics, which are its repartition and changelog topics.
+// A heartbeat that finds some missing starts a CreateTopics request in the background, and does not wait for it. Later
+// heartbeats report a failure and try again. A group has at most one request in flight.
 type topicCreation struct {
 	inFlight bool
-	retryAt  time.Time
-	failure  string // of the last attempt, or ""
+	retryAt  time.Time // the earliest time for the next attempt
+	failure  string    // the topic and the error of the last attempt, or "" if it has not failed
 }
 
 // creationRetryDelay is the pause between two attempts.
 const creationRetryDelay = 5 * time.Second
 
-// topicProblem returns what is wrong with the group's topics, or nil. It starts to create missing internal topics, in
-// the name of the client.
+// topicProblem returns the status that tells a member what is wrong with the group's topics, or nil. If internal topics are
+// missing, it starts to create them with the permissions of c, the client that sent the heartbeat. The shard must be
+// locked, and g.layout (the topology applied to the existing topics) must be up to date.
 func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
 	problem, creation := g.layout.Problem, &g.creation
 	if len(g.layout.Missing) == 0 {
@@ -48,6 +51,7 @@ func (s *Service) mayCreate(c server.Client, topic string) bool {
 	return s.opts.MayCreate == nil || s.opts.MayCreate(c, topic)
 }
 
+// createTopics sends the request on a new goroutine, because it may block, and stores the outcome in g.creation.
 func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsRequestTopic) {
 	svc := g.sh.svc
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -58,6 +62,7 @@ func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsR
 		failure := firstCreationFailure(svc.opts.CreateTopics(c, req))
 		g.sh.Lock()
 		defer g.sh.Unlock()
+		// The attempts repeat, so a failure is logged only if it differs from the previous one.
 		if failure != "" && failure != g.creation.failure {
 			svc.log.Warn("failed to create an internal topic of a streams group", "group", coordinator.TruncateForLog(g.id), "err", failure)
 		}
@@ -65,6 +70,8 @@ func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsR
 	})
 }
 
+// firstCreationFailure returns "topic: message" for the first topic that failed, or "". A topic that exists already is not
+// a failure.
 func firstCreationFailure(resp *kmsg.CreateTopicsResponse) string {
 	for _, t := range resp.Topics {
 		if err := kerr.TypedErrorForCode(t.ErrorCode); err != nil && err != kerr.TopicAlreadyExists {

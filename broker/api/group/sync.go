@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SyncGroup handles the SyncGroup request (key 14, versions 0-5). It calls reply once, as JoinGroup does.
+// SyncGroup handles the SyncGroup request (key 14, versions 0-5), with which the group's leader submits the assignment of a
+// generation and every member asks for its part. It calls reply once: before it returns, or on another goroutine when the
+// leader's assignment has been written or the wait for it has ended otherwise.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
 	refuse := func(err *kerr.Error) {
@@ -18,7 +20,7 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		reply(y.resp)
 	}
 	namesProtocol := req.ProtocolType != nil && req.Protocol != nil
-	if req.Version >= 5 && !namesProtocol {
+	if req.Version >= 5 && !namesProtocol { // version 5 requires both fields
 		refuse(kerr.InconsistentGroupProtocol)
 		return
 	}
@@ -41,19 +43,25 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 	}
 }
 
+// syncClassic serves a SyncGroup under the shard's lock. y holds the response and the reply function. If syncClassic
+// returns an error, the caller must send it. Otherwise y is answered, now or later.
 func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error {
 	if err := g.checkSync(req); err != nil {
 		return err
 	}
 	m := g.members[req.MemberID]
-	if g.state == Stable {
+	if g.state == Stable { // the assignment is already written
 		g.synced(m)
 		g.fillSync(y.resp, m)
 		y.send(g.sh)
 		return nil
 	}
+	// The group is in CompletingRebalance, so the request waits for the assignment. The leader's request brings that
+	// assignment, unless it is a repetition that arrives while the first one is being written.
 	assigns := g.leader == m.id && !g.writingAssignment
 	if assigns {
+		// The group is already charged for assignmentRoom, the size of its previous assignment. Only the excess must fit
+		// into the user's share of the memory for groups.
 		var size int64
 		for _, a := range req.GroupAssignment {
 			size += int64(len(a.MemberAssignment))
@@ -91,7 +99,8 @@ func (g *classicGroup) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 	return nil
 }
 
-// synced records that the member has sent SyncGroup.
+// synced records that the member has sent SyncGroup. After the last member it stops syncTimer, which would remove the
+// members that have not sent one.
 func (g *classicGroup) synced(m *member) {
 	delete(g.unsynced, m.id)
 	if len(g.unsynced) == 0 {
@@ -114,12 +123,13 @@ func (g *classicGroup) assign(all []kmsg.SyncGroupRequestGroupAssignment) {
 			assignments[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
+	// In an exclusive group, the members that must not consume get an empty assignment, whatever the leader has sent.
 	g.withhold(assignments)
 	g.writingAssignment = true
 	generation := g.generation
 	g.persist(assignments, func(err *kerr.Error) {
 		if g.state != CompletingRebalance || g.generation != generation || !g.writingAssignment {
-			return // superseded by another rebalance, which has answered the requests
+			return // another rebalance began during the write, and has answered the waiting SyncGroup requests
 		}
 		g.writingAssignment = false
 		if err != nil {

@@ -9,17 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// topicHashes caches, for one version of the metadata, a hash of what assignors know of each topic: its ID, its
-// partitions and the racks of their replicas. A group compares hashes in its first heartbeat after the metadata has
-// changed. A change therefore costs nothing for idle groups, and one missed during a failover is noticed too.
+// topicHashes lets a group of a heartbeat protocol detect that its topics have changed, so that it needs a new group epoch
+// and a new assignment. It caches, for one version of the metadata, a hash of what assignors know of each topic: its ID,
+// its number of partitions and the racks of their replicas.
 //
-// Kafka uses another hash function, so a group that moves between the two gets one new epoch.
+// A group stores the sum of its topics' hashes, and compares it in its first heartbeat after the metadata has changed. A
+// change therefore costs nothing for idle groups, and a change that happens during a failover is noticed too.
+//
+// Kafka uses another hash function, so a group that moves between Kafka and Millrace gets one new epoch.
 type topicHashes struct {
 	version int64
 	byName  map[string]int64
 }
 
-// sum returns the hash of the topics that exist, which is 0 for none.
+// sum adds up the hashes of the topics that the keys of topics name, so their order does not matter. A topic that does not
+// exist adds nothing.
 func (c *topicHashes) sum(im *meta.Image, topics map[string]int) (sum int64) {
 	if c.byName == nil || c.version != im.Version {
 		c.version, c.byName = im.Version, map[string]int64{}
@@ -39,6 +43,8 @@ func (c *topicHashes) sum(im *meta.Image, topics map[string]int) (sum int64) {
 	return sum
 }
 
+// hashTopic returns the hash of one topic. A view is a topic that shows the records of another, and has no partitions of
+// its own. im.Source returns that other topic for a view, and otherwise t itself.
 func hashTopic(im *meta.Image, t *meta.Topic) int64 {
 	b := kbin.AppendInt32(kbin.AppendUuid(nil, t.ID), int32(len(im.Source(t).Partitions)))
 	for _, racks := range partitionRacks(im, t) {

@@ -7,15 +7,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// maxSubscriptionBytes leaves room in a member's record for its key and its other strings.
+// maxSubscriptionBytes bounds the subscription in a member's record. The rest of the record is left for its key and its
+// other strings, such as the member ID and the rack: enough for six strings of the maximum length, each with a length
+// prefix of 3 bytes.
 const maxSubscriptionBytes = maxRecordBytes - 6*(maxString+3)
 
-// checkSubscription refuses topic names that do not fit into the record of a member together with otherBytes. The
-// error code is the one with which Kafka reports the failed write of such a record.
+// checkSubscription refuses a subscription that is too large for the member's record in __consumer_offsets. otherBytes is
+// the encoded size of what the subscription has apart from the topic names. The error code is the one with which Kafka
+// reports the failed write of such a record.
 func checkSubscription(topics []string, otherBytes int) *refusal {
 	size := otherBytes
 	for _, name := range topics {
-		size += 3 + len(name)
+		size += 3 + len(name) // with the length prefix
 	}
 	if size > maxSubscriptionBytes {
 		return refuse(kerr.UnknownServerError, "The subscription is larger than %d bytes.", maxSubscriptionBytes)

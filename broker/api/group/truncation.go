@@ -4,10 +4,15 @@ package group
 // election. For example, a group is at offset 100 when the election cuts the log back to 80. New records get the offsets 80 to 99.
 // A consumer that does not notice continues at 100, and its next commit would make the topic delete those records unread.
 //
-// Each offset of a named group therefore has a log epoch: the latest leader epoch to whose log the position is known to refer. An
-// offset is confirmed if its log epoch is at least the partition's UncleanEpoch. After an unclean election it stays unconfirmed until
+// Each committed offset of a named group (one that the topic lists in retention.consumed.groups) therefore has a log epoch: the
+// latest leader epoch to whose log the offset is known to refer. A partition's UncleanEpoch is the leader epoch that began with
+// its latest unclean election, or 0. An offset is confirmed if its log epoch is at least the UncleanEpoch. Otherwise the group
+// may have skipped records below it, and the partition's leader keeps those records and tries to move the group back (Rewind).
 //
-//   - a commit has naming.CheckedTag and a leader epoch since the election, or
+// After an unclean election an offset stays unconfirmed until
+//
+//   - a commit has a leader epoch since the election and naming.CheckedTag, with which Millrace's own tools mark the
+//     offsets that they chose on purpose, or
 //   - a member commits after the partition's leader has moved the group back while it had no members.
 //
 // A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
@@ -37,27 +42,32 @@ const confirmedTag = 10104
 // NoLogEpoch is the log epoch of a position that was beyond the log end. It is below the UncleanEpoch of every partition.
 const NoLogEpoch = -1
 
-// lineage says to which log an offset refers.
+// lineage is stored with a committed offset. It says to which leader's log the offset refers, and how it can be confirmed.
 type lineage struct {
-	logEpoch  int32
-	rewoundIn int32 // the leader epoch in which the leader has moved the stopped group back; otherwise 0 or NoLogEpoch
+	logEpoch int32
+	// rewoundIn is the leader epoch in which the partition's leader moved the group back while it was stopped. If that has
+	// not happened, it is 0, or NoLogEpoch if logEpoch is NoLogEpoch. The next commit of a member is confirmed if rewoundIn
+	// is at least the UncleanEpoch.
+	rewoundIn int32
 	origin    origin
 }
 
-// origin says whether a leader may move an offset back. The values are stored.
+// origin says who committed an offset, which decides whether the partition's leader may move the offset back. The values
+// are stored. A higher value allows the leader less.
 type origin int8
 
 const (
-	fromMember    origin = iota
-	fromNonMember        // the consumer cannot be known to have stopped
+	fromMember    origin = iota // the consumer has stopped once the group has no members
+	fromNonMember               // the coordinator cannot tell whether the consumer has stopped
 	// firstAfterElection is the origin of a group's first position if the partition has had an unclean election. The group probably
 	// began afterwards, and moving it back would only repeat records.
 	firstAfterElection
 )
 
+// lineageOf decodes the lineage in tags. Without the tagged field it returns the zero lineage, which store omits.
 func lineageOf(tags *kmsg.Tags) lineage {
 	r := kbin.Reader{Src: wire.TaggedField(tags, logEpochTag)}
-	return lineage{r.Int32(), r.Int32(), origin(r.Int8())}
+	return lineage{logEpoch: r.Int32(), rewoundIn: r.Int32(), origin: origin(r.Int8())}
 }
 
 func (l lineage) store(tags *kmsg.Tags) {
@@ -80,11 +90,12 @@ func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 // has moved the group back. Kafka ignores the field.
 func AskForConfirmedOffsets(tags *kmsg.Tags) { tags.Set(confirmedTag, []byte{1}) }
 
-// hideUnconfirmed removes the unconfirmed offsets from a response, for addLogStarts to replace. g may be nil.
+// hideUnconfirmed serves AskForConfirmedOffsets. It makes each unconfirmed offset in an OffsetFetch response look as if the
+// group had not committed it. addLogStarts later replaces such missing offsets by the log start offset. g may be nil.
 func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGroup) {
 	for _, listed := range out.Topics {
 		t := cmp.Or(im.Topic(listed.Topic), im.TopicByID(listed.TopicID))
-		if !t.KeepsFor(out.Group) {
+		if !t.KeepsFor(out.Group) { // the topic does not name the group
 			continue
 		}
 		for i, p := range listed.Partitions {
@@ -96,16 +107,16 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 	}
 }
 
-// setLineages sets the lineage of each offset of a commit, unless the commit comes from a queue's leader and checkRaise has done so.
-// It fails an offset of a named group if the offset had to be compared with the log end and the partition's leader did not answer.
+// setLineages sets the lineage of each offset of a commit. If the lineage of an offset depends on the log end, and the
+// partition's leader has not reported the log end, the offset gets an error and is removed from the commit.
 func (g *group) setLineages(c *commit) {
-	if c.raises {
+	if c.raises { // the commit comes from a queue's leader, and checkRaise has set the lineages
 		return
 	}
 	im, kept := g.image(), c.offsets[:0]
 	for _, o := range c.offsets {
 		switch t := im.Topic(o.topicPartition.topic); {
-		case t.Partition(o.partition) == nil:
+		case t.Partition(o.partition) == nil: // the partition is not in the metadata, so the offset gets no lineage
 		case t.KeepsFor(g.id):
 			var known bool
 			if o.lineage, known = g.nextLineage(c, &o, &t.Partitions[o.partition]); !known {
@@ -122,7 +133,8 @@ func (g *group) setLineages(c *commit) {
 	c.offsets = kept
 }
 
-// countMarked updates g.writingMarked when the write of c begins or ends.
+// countMarked updates g.writingMarked, which counts for each partition the offsets with NoLogEpoch that are being written.
+// delta is 1 when the write of c begins, and -1 when it ends.
 func (g *group) countMarked(c *commit, delta int) {
 	for i := range c.offsets {
 		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
@@ -134,12 +146,15 @@ func (g *group) countMarked(c *commit, delta int) {
 	}
 }
 
-// nextLineage returns the lineage of o, a named group's new offset in the partition p. known is false if the lineage depends on
-// whether o is beyond the log end, and compareWithLogEnds could not find that out.
+// nextLineage returns the lineage of o, a named group's new offset in the partition p. Before the commit,
+// compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
+// that comparison, and the comparison could not be made.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
+	// Find the offset from which the consumer continues. That is normally the committed one. But an offset with NoLogEpoch
+	// takes its place, even if that offset is still pending in a transaction or being written.
 	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
 	for _, pending := range g.pendingOffsets[o.topicPartition] {
-		if pending.logEpoch == NoLogEpoch { // o may continue from there
+		if pending.logEpoch == NoLogEpoch {
 			stored, exists = pending.offset, true
 		}
 	}
@@ -147,6 +162,8 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 		stored.logEpoch, stored.rewoundIn = NoLogEpoch, NoLogEpoch
 		exists = true
 	}
+
+	// Decide whether the new offset is confirmed.
 	member := c.req.Generation >= 0
 	if !member {
 		next.origin = fromNonMember
@@ -157,15 +174,20 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
+		// The offset is confirmed unless it is beyond the log end. That need not be checked for an offset that was already
+		// confirmed, nor for a mirror, which sends only offsets within the log.
 		unchanged := stored.offset == o.offset.offset && wasConfirmed
 		known = unchanged || fromMirror
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
-	case !exists:
+	case !exists: // without an unclean election, wasConfirmed would be true
 		next.origin = firstAfterElection
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
 		next.origin = max(next.origin, stored.origin)
-		next.rewoundIn = min(stored.logEpoch, 0) // 0 would confirm the next commit if there has been no unclean election
+		// rewoundIn becomes 0, except for an offset with NoLogEpoch. Such an offset can exist while the UncleanEpoch is 0,
+		// and a rewoundIn of 0 would then confirm the member's next commit.
+		next.rewoundIn = min(stored.logEpoch, 0)
+		// The log end does not matter if the offset has not risen, or has NoLogEpoch already.
 		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
 			return next, true
 		}
@@ -181,23 +203,28 @@ type Rewind struct {
 	From        int64 // the committed offset, which must not have changed
 	To          int64 // at most From
 	LeaderEpoch int32 // of the record before To
-	LogEpoch    int32 // the leader's epoch
-	// Force moves the offset even if consumers may be running. They can commit their old position again, so that confirms nothing.
+	LogEpoch    int32 // the current leader epoch of the partition
+	// Force moves the offset even if consumers may be running. They can commit their old position again, so such a move
+	// does not let their next commit confirm the offset.
 	Force bool
-	// BeyondEnd means that From was beyond the log end. The offset is moved as by Force, even if it has risen, and gets NoLogEpoch.
+	// BeyondEnd means that From was beyond the log end. The offset is then moved even if consumers may be running or have
+	// committed a higher offset than From, and it gets NoLogEpoch.
 	BeyondEnd bool
 }
 
 // NewRewindRequest returns the commit that carries out r. It fails with NON_EMPTY_GROUP if consumers may be running, or there is
 // nothing to change.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
+	// A Rewind is the same commit as the one with which a queue's leader moves a group forward, with more in its tagged
+	// field.
 	req := NewRaiseRequest(group, topic, partition, r.To, r.LeaderEpoch)
 	field := kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force)
 	req.UnknownTags.Set(nodeTag, kbin.AppendBool(field, r.BeyondEnd))
 	return req
 }
 
-// rewindOf returns the fields of a Rewind that are not those of an ordinary commit.
+// rewindOf decodes the tagged field that NewRewindRequest has set. ok is false if req is not a Rewind. r.To and
+// r.LeaderEpoch are not set, because they are the offset and the leader epoch of the commit itself.
 func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 	field := kbin.Reader{Src: wire.TaggedField(&req.UnknownTags, nodeTag)}
 	r = Rewind{From: field.Int64(), LogEpoch: field.Int32(), Force: field.Bool()}
@@ -207,24 +234,29 @@ func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 
 // checkRewind returns the error that rejects a Rewind, or else sets the lineage and the metadata of o, which replaces stored.
 func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Error {
+	// The group was beyond the log end, has not gone back since, and its offset does not refer to a later leader's log.
 	if r.BeyondEnd && stored.offset >= r.From && stored.logEpoch <= r.LogEpoch {
 		o.metadata = ""
 		o.logEpoch, o.rewoundIn = NoLogEpoch, NoLogEpoch
 		return nil
 	}
+	// The request is out of date if the group has moved, or if its offset already refers to this leader's log or a later
+	// one.
 	if stored.offset != r.From || stored.logEpoch >= r.LogEpoch {
 		return kerr.UnstableOffsetCommit
 	}
 	if o.offset.offset < stored.offset {
 		o.metadata = "" // a client may keep offsets in the metadata too, and those would refer to the lost records
 	}
+	// The consumers are known to have stopped only if they were members, and the group now has none and expects none. A
+	// group of the type offsetsOnly never has members, so it tells nothing about its consumers.
 	_, memberless := g.membership.(offsetsOnly)
 	stopped := !memberless && stored.origin == fromMember && g.isUnused()
 	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
 	switch {
 	case stopped && changesOffsetOrLineage:
-		o.rewoundIn = r.LogEpoch
-	case !r.Force || stored.origin == firstAfterElection:
+		o.rewoundIn = r.LogEpoch // the next commit of a member confirms the offset
+	case !r.Force || stored.origin == firstAfterElection: // not even Force moves such a first position
 		return kerr.NonEmptyGroup
 	}
 	return nil

@@ -18,13 +18,18 @@ func (s *Service) TxnOffsetCommit(client server.Client, req *kmsg.TxnOffsetCommi
 		reply:    func(resp *kmsg.OffsetCommitResponse) { reply(txnOffsetCommitResponse(req, resp)) },
 		producer: &coordinator.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 	}
+	// beginCommit returns the group's shard locked, or nil if it has already answered the request.
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
-		sh.verify(c, req.TransactionalID, req.Version < 5)
+		// verify asks the transaction coordinator, and then writes the offsets. Before version 5, the producer must have added
+		// the partition to the transaction itself, with AddOffsetsToTxn.
+		verifyOnly := req.Version < 5
+		sh.verify(c, req.TransactionalID, verifyOnly)
 	}
 }
 
-// asOffsetCommit returns the OffsetCommit request with the same fields and the same errors for a missing group or topic.
+// asOffsetCommit converts req to an OffsetCommit request, so that the same code serves both. It chooses the version of
+// OffsetCommit that has the same fields as req, and the same errors for a missing group or topic.
 func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
 	switch {
@@ -36,7 +41,7 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 		out.Version = 5
 	}
 	out.Group, out.UnknownTags = req.Group, req.UnknownTags
-	if req.Version >= 3 {
+	if req.Version >= 3 { // older versions name no member, and keep the default generation -1
 		out.Generation = req.Generation
 		out.MemberID, out.InstanceID = req.MemberID, req.InstanceID
 	}
@@ -51,6 +56,7 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	return out
 }
 
+// txnOffsetCommitResponse converts the response to asOffsetCommit(req) into the response to req.
 func txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(from.Topics))
@@ -67,7 +73,9 @@ func txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, from *kmsg.Offset
 
 // txnOffsetCommitCode replaces the errors that clients of a version do not expect, as Kafka does.
 func txnOffsetCommitCode(version, code int16) int16 {
-	if code == kerr.NetworkException.Code { // retry without looking for another group coordinator
+	if code == kerr.NetworkException.Code {
+		// The transaction coordinator was not reached. With this code, the client retries without looking for another group
+		// coordinator.
 		code = kerr.CoordinatorLoadInProgress.Code
 	}
 	switch {

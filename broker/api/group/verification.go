@@ -7,8 +7,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// verification is a transactional commit that waits for the transaction coordinator to confirm that the shard's
-// partition is part of the transaction (KIP-890). Offsets written outside a transaction would never get a marker.
+// Offsets written outside a transaction would never get a marker, and would stay pending forever. A transactional commit
+// therefore waits until the transaction coordinator confirms that the shard's partition is part of the transaction
+// (KIP-890).
+//
+// A marker can end the transaction between that answer and the write of the commit. What prevents the write then depends on
+// the marker's transaction version:
+//
+//   - From version 2 on, the marker bumps the producer's epoch, so the log refuses a commit of the ended transaction.
+//   - An older marker may keep the epoch. While it is queued for writing, no verification of the producer is sent.
+//
+// In both cases, the verifications that the marker may have made wrong are repeated. The methods in this file need the
+// shard's lock.
+
+// verification is a transactional commit that waits for the transaction coordinator's answer, or for earlier commits.
 type verification struct {
 	commit  *commit
 	request kmsg.AddPartitionsToTxnRequestTransaction
@@ -20,8 +32,8 @@ type verificationState int8
 
 const (
 	verifying verificationState = iota // the request is in flight
-	outdated                           // likewise, but a marker has arrived since, so the answer is of no use
-	deferred                           // not asked until the producer's queued markers are in the log
+	outdated                           // the request is in flight, but a marker has arrived since it was sent
+	deferred                           // the request is held back until the producer's queued markers are written
 	verified                           // answered; waiting for the producer's earlier commits
 )
 
@@ -36,9 +48,9 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	sh.askCoordinator(v)
 }
 
-// askCoordinator sends the request of v, unless a marker of the producer is queued. That marker may come from a new
-// transaction coordinator, and the log must show it before the request is routed. The replaced coordinator would confirm
-// the transaction that the marker ends.
+// askCoordinator sends the request of v, or defers it if a marker of the producer is queued. The marker may come from a new
+// transaction coordinator, and the request is routed to that coordinator only once the log shows the marker. Sent earlier,
+// it could reach the replaced coordinator, which would confirm the transaction that the marker ends.
 func (sh *shard) askCoordinator(v *verification) {
 	if sh.queuedMarkers[v.request.ProducerID] > 0 {
 		v.state = deferred
@@ -49,6 +61,7 @@ func (sh *shard) askCoordinator(v *verification) {
 		sh.svc.opts.AddToTransaction(v.request, func(resp kmsg.AddPartitionsToTxnResponseTransaction) {
 			sh.Lock()
 			defer sh.Unlock()
+			// The answer may predate a marker, so ask again, unless the commit has timed out meanwhile.
 			if v.state == outdated && !v.commit.answered {
 				sh.askCoordinator(v)
 				return
@@ -59,6 +72,7 @@ func (sh *shard) askCoordinator(v *verification) {
 	})
 }
 
+// verificationError returns the error for the only partition that a verification asks about, or nil.
 func verificationError(resp kmsg.AddPartitionsToTxnResponseTransaction) *kerr.Error {
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return kerr.CoordinatorNotAvailable
@@ -66,7 +80,7 @@ func verificationError(resp kmsg.AddPartitionsToTxnResponseTransaction) *kerr.Er
 	return coordinator.ErrorCode(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
-// commitVerified continues with the producer's oldest commits, as far as they are verified.
+// commitVerified writes or fails the producer's commits, oldest first, and stops at the first one that is not verified yet.
 func (sh *shard) commitVerified(producerID int64) {
 	queue := sh.verifying[producerID]
 	for ; len(queue) > 0 && queue[0].state == verified; queue = queue[1:] {
@@ -91,17 +105,18 @@ func (sh *shard) verifyAgain(m *kmsg.WriteTxnMarkersRequestMarker) {
 	for _, v := range sh.verifying[m.ProducerID] {
 		switch {
 		case m.TransactionVersion >= 2 && m.ProducerEpoch <= v.request.ProducerEpoch:
-			// Such a marker has a higher epoch than its transaction, so it ends an earlier one.
+			// From version 2 on, a marker has a higher epoch than the transaction that it ends. This marker's epoch is not
+			// higher than the commit's, so it ends an earlier transaction, and the verification stays valid.
 		case v.state == verified, v.state == deferred:
 			sh.askCoordinator(v)
-		default:
+		default: // a request is in flight, and is repeated when its answer arrives
 			v.state = outdated
 		}
 	}
 }
 
-// markerQueued defers the producer's verifications until markerEnded. That is not needed for a marker that bumps the
-// epoch, because the log refuses a commit of the transaction that it has ended.
+// markerQueued is called before a marker is queued for writing. It repeats the producer's verifications, and for a marker
+// below transaction version 2 it defers them until markerEnded.
 func (sh *shard) markerQueued(m *kmsg.WriteTxnMarkersRequestMarker) {
 	if m.TransactionVersion < 2 {
 		sh.queuedMarkers[m.ProducerID]++
@@ -109,9 +124,10 @@ func (sh *shard) markerQueued(m *kmsg.WriteTxnMarkersRequestMarker) {
 	sh.verifyAgain(m)
 }
 
-// markerEnded is called when a queued marker has been written or has failed.
+// markerEnded is called when a queued marker has been written or has failed. It sends the deferred verifications, unless
+// another marker of the producer is still queued.
 func (sh *shard) markerEnded(m *kmsg.WriteTxnMarkersRequestMarker) {
-	if m.TransactionVersion >= 2 {
+	if m.TransactionVersion >= 2 { // markerQueued has not counted it
 		return
 	}
 	sh.queuedMarkers[m.ProducerID]--

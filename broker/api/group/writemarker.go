@@ -9,12 +9,12 @@ import (
 // done once, when the marker is written and the transaction's pending offsets are visible or discarded, or when the
 // write has failed.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
-	all := s.Machines()
-	if topic != OffsetsTopic || partition < 0 || int(partition) >= len(all) {
+	shards := s.Machines() // by partition
+	if topic != OffsetsTopic || partition < 0 || int(partition) >= len(shards) {
 		done(kerr.UnknownTopicOrPartition.Code)
 		return
 	}
-	sh := all[partition]
+	sh := shards[partition]
 	sh.Lock()
 	defer sh.Unlock()
 	producerID, commit := m.ProducerID, m.Committed
@@ -28,6 +28,8 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		finish(err)
 		return
 	}
+	// The marker may end a transaction for which commits are being verified. markerQueued and markerEnded have those
+	// commits verified again, so that none is written after the end of its transaction (verification.go).
 	sh.markerQueued(m)
 	sh.AppendMarker(m, func(err *kerr.Error) {
 		finish(err)
@@ -44,14 +46,15 @@ func markerCode(err *kerr.Error) int16 {
 	return codeOf(err)
 }
 
-// endTransaction applies a marker that is in the log.
+// endTransaction applies a marker that is in the log. It removes the producer's pending offsets. If the transaction is
+// committed, each becomes the group's offset, unless a later commit for the partition has already taken effect.
 func (sh *shard) endTransaction(producerID int64, commit bool) {
 	for k := range sh.transactions[producerID] {
 		g := sh.groups[k.group]
 		if g == nil {
 			continue // deleted during the transaction
 		}
-		g.resized()
+		g.resized() // has the group's memory measured again
 		if o, takesEffect := g.pendingOffsets.end(k.topicPartition, producerID, commit); takesEffect {
 			g.setOffset(k.topic, k.partition, o)
 		}

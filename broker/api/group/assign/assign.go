@@ -47,16 +47,17 @@ type group struct {
 	topicIndex    map[TopicID]int32
 }
 
+// member is a Member together with the partitions that the assignor has given it so far.
 type member struct {
 	*Member
-	input        int // the index among the assignor's arguments
+	input        int // the index in the members that the assignor was given
 	subscription int // the index in group.subscriptions, which members with the same topics share
 	assigned     []partition
-	rack         rackSet // at most one bit
-	position     int     // in the loadOrder
+	rack         rackSet // the bit of the member's rack, or 0; only Uniform sets it
+	position     int     // the index in the loadOrder, which only Uniform keeps
 }
 
-// subscription is a sorted set of topics.
+// subscription is a sorted set of topics, as indexes in group.topics.
 type subscription []int32
 
 func (s subscription) has(topic int32) bool {
@@ -64,8 +65,10 @@ func (s subscription) has(topic int32) bool {
 	return found
 }
 
+// partition is a partition of the topic at index topic in group.topics.
 type partition struct{ topic, number int32 }
 
+// newGroup sorts an assignor's input, so that the result does not depend on the order of the arguments.
 func newGroup(members []Member, topics []Topic) *group {
 	g := &group{topics: slices.Clone(topics), members: make([]*member, len(members)), topicIndex: make(map[TopicID]int32, len(topics))}
 	slices.SortFunc(g.topics, func(a, b Topic) int { return bytes.Compare(a.ID[:], b.ID[:]) })
@@ -95,11 +98,13 @@ func compareMembers(a, b *member) int {
 	return cmp.Compare(a.InstanceID, b.InstanceID)
 }
 
+// findSubscriptions collects the distinct subscriptions in g.subscriptions, and sets the subscription of each member.
 func (g *group) findSubscriptions() {
-	known := map[string]int{}
+	known := map[string]int{} // from an encoded subscription to its index in g.subscriptions
 	var s subscription
 	var key []byte
 	for i, m := range g.members {
+		// A shortcut for the usual case, in which all members send the same list.
 		if i > 0 && slices.Equal(m.Topics, g.members[i-1].Topics) {
 			m.subscription = g.members[i-1].subscription
 			continue
@@ -139,9 +144,10 @@ func (g *group) subscribers() [][]*member {
 	return byTopic
 }
 
-// appendCurrent appends, in order, the partitions that m has now and may keep.
-func (g *group) appendCurrent(to []partition, m *member) []partition {
-	start := len(to)
+// appendCurrent appends to dst, in order, the current partitions of m that still exist and to whose topics m still
+// subscribes.
+func (g *group) appendCurrent(dst []partition, m *member) []partition {
+	start := len(dst)
 	for id, numbers := range m.Current {
 		topic, ok := g.topicIndex[id]
 		if !ok || !g.subscribes(m, topic) {
@@ -149,22 +155,24 @@ func (g *group) appendCurrent(to []partition, m *member) []partition {
 		}
 		for _, n := range numbers {
 			if n >= 0 && n < g.topics[topic].Partitions {
-				to = append(to, partition{topic, n})
+				dst = append(dst, partition{topic, n})
 			}
 		}
 	}
-	slices.SortFunc(to[start:], comparePartitions)
-	return to
+	slices.SortFunc(dst[start:], comparePartitions)
+	return dst
 }
 
 func comparePartitions(a, b partition) int {
 	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.number, b.number))
 }
 
+// result returns the assignment of each member, in the order of the assignor's arguments.
 func (g *group) result() []Assignment {
 	out := make([]Assignment, len(g.members))
 	for _, m := range g.members {
 		slices.SortFunc(m.assigned, comparePartitions)
+		// The lists of all topics are slices of numbers. start is where the list of the current topic begins.
 		a, numbers, start := Assignment{}, make([]int32, len(m.assigned)), 0
 		for i, p := range m.assigned {
 			numbers[i] = p.number

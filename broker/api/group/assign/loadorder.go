@@ -6,7 +6,9 @@ import (
 	"sort"
 )
 
-// loadOrder holds members in ascending order of their number of partitions. Each member knows its position.
+// loadOrder holds members in ascending order of their load, which is their number of partitions. Uniform finds the least
+// and the most loaded members with it. member.position is a member's index. A load changes by one at a time, so one swap
+// keeps the order.
 type loadOrder []*member
 
 func (m *member) load() int { return len(m.assigned) }
@@ -26,7 +28,8 @@ func (o loadOrder) add(m *member, p partition) {
 	m.assigned = append(m.assigned, p)
 }
 
-// remove takes the partition at index i from m.
+// remove takes m.assigned[i] from m and returns it. It first makes m the first of the members with its load, which keeps
+// the order.
 func (o loadOrder) remove(m *member, i int) partition {
 	o.swap(m, o[o.firstWith(m.load())])
 	p := m.assigned[i]

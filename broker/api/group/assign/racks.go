@@ -2,16 +2,21 @@ package assign
 
 import "slices"
 
+// This file serves the locality goal of Uniform. A partition is local if it has a replica in the rack of its owner, the
+// member to which it is assigned. Once the assignment is balanced, exchange makes more partitions local by swapping them in
+// pairs, which leaves every member's number of partitions unchanged.
+
 // rackSet has one bit for each rack in which the group has members.
 type rackSet uint64
 
 // maxRacks is the number of racks that a rackSet can hold. Members in further racks count as having none.
 const maxRacks = 64
 
-// racks holds the racks of each partition's replicas, by topic. A topic's slice may be shorter than its partitions.
+// racks holds the racks of each partition's replicas, indexed by topic and partition number. It is nil if no member has a
+// rack. A topic's slice is shorter than its number of partitions if Topic.Racks is.
 type racks [][]rackSet
 
-// newRacks also sets the rack of each member.
+// newRacks gives a bit to each rack that has members, sets member.rack, and returns the racks of the group's partitions.
 func newRacks(g *group) racks {
 	byName := map[string]rackSet{}
 	for _, m := range g.members {
@@ -35,6 +40,7 @@ func newRacks(g *group) racks {
 	return r
 }
 
+// of returns the racks of the replicas of p, or 0 if they are unknown.
 func (r racks) of(p partition) rackSet {
 	if r == nil || int(p.number) >= len(r[p.topic]) {
 		return 0
@@ -44,7 +50,7 @@ func (r racks) of(p partition) rackSet {
 
 func (r racks) isLocal(p partition, m *member) bool { return r.of(p)&m.rack != 0 }
 
-// placement is what decides whether an assigned partition is local.
+// placement is the rack of a partition's owner and the racks of its replicas. The partition is local if they intersect.
 type placement struct{ owner, replicas rackSet }
 
 // gain returns by how much the number of local partitions rises if the owners of a and b exchange them.
@@ -67,9 +73,10 @@ func (r racks) exchange(g *group) (swapped bool) {
 		return false
 	}
 	for _, buckets := range r.buckets(g) {
+		// First make the swaps that gain two local partitions, and then those that gain one.
 		for _, wanted := range []int{2, 1} {
 			for _, a := range buckets {
-				if a.owner&a.replicas != 0 {
+				if a.owner&a.replicas != 0 { // already local
 					continue
 				}
 				for _, b := range buckets {
@@ -85,7 +92,9 @@ func (r racks) exchange(g *group) (swapped bool) {
 	return swapped
 }
 
-// buckets returns the buckets of each subscription. A bucket begins with the partitions that are moving anyway.
+// buckets returns the buckets of each subscription. A bucket begins with the partitions that are new to their owners, and
+// ends with those that their owners have kept from the current assignment. exchange takes from the beginning, and so
+// prefers partitions that move anyway.
 func (r racks) buckets(g *group) [][]*bucket {
 	type key struct {
 		subscription int

@@ -8,6 +8,7 @@ func Range(members []Member, topics []Topic) []Assignment {
 	for topic, subscribers := range g.subscribers() {
 		next, count := int32(0), g.topics[topic].Partitions
 		for i, m := range subscribers {
+			// m gets the remaining partitions divided by the remaining subscribers, rounded up.
 			left := int32(len(subscribers) - i)
 			for end := next + (count-next+left-1)/left; next < end; next++ {
 				m.assigned = append(m.assigned, partition{int32(topic), next})

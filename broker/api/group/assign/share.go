@@ -2,10 +2,12 @@ package assign
 
 import "slices"
 
-// Share assigns the partitions of a share group, like Kafka's assignor "simple". If all members have the same
-// subscription, it divides all partitions as one set, and otherwise each topic on its own. Within a set, every partition
-// has the same number of members, the least that leaves no member idle, and the members' numbers of partitions differ by
-// at most one. Members keep their current partitions where possible.
+// Share assigns the partitions of a share group, like Kafka's assignor "simple". If all members have the same subscription,
+// it divides the partitions of all topics as one set. Otherwise each topic is a set of its own. Within a set:
+//
+//   - Every partition has the same number of members, which is the lowest number that leaves no member idle.
+//   - The members' numbers of partitions differ by at most one.
+//   - Members keep their current partitions where possible.
 func Share(members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
 	current := make([][]partition, len(members))
@@ -18,7 +20,8 @@ func Share(members []Member, topics []Topic) []Assignment {
 	}
 	for topic, subscribers := range g.subscribers() {
 		g.divide(subscribers, subscription{int32(topic)}, func(m *member) []partition {
-			rest := current[m.input] // sorted, and the earlier topics have been cut off
+			// Cut this topic's partitions off the front of the sorted list. Earlier calls have cut off the earlier topics.
+			rest := current[m.input]
 			n := 0
 			for n < len(rest) && rest[n].topic == int32(topic) {
 				n++
@@ -30,7 +33,8 @@ func Share(members []Member, topics []Topic) []Assignment {
 	return g.result()
 }
 
-// divide assigns the partitions of topics to members. It calls current once for each member.
+// divide assigns one set of partitions, those of topics, to members. current returns the partitions of the set that a
+// member has now, and is called once for each member.
 func (g *group) divide(members []*member, topics subscription, current func(*member) []partition) {
 	var all []partition
 	for _, topic := range topics {
@@ -41,6 +45,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	if len(all) == 0 || len(members) == 0 {
 		return
 	}
+	// sharing is the number of members that each partition gets: members per partition, rounded up.
 	sharing := (len(members) + len(all) - 1) / len(all)
 	d := division{vacancies: make(map[partition]int, len(all)), open: all}
 	for _, p := range all {
@@ -50,20 +55,25 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	for i, m := range members {
 		shares[i].current = current(m)
 	}
+	// Every member gets quota partitions, and extra of the members get one more.
 	quota, extra := sharing*len(all)/len(members), sharing*len(all)%len(members)
-	// If partitions are shared, the quota is 1. A member's second partition must then not take the vacancy that another
-	// member needs for its first, so the quotas are filled before any extra partition is kept.
+
+	// Members keep current partitions up to the quota.
 	for i := range shares {
 		d.keep(&shares[i], quota)
 	}
+	// If partitions are shared, the quota is 1. A member's second partition must then not take the vacancy that another
+	// member needs for its first, so the quotas are filled before any extra partition is kept.
 	if sharing > 1 {
 		d.fill(shares, quota, len(shares))
 	}
+	// The extra partitions go first to members that can keep a current one.
 	for i := range shares {
 		if extra > 0 && d.keep(&shares[i], quota+1) {
 			extra--
 		}
 	}
+	// Give out the remaining vacancies: first up to the quota, and then as extra partitions.
 	d.fill(shares, quota, len(shares)*quota)
 	d.fill(shares, quota+1, extra)
 	for i, m := range members {
@@ -71,16 +81,17 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	}
 }
 
-// share is one member's part of a division.
+// share is one member's part of a division. current holds the member's current partitions that keep has not tried yet.
 type share struct{ current, assigned []partition }
 
-// division holds the partitions that still need members.
+// division holds the partitions that still need members. A partition has one vacancy for each member that it still needs.
 type division struct {
 	vacancies map[partition]int
 	open      []partition // includes every partition with a vacancy
 }
 
-// keep assigns s its current partitions that have a vacancy, and reports whether s has reached the limit.
+// keep assigns to s those of its current partitions that have a vacancy, until s has limit partitions. It reports whether s
+// has that many.
 func (d *division) keep(s *share, limit int) bool {
 	for ; len(s.current) > 0 && len(s.assigned) < limit; s.current = s.current[1:] {
 		if p := s.current[0]; d.vacancies[p] > 0 {
@@ -90,14 +101,15 @@ func (d *division) keep(s *share, limit int) bool {
 	return len(s.assigned) == limit
 }
 
-// fill assigns at most count vacancies to the shares that are below the limit.
+// fill assigns vacancies to the shares that have fewer than limit partitions. It assigns at most count vacancies in all.
 func (d *division) fill(shares []share, limit, count int) {
 	for i := range shares {
 		for s := &shares[i]; len(s.assigned) < limit && count > 0; count-- {
 			for d.vacancies[d.open[0]] == 0 {
 				d.open = d.open[1:]
 			}
-			// A share can hold a partition with a vacancy only if partitions are shared, and then it has just one.
+			// s must not get the same partition twice. That could happen only if partitions are shared. s then has at most
+			// one partition so far, so it is enough to compare with the first.
 			next := slices.IndexFunc(d.open, func(p partition) bool {
 				return d.vacancies[p] > 0 && (len(s.assigned) == 0 || s.assigned[0] != p)
 			})

@@ -19,18 +19,21 @@ func Uniform(members []Member, topics []Topic) []Assignment {
 	return uniformWithin(maxSteps, members, topics)
 }
 
-// maxSteps takes a few tenths of a second. With equal subscriptions, 100,000 partitions need less.
+// maxSteps bounds the work of Uniform. A step is roughly one look at a member or a partition, and this many take a few
+// tenths of a second. With equal subscriptions, 100,000 partitions need fewer.
 const maxSteps = 20_000_000
 
+// uniformWithin is Uniform with a given limit of steps.
 func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
 	u := uniform{group: g, racks: newRacks(g), steps: steps}
+	// Members keep what they have, and each other partition goes to one of its least loaded subscribers.
 	unowned := u.keepCurrent()
 	u.byLoad = newLoadOrder(g.members)
 	for ; len(unowned) > 0 && u.steps > 0; unowned = unowned[1:] {
 		u.byLoad.add(u.chooseOwner(unowned[0]), unowned[0])
 	}
-	if len(unowned) > 0 {
+	if len(unowned) > 0 { // the steps are used up
 		subscribers := g.subscribers()
 		for i, p := range unowned {
 			m := subscribers[p.topic][i%len(subscribers[p.topic])]
@@ -38,32 +41,35 @@ func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 		}
 		return g.result()
 	}
+	// Balance the loads, and then swap partitions for locality. With different subscriptions a swap can make another move
+	// possible, so the two alternate.
 	u.balance()
 	for u.steps > 0 && u.racks.exchange(g) {
 		for _, m := range g.members {
-			u.steps -= 10 * m.load()
+			u.steps -= 10 * m.load() // an exchange counts as 10 steps for each partition
 		}
 		u.balance()
 	}
 	return g.result()
 }
 
+// uniform is the state of one call of Uniform. A member's load is the number of partitions assigned to it so far.
 type uniform struct {
 	*group
 	racks  racks
 	byLoad loadOrder
-	steps  int // that are left
+	steps  int // the steps that are left; see maxSteps
 }
 
 // keepCurrent assigns the partitions that members may keep. It returns the others that have a subscriber, beginning
 // with those that the fewest members can take.
 func (u *uniform) keepCurrent() (unowned []partition) {
-	subscribers := make([]int, len(u.topics))
-	users := make([]int, len(u.subscriptions))
+	subscribers := make([]int, len(u.topics))  // the number of members that subscribe to each topic
+	users := make([]int, len(u.subscriptions)) // the number of members that have each subscription
 	for _, m := range u.members {
 		users[m.subscription]++
 	}
-	owned := make([][]bool, len(u.topics))
+	owned := make([][]bool, len(u.topics)) // by topic and partition number; nil for a topic without subscribers
 	for i, s := range u.subscriptions {
 		for _, topic := range s {
 			subscribers[topic] += users[i]
@@ -72,6 +78,7 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 			}
 		}
 	}
+	// If several members have the same current partition, the first one keeps it.
 	for _, m := range u.members {
 		m.assigned = slices.DeleteFunc(u.appendCurrent(nil, m), func(p partition) (taken bool) {
 			taken, owned[p.topic][p.number] = owned[p.topic][p.number], true
@@ -89,16 +96,16 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 	return unowned
 }
 
-// maxRackCandidates bounds the search for a choice that is as good for the balance as the first one, and local.
-// racks.exchange corrects what the search misses.
+// maxRackCandidates bounds how many members chooseOwner, and how many partitions choosePartition, examine in search of a
+// local choice: one where the partition has a replica in the member's rack. racks.exchange corrects what the search misses.
 const maxRackCandidates = 64
 
-// chooseOwner returns one of the least loaded subscribers of p.
+// chooseOwner returns one of the least loaded subscribers of p, preferably in a rack that has a replica of p.
 func (u *uniform) chooseOwner(p partition) *member {
 	first := slices.IndexFunc(u.byLoad, func(m *member) bool { return u.subscribes(m, p.topic) })
 	u.steps -= first
 	candidates := u.byLoad[first:min(first+maxRackCandidates, len(u.byLoad))]
-	if u.racks.of(p) == 0 {
+	if u.racks.of(p) == 0 { // no member is in the rack of a replica
 		return candidates[0]
 	}
 	for _, m := range candidates {
@@ -114,13 +121,14 @@ func (u *uniform) chooseOwner(p partition) *member {
 func (u *uniform) balance() {
 	for moved := true; moved; { // a move can make room for one that was impossible
 		moved = false
-		settled := map[*member]bool{}
+		settled := map[*member]bool{} // the members that could not give up a partition in this pass
 		for i := len(u.byLoad) - 1; i > 0 && u.steps > 0 && u.byLoad[i].load()-u.byLoad[0].load() > 1; i-- {
 			u.steps--
 			switch from := u.byLoad[i]; {
 			case settled[from]:
 			case u.moveOne(from):
-				moved, i = true, min(i+1, len(u.byLoad)) // another member may have taken its place
+				// The move has reordered byLoad, and another member may now be at index i. Undo the loop's i-- to visit it.
+				moved, i = true, min(i+1, len(u.byLoad))
 			default:
 				settled[from] = true
 			}
@@ -128,9 +136,10 @@ func (u *uniform) balance() {
 	}
 }
 
-// moveOne moves one partition away from a member, and reports whether any could move.
+// moveOne moves one partition of the member from to the least loaded member that subscribes to its topic and has at least
+// two partitions fewer. It reports whether there was such a move.
 func (u *uniform) moveOne(from *member) bool {
-	refused := map[int]bool{} // the subscriptions without any of from's topics
+	refused := map[int]bool{} // the subscriptions whose members cannot take any partition in from.assigned
 	for _, to := range u.byLoad {
 		if from.load()-to.load() < 2 {
 			break
@@ -148,8 +157,9 @@ func (u *uniform) moveOne(from *member) bool {
 	return false
 }
 
-// choosePartition returns the index of a partition of from that to can take, or -1. It begins with the partitions that
-// from received last, because those may not have been its own before.
+// choosePartition returns the index in from.assigned of a partition to whose topic the receiving member subscribes, or -1.
+// It prefers a partition with a replica in the receiver's rack. It searches from the end, where the newly assigned
+// partitions are, because moving one of those costs no stickiness.
 func (u *uniform) choosePartition(from, to *member) int {
 	first, candidates := -1, 0
 	for i, p := range slices.Backward(from.assigned) {

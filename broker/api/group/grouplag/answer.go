@@ -11,10 +11,12 @@ import (
 	"millrace/net/wire"
 )
 
-// The bounds of Monitor.answers.
+// maxAnswers and maxAnswersPerUser bound how many answers are built and encoded at the same time, and so bound their
+// memory.
 const maxAnswers, maxAnswersPerUser = 4, 1
 
-// Answer serves lagtime.Call from the result of the latest round.
+// Answer serves lagtime.Call, Millrace's own request for how far groups are behind in time, from the result of the latest
+// round. It returns extension.ErrBusy if other answers keep it waiting for answerTimeout.
 func (m *Monitor) Answer(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) {
 	turn, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
@@ -27,19 +29,23 @@ func (m *Monitor) Answer(r *extension.Request, q lagtime.Query) ([]lagtime.Group
 	return m.timings(q, may), nil
 }
 
+// timings returns the timing of the groups that q names. may reports whether the client has a permission. Groups and topics
+// that the client may not see are left out without an error, and so are groups without a timed partition.
 func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool) (all []lagtime.Group) {
 	wanted, shown := map[string]bool{}, map[string]bool{}
 	for _, name := range q.Groups {
 		wanted[name] = true
 	}
+	// shows reports whether the client may see a topic, and caches the result in shown. A view (a filtered form of a source
+	// topic) needs Read as well as Describe, because the offset of its first record reveals which records match the filter.
 	shows := func(t *Topic) bool {
-		if _, known := shown[t.Name]; !known { // the position of a view's first record tells which records match
+		if _, known := shown[t.Name]; !known {
 			shown[t.Name] = may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) &&
 				(t.offsets.source == nil || may(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.Name))
 		}
 		return shown[t.Name]
 	}
-	room := lagtime.MaxPartitions
+	room := lagtime.MaxPartitions // how many more partitions the answer may list
 	for _, g := range m.Groups() {
 		out, measured := lagtime.Group{Name: wire.Identifier(g.Name), Timing: lagtime.Empty}, false
 		if !wanted[out.Name] || !may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, g.Name) {
@@ -64,7 +70,7 @@ func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLR
 	return all
 }
 
-// stuckFirst returns at most limit partitions.
+// stuckFirst returns at most limit of the timed partitions of topics, beginning with those in which the group is stuck.
 func stuckFirst(topics []*Topic, limit int) (partitions []lagtime.Partition) {
 	for _, stuck := range []bool{true, false} {
 		for _, t := range topics {
@@ -79,4 +85,5 @@ func stuckFirst(topics []*Topic, limit int) (partitions []lagtime.Partition) {
 	return partitions
 }
 
+// rounded rounds a rate to three decimal places.
 func rounded(rate float64) float64 { return math.Round(rate*1000) / 1000 }

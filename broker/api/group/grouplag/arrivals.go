@@ -6,13 +6,16 @@ import (
 	"sort"
 )
 
-// maxSightings bounds the arrivals of a partition. Over a week, the ages of neighbors then differ by a factor of less than 3.
+// maxSightings bounds the sightings of a partition. Even if they span a week, the ages of two neighboring sightings then
+// differ by a factor of less than 3.
 const maxSightings = 24
 
-// sighting says that a partition had the same high watermark from one time to another.
+// sighting says that the rounds saw the high watermark end in a partition from the time fromMs to the time toMs.
 type sighting struct{ end, fromMs, toMs int64 }
 
-// arrivals tells when the offsets of a partition became readable, whatever their timestamps say. It ascends in offset and time.
+// arrivals is the history of a partition's high watermark, ascending in offset and time. It tells when a record became
+// readable, whatever timestamp its producer chose: after the last sighting whose end is at most the record's offset, and
+// before the next sighting.
 type arrivals []sighting
 
 // add notes the high watermark at a time. Old sightings are thinned out more than recent ones.
@@ -24,6 +27,8 @@ func (a arrivals) add(end, nowMs int64) arrivals {
 	case n > 0 && end < a[n-1].end: // the log was truncated
 		a = nil
 	case n == maxSightings:
+		// Dropping sighting i leaves a gap in time between its neighbors. Drop the one whose gap is the smallest relative
+		// to the gap's age. The first and the last sighting stay.
 		drop, least := 0, math.Inf(1)
 		for i := 1; i < n-1; i++ {
 			if gap := float64(a[i+1].fromMs-a[i-1].toMs) / float64(nowMs-a[i+1].fromMs+1); gap < least {
@@ -32,26 +37,27 @@ func (a arrivals) add(end, nowMs int64) arrivals {
 		}
 		a = slices.Delete(a, drop, drop+1)
 	}
-	return append(a, sighting{end, nowMs, nowMs})
+	return append(a, sighting{end: end, fromMs: nowMs, toMs: nowMs})
 }
 
-// above returns the index of the first sighting that includes an offset.
+// above returns the index of the first sighting whose high watermark is above offset, or len(a) if there is none.
 func (a arrivals) above(offset int64) int {
 	return sort.Search(len(a), func(i int) bool { return a[i].end > offset })
 }
 
-// from drops the sightings that tell nothing about the offsets from a given one on.
+// from drops the sightings that age needs only for records below offset.
 func (a arrivals) from(offset int64) arrivals { return slices.Delete(a, 0, max(a.above(offset)-1, 0)) }
 
-// age returns how long the record at an offset has been readable. Its age by timestamp is believed only as far as the
-// sightings allow, and is itself a lower bound if atLeast is set.
+// age returns how long the record at offset has been readable. byTimestampMs is the age according to the record's
+// timestamp, and atLeast says that this is only a lower bound. age clamps byTimestampMs to the range that the sightings
+// allow. stillAtLeast reports whether the result is only a lower bound.
 func (a arrivals) age(offset, byTimestampMs int64, atLeast bool, nowMs int64) (ms int64, stillAtLeast bool) {
 	i := a.above(offset)
-	var leastMs int64
+	var leastMs int64 // the time since the first sighting that included the record
 	if i < len(a) {
 		leastMs = nowMs - a[i].fromMs
 	}
-	if i == 0 { // the record is older than the first sighting
+	if i == 0 { // the record is older than the first sighting, so the sightings give no upper bound
 		return max(byTimestampMs, leastMs), atLeast || byTimestampMs < leastMs
 	}
 	return min(max(byTimestampMs, leastMs), nowMs-a[i-1].toMs), false

@@ -2,7 +2,9 @@ package grouplag
 
 import "millrace/broker/base/metrics/condition"
 
-// Check adds a warning for each group that is stuck, also if its consumers have just left. It names the first such topic.
+// Check adds a warning to l for each group that is stuck: it has records to finish in a partition, and has made no progress
+// there for lagtime.StuckAfter. The warning stays for a while after the group's consumers have left. It names only the
+// first topic in which the group is stuck.
 func (m *Monitor) Check(l *condition.List) {
 	for _, g := range m.Groups() {
 		for i := range g.Topics {

@@ -7,8 +7,11 @@ import (
 	"millrace/broker/base/extension/counts"
 )
 
-// subtractHidden asks the leaders how many records can be delivered, for each partition with a positive lag in offsets.
+// subtractHidden corrects the lag in offsets, which also counts offsets that hold nothing to deliver, such as transaction
+// markers. Wherever that lag is positive, it asks the partition's leader to count the records. It stores the difference in
+// a hidden, which partitionOffsets.lag subtracts. If a leader does not answer, the lag in offsets stands.
 func (r *round) subtractHidden(ctx context.Context) {
+	// targets[i] belongs to questions[i]. It has the lag in offsets, and the place for the result.
 	type target struct {
 		offsets int64
 		hidden  *hidden
@@ -20,6 +23,7 @@ func (r *round) subtractHidden(ctx context.Context) {
 			questions, targets = append(questions, q), append(targets, target{offsets, h})
 		}
 	}
+	// Ask once for each position of each group.
 	for _, g := range r.groups {
 		for _, t := range g.Topics {
 			for i := range t.positions {
@@ -32,6 +36,8 @@ func (r *round) subtractHidden(ctx context.Context) {
 			}
 		}
 	}
+	// If some group reads the topic but has no position in a partition, all of the partition counts. One question serves
+	// all such groups.
 	for name, t := range r.offsets {
 		for i := range t.partitions {
 			if o := &t.partitions[i]; o.positions < t.groups {
@@ -45,11 +51,17 @@ func (r *round) subtractHidden(ctx context.Context) {
 	r.work += len(questions)
 	for i, a := range r.opts.Count(ctx, questions) {
 		if a.Err == nil {
-			first := head{a.OldestOffset, a.OldestAgeMs, a.AcceptRate, a.AgeAtLeast, a.InTransaction, a.Ready > a.Blocked}
-			if a.Lag() == a.DeadLettering { // the leader names no record
+			first := head{
+				offset: a.OldestOffset, ageMs: a.OldestAgeMs, acceptRate: a.AcceptRate,
+				ageAtLeast: a.AgeAtLeast, inTransaction: a.InTransaction,
+				ready: a.Ready > a.Blocked, // Blocked counts the ready records that wait for their key
+			}
+			if a.Lag() == a.DeadLettering {
+				// The lag is 0, or has only records that wait for their dead letters. The leader then reports no oldest record,
+				// and an offset beyond every log stands for that.
 				first = head{offset: math.MaxInt64, acceptRate: a.AcceptRate}
 			}
-			*targets[i].hidden = hidden{targets[i].offsets - a.Lag(), &first}
+			*targets[i].hidden = hidden{offsets: targets[i].offsets - a.Lag(), head: &first}
 		}
 	}
 }

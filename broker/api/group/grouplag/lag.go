@@ -4,17 +4,23 @@ import (
 	"millrace/broker/base/extension/lagtime"
 )
 
+// This file has the results of a round, and the arithmetic of the lag in records. The lag in a partition is the distance
+// from the group's position to the high watermark (the lag in offsets), minus the offsets that the leader has not counted
+// as records to deliver (hidden).
+
 // Unknown stands for a lag or an offset that could not be determined.
 const Unknown = -1
 
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	Offset    int64 // the committed offset, the start offset of a share group (0 if it was not needed), or Unknown
-	Finished  int64 // the number of offsets from Offset on that a share group has finished
-	hidden    hidden
-	stored    bool  // the group has an offset or share state in the partition
-	commitMs  int64 // or 0
+	// Offset is the committed offset. For a share group it is 0, unless the round has asked the share coordinator. It is then
+	// the start offset, or Unknown if no answer came.
+	Offset   int64
+	Finished int64 // the number of offsets from Offset on that a share group has finished
+	hidden   hidden
+	stored   bool  // the group has an offset or share state in the partition
+	commitMs int64 // the time of the commit; 0 in a share group, and for an offset that a mirror has copied
 }
 
 // hidden is the difference between the lag in offsets and the lag that the leader has counted.
@@ -23,12 +29,13 @@ type hidden struct {
 	head    *head // nil unless the leader has counted
 }
 
-// head is what a leader has told about the first unfinished record; see counts.Count.
+// head is what a leader has told about the first unfinished record of a group in a partition. It comes from a counts.Count.
 type head struct {
-	offset, ageMs             int64
-	acceptRate                float64
-	ageAtLeast, inTransaction bool
-	ready                     bool // some record could be delivered at once
+	offset, ageMs int64   // the age is by timestamp; offset is math.MaxInt64 if there is no such record
+	acceptRate    float64 // the records per second that a share group accepts in the partition
+	ageAtLeast    bool    // ageMs is only a lower bound
+	inTransaction bool    // the record is not below the last stable offset
+	ready         bool    // some record could be delivered at once
 }
 
 // Group is the lag of one group, in records.
@@ -39,7 +46,7 @@ type Group struct {
 	// Partitions is the number of partitions of Topics.
 	Partitions int
 
-	share bool
+	share bool // it is a share group
 }
 
 // Topic is the lag of one group in one topic, in records.
@@ -51,13 +58,15 @@ type Topic struct {
 	offsets   *topicOffsets
 	positions []Position // at most one for each partition
 
-	subscribed bool                // by a member
-	timing     lagtime.Timing      // the sum over timed
-	timed      []lagtime.Partition // those whose lag was counted; nil beyond maxTimedPartitions
-	complete   bool                // timed has all partitions
+	subscribed bool // a member subscribes to the topic now
+
+	// The lag in time, which timer.measure sets.
+	timing   lagtime.Timing      // the sum over timed
+	timed    []lagtime.Partition // the partitions whose lag is 0 or was counted; nil if maxTimedPartitions excludes the group
+	complete bool                // timed has all partitions
 }
 
-// allPositions returns a position for each partition.
+// allPositions returns a position for each partition, indexed by partition. Where the group has none, it is noPosition.
 func (t Topic) allPositions() []Position {
 	positions := make([]Position, len(t.offsets.partitions))
 	for i, o := range t.offsets.partitions {
@@ -78,14 +87,17 @@ func (t Topic) Partitions(yield func(partition int32, lag int64) bool) {
 	}
 }
 
+// partitionOffsets is what a round knows about a partition, whichever groups read it.
 type partitionOffsets struct {
 	start, end int64  // the log start offset and the high watermark; either may be Unknown
 	positions  int    // the number of groups that have a position in the partition
 	hidden     hidden // for the groups without a position
 }
 
+// noPosition returns the position that stands for a group without one. Its offset is 0, so all of the partition counts.
 func (o partitionOffsets) noPosition() Position { return Position{hidden: o.hidden} }
 
+// lag returns the lag in records of a group at position p, or Unknown.
 func (o partitionOffsets) lag(p Position) int64 {
 	if o.start == Unknown || o.end == Unknown || p.Offset == Unknown {
 		return Unknown
@@ -96,9 +108,9 @@ func (o partitionOffsets) lag(p Position) int64 {
 // topicOffsets is shared by all groups that read the topic.
 type topicOffsets struct {
 	partitions []partitionOffsets
-	source     *topicOffsets // of a view
-	groups     int
-	retained   int64 // the lag of a group without positions
+	source     *topicOffsets // if the topic is a view, the topic whose records it shows; otherwise nil
+	groups     int           // the number of groups that read the topic
+	retained   int64         // the lag of a group without positions
 }
 
 // sum sets retained.
@@ -108,7 +120,8 @@ func (t *topicOffsets) sum() {
 	}
 }
 
-// lag returns the lag of a group with the given positions.
+// lag returns the lag of a group with the given positions. It starts from the lag without any position and corrects that
+// for each position, so it does not visit the other partitions. sum must have been called.
 func (t *topicOffsets) lag(positions []Position) int64 {
 	total := t.retained
 	for _, p := range positions {
@@ -121,6 +134,7 @@ func (t *topicOffsets) lag(positions []Position) int64 {
 	return total
 }
 
+// add returns the sum of two lags, which is Unknown if either is.
 func add(a, b int64) int64 {
 	if a == Unknown || b == Unknown {
 		return Unknown

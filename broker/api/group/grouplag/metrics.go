@@ -10,30 +10,35 @@ import (
 	"millrace/net/wire"
 )
 
-// maxLagSeries bounds the series of group lag on /metrics, whose number clients control.
+// maxLagSeries bounds the series of group_lag_records on /metrics. There is one for each topic of each group, so clients
+// control their number.
 const maxLagSeries = 10_000
 
-// maxTimedSeries does the same for each of the four metrics in time.
+// maxTimedSeries bounds the series of each of the four metrics that come from the lag in time, such as group_lag_seconds.
 const maxTimedSeries = 2500
 
-// maxPartitionLagSeries does the same for /metrics/partitions. A subscription of a few bytes can cover very many partitions.
+// maxPartitionLagSeries bounds the series on /metrics/partitions. A subscription of a few bytes can cover very many
+// partitions.
 const maxPartitionLagSeries = 250_000
 
 // Metrics returns the metrics of consumer lag on /metrics.
 func (m *Monitor) Metrics() []metrics.Metric {
 	return metrics.OncePerScrape(func() scrape {
 		groups := m.Groups()
-		return scrape{groups, largestLags(groups, maxLagSeries), longestLags(groups, maxTimedSeries)}
+		return scrape{groups: groups, lags: largestLags(groups, maxLagSeries), timed: longestLags(groups, maxTimedSeries)}
 	}, metricRows)
 }
 
+// scrape is the data from which all metrics of one scrape are read.
 type scrape struct {
 	groups []Group
-	lags   []lagSeries
-	timed  []lagSeries
+	lags   []lagSeries // for the lag in records
+	timed  []lagSeries // for the metrics in time
 }
 
 func metricRows(read func() scrape) []metrics.Metric {
+	// timed builds a metric in time, and leaves out each series whose value is not known. A value that must cover the whole
+	// topic is known only if Topic.complete is set, which means that every partition was timed.
 	timed := func(name, help string, value func(t *Topic) (v float64, known bool)) metrics.Metric {
 		return metrics.Metric{Name: name, Help: help, Kind: metrics.Gauge, Labels: []string{"group", "topic"}, Read: func(emit func(float64, ...string)) {
 			for _, s := range read().timed {
@@ -78,12 +83,14 @@ func metricRows(read func() scrape) []metrics.Metric {
 	}
 }
 
+// lagSeries is one topic of one group. group is the value of the label.
 type lagSeries struct {
 	group string
 	*Topic
 }
 
-// firstSeries returns the topics that are included, or as many as limit allows in the given order.
+// firstSeries returns a series for each topic of each group for which included is true. If there are more than limit, it
+// sorts them by order and returns the first limit.
 func firstSeries(groups []Group, limit int, included func(*Topic) bool, order func(a, b *Topic) int) (series []lagSeries) {
 	for _, g := range groups {
 		label := wire.Identifier(g.Name)
@@ -109,7 +116,8 @@ func largestLags(groups []Group, limit int) []lagSeries {
 	return firstSeries(groups, limit, isKnown, func(a, b *Topic) int { return cmp.Compare(b.Lag, a.Lag) })
 }
 
-// longestLags returns at most limit of the timed topics. It prefers those that are stuck, and then those that are most behind.
+// longestLags returns at most limit of the topics that have a timed partition. It prefers the topics in which the group is
+// stuck, in however many partitions, and then those in which it is furthest behind in time.
 func longestLags(groups []Group, limit int) []lagSeries {
 	return firstSeries(groups, limit, func(t *Topic) bool { return len(t.timed) > 0 }, func(a, b *Topic) int {
 		return cmp.Or(cmp.Compare(min(b.timing.StuckPartitions, 1), min(a.timing.StuckPartitions, 1)),
@@ -117,7 +125,7 @@ func longestLags(groups []Group, limit int) []lagSeries {
 	})
 }
 
-// smallestGroups returns as many groups as have at most limit partitions in all.
+// smallestGroups returns the groups with the fewest partitions: as many groups as fit into a total of limit partitions.
 func smallestGroups(groups []Group, limit int) []Group {
 	groups = slices.Clone(groups)
 	slices.SortFunc(groups, func(a, b Group) int {

@@ -20,12 +20,13 @@ import (
 	"millrace/net/wait"
 )
 
-// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size.
+// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size. Each
+// position, each topic of a group and each partition is one unit of work (round.work). The pause is minPause plus two terms.
 const (
 	minPause         = 2 * time.Second
-	pausePerPosition = 50 * time.Microsecond // also for each topic of a group, and for each partition
-	// At that rate, thousands of idle groups would still take a few percent of a processor. A second term therefore grows
-	// faster, up to a typical scrape interval.
+	pausePerPosition = 50 * time.Microsecond // the first term, for each unit of work
+	// With only the first term, thousands of idle groups would still take a few percent of a processor. The second term
+	// therefore grows faster, but only up to a typical scrape interval.
 	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
 )
 
@@ -34,7 +35,7 @@ type Options struct {
 	Image func() *meta.Image
 	// Progress returns the groups that this broker coordinates.
 	Progress func() []group.Progress
-	// Peek reads the state of a share partition.
+	// Peek reads the state of a share partition from its share coordinator.
 	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
 	// Call sends a request to a broker, which may be this one.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
@@ -51,7 +52,7 @@ type Options struct {
 type Monitor struct {
 	opts    Options
 	latest  atomic.Pointer[[]Group]
-	answers *fair.Semaphore
+	answers *fair.Semaphore // bounds the concurrent calls of Answer
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -71,7 +72,8 @@ func (m *Monitor) Close() {
 	m.running.Wait()
 }
 
-// Groups returns the result of the latest round, in no particular order. It does not block.
+// Groups returns the result of the latest round, in no particular order. It leaves out the groups whose partition of
+// __consumer_offsets this broker no longer leads, because it is not their coordinator any more. It does not block.
 func (m *Monitor) Groups() []Group {
 	im := m.opts.Image()
 	offsets := im.Topic(meta.ConsumerOffsets)
@@ -80,13 +82,15 @@ func (m *Monitor) Groups() []Group {
 	})
 }
 
+// run measures in rounds until ctx ends.
 func (m *Monitor) run(ctx context.Context) {
 	times := timer{started: time.Now()}
 	for pause := minPause; wait.Sleep(ctx.Done(), wait.RoundUp(pause)); {
 		r := newRound(m.opts)
-		r.measure(ctx)
-		times.measure(r)
-		groups := r.groups // not a pointer into r, which would keep the round's image alive
+		r.measure(ctx)   // the lag in records
+		times.measure(r) // the lag in time, which also depends on earlier rounds
+
+		groups := r.groups // storing &r.groups would keep all of r alive, including its metadata image
 		m.latest.Store(&groups)
 		pause = minPause + time.Duration(r.work)*pausePerPosition + min(time.Duration(r.work)*steepPausePerPosition, maxSteepPause)
 	}

@@ -15,7 +15,8 @@ import (
 const (
 	// answerTimeout bounds each of a round's waits, so that a silent broker does not delay the other groups for long.
 	answerTimeout = 3 * time.Second
-	// maxPending bounds the questions in flight. They share the connections between brokers with transactions.
+	// maxPending bounds the questions to share coordinators that are in flight, because transactions use the same
+	// connections between brokers.
 	maxPending = 256
 )
 
@@ -25,21 +26,25 @@ type round struct {
 	image   *meta.Image
 	groups  []Group
 	offsets map[string]*topicOffsets // of the topics that the groups read
-	work    int                      // positions, topics of groups and partitions
+	work    int                      // the positions, topics of groups, partitions and questions to count; see minPause
 }
 
-// question starts a request. When that has ended, it passes answer a function that stores the result.
+// question starts a request and does not block. When the request has ended, it calls answer, on any goroutine, with a
+// function that stores the result. ask runs that function on the round's goroutine, so the round needs no lock, and a late
+// result is never stored.
 type question func(answer func(store func()))
 
 func newRound(o Options) *round {
 	return &round{opts: o, image: o.Image(), offsets: map[string]*topicOffsets{}}
 }
 
-// measure sets r.groups.
+// measure sets r.groups, with the lag in records of every group that this broker coordinates.
 func (r *round) measure(ctx context.Context) {
 	for _, g := range r.opts.Progress() {
 		r.addGroup(g)
 	}
+	// Ask the leaders for the log start offsets and the high watermarks, both at once. A view (a topic that shows the
+	// records of another) gets the offsets of its source. For any other topic, Source returns the topic itself.
 	earliest := make(chan coordinator.ListedOffsets, 1)
 	go func() { earliest <- r.listOffsets(ctx, coordinator.EarliestTimestamp) }()
 	ends, starts := r.listOffsets(ctx, coordinator.LatestTimestamp), <-earliest
@@ -47,11 +52,13 @@ func (r *round) measure(ctx context.Context) {
 		source := r.image.Source(r.image.Topic(name))
 		for i := range t.partitions {
 			tp := meta.TopicPartition{Topic: source.Name, Partition: int32(i)}
-			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // -1 is Unknown
+			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // Unknown (-1) without an answer
 		}
 	}
+	// Have the leaders count the records behind each lag. Where no count came, a share group needs its position.
 	r.subtractHidden(ctx)
 	ask(ctx, r.peeks())
+	// Add up the lags by topic and by group.
 	for _, t := range r.offsets {
 		t.sum()
 	}
@@ -69,7 +76,8 @@ func (r *round) measure(ctx context.Context) {
 func ask(ctx context.Context, questions []question) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	answers := make(chan func(), min(len(questions), maxPending)) // with room for late answers
+	// The channel has room for every question in flight, so an answer that comes after the timeout does not block.
+	answers := make(chan func(), min(len(questions), maxPending))
 	answer := func(store func()) { answers <- store }
 	for pending := 0; pending > 0 || len(questions) > 0; pending-- {
 		for ; pending < maxPending && len(questions) > 0; pending++ {
@@ -85,7 +93,7 @@ func ask(ctx context.Context, questions []question) {
 	}
 }
 
-// addGroup adds a group with the topics and partitions that exist.
+// addGroup adds g to r.groups. It ignores the topics and partitions that do not exist.
 func (r *round) addGroup(g group.Progress) {
 	out := Group{Name: g.ID, share: g.Type == group.ShareType}
 	for name, offsets := range g.Topics {
@@ -110,6 +118,8 @@ func (r *round) addGroup(g group.Progress) {
 	r.groups = append(r.groups, out)
 }
 
+// offsetsOf returns the entry of t in r.offsets, and adds it if necessary. For a view it also adds the source, whose
+// leaders are the ones to ask.
 func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 	o := r.offsets[t.Name]
 	if o == nil {
@@ -124,12 +134,13 @@ func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 	return o
 }
 
-// peeks returns the questions for the positions of share groups whose records no leader has counted. In an empty partition,
-// such as an idle queue's, the position does not matter.
+// peeks returns the questions to the share coordinators, one for each position of a share group whose records no leader has
+// counted. It skips empty partitions, such as an idle queue's, where the position does not matter.
 func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
 		for _, t := range g.Topics {
 			for i := 0; g.share && i < len(t.positions); i++ {
+				// head is nil without a count. The lag of the zero Position is the size of the partition.
 				if p := &t.positions[i]; p.hidden.head == nil && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
 					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
 				}
@@ -139,6 +150,8 @@ func (r *round) peeks() (questions []question) {
 	return questions
 }
 
+// peek returns the question that reads the share state k into p. It sets p.Offset to Unknown, which stays if the answer is
+// an error or comes too late.
 func (r *round) peek(k sharestate.Key, p *Position) question {
 	p.Offset = Unknown
 	return func(answer func(func())) {
@@ -152,7 +165,8 @@ func (r *round) peek(k sharestate.Key, p *Position) question {
 	}
 }
 
-// listOffsets asks for one offset of each partition that has a leader, and returns the answers that arrive in time.
+// listOffsets sends ListOffsets with the given timestamp for each partition that has a leader, and returns the answers that
+// arrive in time.
 func (r *round) listOffsets(ctx context.Context, timestamp int64) coordinator.ListedOffsets {
 	queries := coordinator.OffsetQueries{}
 	for name := range r.offsets {

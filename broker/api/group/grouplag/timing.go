@@ -8,7 +8,8 @@ import (
 	"millrace/broker/meta"
 )
 
-// maxTimedPartitions bounds the tracks, which with their results take about 300 bytes each.
+// maxTimedPartitions bounds the tracks, of which there is one for each partition of each group. A track and its result take
+// about 300 bytes. If there are more partitions, the largest groups get no lag in time.
 const maxTimedPartitions = 100_000
 
 type trackKey struct {
@@ -16,29 +17,34 @@ type trackKey struct {
 	topic meta.ID
 }
 
-// timer keeps what must outlast a round for the figures in time. The goroutine that runs the rounds owns it.
+// timer computes the lag in time, and keeps the history that this needs from round to round. The goroutine that runs the
+// rounds owns it.
 type timer struct {
-	started  time.Time // times are monotonic milliseconds since then
-	tracks   map[trackKey][]track
-	arrivals map[meta.ID][]arrivals
+	started  time.Time              // times are monotonic milliseconds since then
+	tracks   map[trackKey][]track   // by partition: how the group has moved
+	arrivals map[meta.ID][]arrivals // by topic and partition: when the high watermark has risen
 }
 
-// measure sets the timing of the topics of a round's groups, and forgets all other groups.
+// measure sets the timing of each topic of the groups in r, whose lag in records must have been measured. It forgets the
+// history of all other groups and topics.
 func (t *timer) measure(r *round) {
+	// The history uses the monotonic nowMs. Commit times are compared with clusterMs.
 	nowMs, clusterMs := time.Since(t.started).Milliseconds(), r.opts.NowMs()
-	tracks, seen := map[trackKey][]track{}, map[meta.ID][]arrivals{}
-	needed := map[meta.ID][]int64{} // the lowest offset that any group has yet to finish
+	tracks, seen := map[trackKey][]track{}, map[meta.ID][]arrivals{} // the next t.tracks and t.arrivals
+	// needed has, by topic and partition, the lowest offset that any group has yet to finish.
+	needed := map[meta.ID][]int64{}
 	for _, g := range smallestGroups(r.groups, maxTimedPartitions) {
-		for i := range g.Topics { // shared with r.groups
+		for i := range g.Topics { // g is a copy, but shares its Topics with r.groups
 			topic := &g.Topics[i]
 			id, partitions := r.image.Topic(topic.Name).ID, topic.offsets.partitions
+			// The first group that reads a topic adds this round's high watermarks to the topic's arrivals.
 			if seen[id] == nil {
 				seen[id], needed[id] = resized(t.arrivals[id], len(partitions)), make([]int64, len(partitions))
 				for j, o := range partitions {
 					if o.end != Unknown {
 						seen[id][j] = seen[id][j].add(o.end, nowMs)
 					}
-					needed[id][j] = math.MaxInt64
+					needed[id][j] = math.MaxInt64 // until a group with a lag lowers it
 				}
 			}
 			key := trackKey{g.Name, id}
@@ -47,9 +53,12 @@ func (t *timer) measure(r *round) {
 			for j, p := range topic.allPositions() {
 				o := observation{
 					nowMs: nowMs, committed: Unknown, end: partitions[j].end, lag: partitions[j].lag(p), share: g.share,
+					// A consumer that assigns its partitions itself is not a member, and shows only by its commits.
 					present: topic.subscribed || p.commitMs > 0 && clusterMs-p.commitMs < lagtime.RecentCommit.Milliseconds(),
 				}
-				if o.lag == Unknown || o.lag > 0 && p.hidden.head == nil { // an offset may be only a transaction marker
+				// Skip a partition whose lag is unknown, or is positive but was not counted by the leader (head is nil).
+				// Such a lag may be only a transaction marker. The needed offset 0 keeps all of the partition's arrivals.
+				if o.lag == Unknown || o.lag > 0 && p.hidden.head == nil {
 					topic.complete, needed[id][j] = false, 0
 					continue
 				}
@@ -59,6 +68,8 @@ func (t *timer) measure(r *round) {
 				if p.stored && !g.share {
 					o.committed = p.Offset
 				}
+				// The lag in time is the age of the first unfinished record. The track then adds the rate, the trend and
+				// whether the group is stuck.
 				out := lagtime.Partition{Topic: topic.Name, Partition: int32(j), Committed: o.committed, Timing: lagtime.Empty}
 				var behindMs int64
 				if o.lag > 0 {
@@ -76,6 +87,7 @@ func (t *timer) measure(r *round) {
 			topic.timing.LagAtLeast = topic.timing.LagAtLeast || !topic.complete
 		}
 	}
+	// Drop the arrivals of the records that every group has finished.
 	for id, partitions := range seen {
 		for j := range partitions {
 			partitions[j] = partitions[j].from(needed[id][j])
@@ -84,4 +96,5 @@ func (t *timer) measure(r *round) {
 	t.tracks, t.arrivals = tracks, seen
 }
 
+// resized returns s with the length n, cut or extended with zero values.
 func resized[T any](s []T, n int) []T { return append(s, make([]T, max(n-len(s), 0))...)[:n] }

@@ -7,52 +7,63 @@ import (
 )
 
 const (
-	// Rates are means over one to two windows, because commits come in steps. They need minWindowMs.
+	// Rates are means over one to two windows, because commits come in steps. A track that spans less than minWindowMs
+	// gives no rate of its own and no trend.
 	windowMs, minWindowMs = 60_000, 10_000
-	// A group that is less behind than this gets no time to catch up, because its lag rises and falls with its commits.
+	// A group whose lag in time is below minBehindMs gets no estimate of when it will catch up, because such a lag rises
+	// and falls with the group's commits.
 	minBehindMs = 60_000
-	// A group that is absent for this long has been stopped. It outlasts the pauses between the restarts of a failing consumer.
+	// A group that has had no consumer for maxAbsenceMs counts as stopped, and no longer as stuck. The time is longer than
+	// the pauses between the restarts of a failing consumer.
 	maxAbsenceMs = 10 * 60_000
 )
 
 // observation is what one round has found about a group in a partition.
 type observation struct {
 	nowMs     int64
-	committed int64 // or Unknown; always in a share group
-	end, lag  int64
-	head      head
-	share     bool
-	present   bool // a consumer is there to read the partition
+	committed int64 // Unknown if the group has not committed, which a share group never does
+	end, lag  int64 // the high watermark, and the lag in records
+	head      head  // what the leader has told about the first unfinished record
+	share     bool  // the group is a share group
+	present   bool  // a consumer is there to read the partition
 }
 
-// checkpoint is the start of a window.
+// checkpoint is the time, the committed offset and the lag at the start of a window.
 type checkpoint struct{ ms, committed, lag int64 }
 
-// track follows a group in one partition from round to round. It has no clock.
+// track follows a group in one partition from round to round, to find its rate, its trend and whether it is stuck. The
+// group is stuck once it has been present for lagtime.StuckAfter with records waiting and without moving. A track takes its
+// times from the observations.
 type track struct {
 	begun        bool
-	position     int64 // the committed offset, or the first unfinished record of a share group
-	firstEnd     int64 // the high watermark when the track began
-	lastMs       int64
-	presentMs    int64 // when the group was last present
-	progressMs   int64 // when the group last moved, or had nothing to do
-	stalledMs    int64 // how long the group has been present since then
-	older, newer checkpoint
+	position     int64      // the committed offset, or the first unfinished record of a share group
+	firstEnd     int64      // the high watermark when the track began
+	lastMs       int64      // the time of the previous observation
+	presentMs    int64      // when the group was last present
+	progressMs   int64      // when the group last moved, or had nothing to do
+	stalledMs    int64      // how long the group has been present since progressMs
+	older, newer checkpoint // the starts of the previous and the current window
 }
 
+// observe updates the track with the observation of a new round.
 func (t *track) observe(o observation) {
+	// waits says that there are records which the group should be finishing now.
 	position, waits := o.committed, o.lag > 0
 	switch {
-	case o.share: // records that are locked or in a back-off are being dealt with, and later ones may finish first
+	case o.share:
+		// Records that are locked or in a back-off are being dealt with, and later records may finish before the first. So
+		// records wait only if some are ready and the group accepts none.
 		position, waits = o.head.offset, o.head.ready && o.head.acceptRate == 0
-	case o.committed == Unknown: // a consumer that starts at the end commits nothing until a record arrives
+	case o.committed == Unknown:
+		// A consumer that starts at the log end commits nothing until a record arrives, so older records do not count.
 		waits = waits && o.end > t.firstEnd
 	}
 	now := checkpoint{o.nowMs, o.committed, o.lag}
-	if !t.begun || !o.share && position < t.position { // the offset was reset
+	if !t.begun || !o.share && position < t.position { // a new track, or the offset was reset
 		*t = track{begun: true, position: position, firstEnd: o.end, lastMs: o.nowMs, presentMs: o.nowMs, progressMs: o.nowMs, older: now, newer: now}
 		return
 	}
+	// Count the time without progress. A short absence of the consumers neither adds to it nor resets it.
 	switch {
 	case !waits || position != t.position:
 		t.progressMs, t.stalledMs = o.nowMs, 0
@@ -64,8 +75,10 @@ func (t *track) observe(o observation) {
 	if o.present {
 		t.presentMs = o.nowMs
 	}
+	// Advance the windows.
 	switch {
-	case t.position == Unknown && position != Unknown: // the first commit may skip the whole partition
+	case t.position == Unknown && position != Unknown:
+		// The first commit may skip the whole partition, which must not count towards the rate.
 		t.older, t.newer = now, now
 	case o.nowMs-t.newer.ms >= windowMs:
 		t.older, t.newer = t.newer, now
@@ -73,12 +86,14 @@ func (t *track) observe(o observation) {
 	t.position, t.lastMs = position, o.nowMs
 }
 
-// describe sets the rate, the trend and the mark of a partition whose lag in time is behindMs.
+// describe sets in out whether the group is stuck, its read rate and its trend. o is the latest observation, and behindMs
+// is the lag in time.
 func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) {
 	if t.stalledMs >= lagtime.StuckAfter.Milliseconds() {
 		out.Timing.StuckPartitions = 1
 		out.Stuck = &lagtime.Stuck{Offset: o.head.offset, Seconds: (o.nowMs - t.progressMs) / 1000, OpenTransaction: o.head.inTransaction}
 	}
+	// The leader measures the rate of a share group. For other groups, the rate comes from the committed offsets below.
 	out.Timing.ReadRate = o.head.acceptRate
 	if o.nowMs-t.older.ms < minWindowMs {
 		return
@@ -87,11 +102,12 @@ func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) 
 	if !o.share {
 		out.Timing.ReadRate = float64(o.committed-t.older.committed) / seconds
 	}
+	// The trend is a time to catch up, or NotCatchingUp. The first two cases report neither.
 	switch shrunk := t.older.lag - o.lag; {
 	case behindMs < minBehindMs:
 	case out.Stuck == nil && t.stalledMs > 0 && (out.Timing.ReadRate == 0 || t.stalledMs >= minBehindMs):
 		// It is not known yet whether the group is slow or stuck. An old commit does not tell: the consumers may have just started.
-	case shrunk > 0 && out.Timing.ReadRate > 0: // retention also lowers a lag
+	case shrunk > 0 && out.Timing.ReadRate > 0: // the rate is checked because retention also lowers a lag
 		out.Timing.CatchUpSeconds = int64(min(math.Ceil(float64(o.lag)*seconds/float64(shrunk)), math.MaxInt32))
 	default:
 		out.Timing.NotCatchingUp = true

@@ -11,9 +11,11 @@ type EndpointPartitions = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndp
 
 type topicPartitions = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition
 
-// PartitionsAt returns the input partitions of the tasks of the member at an endpoint.
+// PartitionsAt returns the input partitions of a member's tasks, as the entry for the member's endpoint. Warm-up tasks are
+// listed as standby tasks.
 func (l *Layout) PartitionsAt(endpoint kmsg.Endpoint, tasks Tasks) EndpointPartitions {
-	if l.Problem != nil { // the tasks are being revoked, and their inputs may exceed the limits
+	if l.Problem != nil {
+		// The member is losing all tasks. Their inputs are not listed, because they may exceed maxInputPartitions.
 		return EndpointPartitions{UserEndpoint: endpoint}
 	}
 	e := EndpointPartitions{UserEndpoint: endpoint, ActivePartitions: l.inputs(tasks.List(Active))}
@@ -23,6 +25,7 @@ func (l *Layout) PartitionsAt(endpoint kmsg.Endpoint, tasks Tasks) EndpointParti
 	return e
 }
 
+// inputs returns the partitions that the tasks read. The partition numbers in tasks must be sorted.
 func (l *Layout) inputs(tasks []kmsg.TaskIDs) (inputs []topicPartitions) {
 	for _, ids := range tasks {
 		s := l.Topology.byID[ids.SubtopologyID]
@@ -31,7 +34,8 @@ func (l *Layout) inputs(tasks []kmsg.TaskIDs) (inputs []topicPartitions) {
 		}
 		for _, topic := range inputsOf(s) {
 			tp := topicPartitions{Topic: topic}
-			// The inputs of a subtopology may differ in size. Sharing the sorted list keeps many inputs cheap.
+			// A topic may have fewer partitions than its subtopology has tasks, so keep only the numbers below the topic's
+			// partition count. All topics share ids.Partitions, which avoids a copy for each of many inputs.
 			n, _ := slices.BinarySearch(ids.Partitions, l.existing[topic])
 			if n > 0 {
 				tp.Partitions = ids.Partitions[:n:n]

@@ -10,6 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// A topology has three kinds of topics. Source topics belong to the user, and must exist. The other two kinds are internal,
+// and the broker creates them: a repartition topic carries records from one subtopology to another, and a changelog topic
+// backs up a state store. This file derives the partition counts of the internal topics from those of the source topics.
+
 // Layout is a topology applied to the topics that exist: the number of tasks of each subtopology and the partition
 // count of each internal topic, or the reason why the application cannot run. Kafka calls it a configured topology.
 // It is immutable.
@@ -45,11 +49,13 @@ func (l *Layout) Outdated(partitionCount func(topic string) (int32, bool)) bool 
 	})
 }
 
+// configure fills in the layout from l.existing, and returns the first problem that it finds, or nil.
 func (l *Layout) configure() *Status {
 	subs := l.Topology.Subtopologies
 	if missing := l.missingSourceTopics(); len(missing) > 0 {
 		return NewStatus(MissingSourceTopics, "Source topics %s are missing.", summarize(missing))
 	}
+	// Plan the repartition topics, and then adjust those that are joined with other topics.
 	l.planned = l.Topology.sizeRepartitionTopics(l.partitions)
 	for i := range subs {
 		for _, group := range subs[i].CopartitionGroups {
@@ -58,6 +64,8 @@ func (l *Layout) configure() *Status {
 			}
 		}
 	}
+	// A subtopology has as many tasks as its largest input has partitions. Its changelog topics get one partition for each
+	// task.
 	tasks, total, inputs := map[string]int32{}, int64(0), int64(0)
 	for i, s := range subs {
 		var n int32
@@ -110,6 +118,7 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 			}
 		}
 	}
+	// sizeSinks sizes the repartition topics that s writes. It reports false if no input of s has a known count yet.
 	sizeSinks := func(s Subtopology) bool {
 		var n int32
 		for _, topic := range s.SourceTopics {
@@ -126,6 +135,7 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 		}
 		return true
 	}
+	// Sizing one subtopology's sinks can give another its first known input. Repeat until a pass sizes no further one.
 	for waiting := slices.Clone(t.Subtopologies); ; {
 		before := len(waiting)
 		if waiting = slices.DeleteFunc(waiting, sizeSinks); len(waiting) == before {
@@ -134,8 +144,9 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 	}
 }
 
-// copartition gives the topics of a copartition group one partition count. Source topics and repartition topics with
-// a fixed count dictate it. If there are none, the largest count wins.
+// copartition gives the topics of a copartition group, which are joined by key, one partition count. The counts of source
+// topics are fixed, and so are those that the topology declares for repartition topics. Fixed counts must agree, and the
+// other topics follow them. If no count is fixed, the largest one wins. The group refers to topics by their indexes in s.
 func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 	fixed := map[string]int32{}
 	for _, i := range group.SourceTopics {
@@ -150,7 +161,7 @@ func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 		}
 	}
 	switch counts := slices.Compact(slices.Sorted(maps.Values(fixed))); len(counts) {
-	case 0:
+	case 0: // n is the largest count
 	case 1:
 		n = counts[0]
 	default:
@@ -189,7 +200,8 @@ func (l *Layout) checkInternalTopics() *Status {
 	return NewStatus(MissingInternalTopics, "Internal topics are missing: %s", summarize(names))
 }
 
-// Denied returns the Problem for a member that may not create all Missing topics, in Kafka's words, and otherwise nil.
+// Denied returns nil if a member may create every topic in Missing. Otherwise it returns the Problem, extended in Kafka's
+// words by the topics that the member may not create.
 func (l *Layout) Denied(mayCreate func(topic string) bool) *Status {
 	var denied []string
 	for _, t := range l.Missing {
@@ -212,6 +224,8 @@ func (l *Layout) withCounts(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 	return topics
 }
 
+// creatable returns the entry of a CreateTopics request for an internal topic. If the topology gives no replication factor,
+// -1 selects the broker's default.
 func creatable(info kmsg.TopicInfo) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.CreateTopicsRequestTopic{Topic: info.Topic, NumPartitions: info.NumPartitions, ReplicationFactor: cmp.Or(info.ReplicationFactor, -1)}
 	for _, c := range info.Configs {
@@ -229,10 +243,11 @@ func summarize(topics []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(topics[:shown], ", "), len(topics)-shown)
 }
 
-// CheckOwned returns an error, worded for the client, if a member reports a task that the application does not have.
-// The tasks that the member holds are accepted, because their topic may have been replaced by a smaller one.
+// CheckOwned returns an error, worded for the client, if a member reports a task that the application does not have. owned
+// holds the tasks in the member's heartbeat. A task that the member was given is always accepted, because its topic may
+// since have been replaced by one with fewer partitions.
 func (l *Layout) CheckOwned(m *Member, owned Lists) error {
-	if l.Problem != nil {
+	if l.Problem != nil { // the numbers of tasks are not known
 		return nil
 	}
 	for t, role := range owned.all {

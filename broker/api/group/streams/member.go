@@ -10,8 +10,9 @@ import (
 // Member holds the tasks of a member, which is one stream thread.
 type Member struct {
 	Instance
-	Target Tasks
-	// Offsets is how far the state on the member's disk has got, and EndOffsets is how far it has to go.
+	Target Tasks // the target assignment, from Layout.Assign
+	// Offsets says how much of each task's changelogs the member has applied to the state on its disk. EndOffsets says
+	// where those changelogs end.
 	Offsets, EndOffsets Offsets
 
 	assigned, revoking Tasks // changed only by Holders.Set
@@ -20,10 +21,11 @@ type Member struct {
 // Assigned returns the tasks that the member may run.
 func (m *Member) Assigned() Tasks { return m.assigned }
 
-// Revoking returns the tasks that were taken from the member, which has not confirmed that yet.
+// Revoking returns the tasks that the member has been told to give up, and has not yet reported as given up.
 func (m *Member) Revoking() Tasks { return m.revoking }
 
-// ActiveSince returns the epoch in which the member got an active task that it may still be running.
+// ActiveSince returns the epoch in which the member got t as an active task. ok is false unless t is an active task that
+// the member is assigned or is still giving up.
 func (m *Member) ActiveSince(t Task) (epoch int32, ok bool) {
 	if m.assigned.has(t, Active) {
 		return m.assigned[t].Epoch, true
@@ -31,7 +33,7 @@ func (m *Member) ActiveSince(t Task) (epoch int32, ok bool) {
 	return m.revoking[t].Epoch, m.revoking.has(t, Active)
 }
 
-// Instance is what a member says about its application instance.
+// Instance is what a member says about the process of the application in which it runs.
 type Instance struct {
 	TopologyEpoch int32
 	ProcessID     string
@@ -41,7 +43,7 @@ type Instance struct {
 
 // Updated returns the instance after a heartbeat, which leaves out the fields that are unchanged.
 func (in Instance) Updated(req *kmsg.StreamsGroupHeartbeatRequest) Instance {
-	if req.Topology != nil {
+	if req.Topology != nil { // only a joining member sends it
 		in.TopologyEpoch, in.Endpoint = req.Topology.Epoch, nil // a member that joins without an endpoint has none
 	}
 	if req.ProcessID != nil {
@@ -70,7 +72,8 @@ func (in Instance) SameForAssignor(other Instance) bool {
 	return in.TopologyEpoch == other.TopologyEpoch && in.ProcessID == other.ProcessID && maps.Equal(in.Tags, other.Tags)
 }
 
-// Offsets holds a sum of changelog offsets for each task. Members report them, and they are not stored.
+// Offsets holds a sum of changelog offsets for each task. Members report them in heartbeats, and they are kept only in
+// memory.
 type Offsets map[Task]int64
 
 // UpdatedOffsets returns the reported offsets, or old if the heartbeat left them out. It drops subtopologies that the
@@ -80,7 +83,7 @@ func (t *Topology) UpdatedOffsets(old Offsets, reported []kmsg.TaskOffset) Offse
 		return old
 	}
 	offsets := Offsets{}
-	for _, o := range reported[:min(len(reported), maxTasks)] {
+	for _, o := range reported[:min(len(reported), maxTasks)] { // no layout has more tasks
 		if s := t.byID[o.SubtopologyID]; s != nil {
 			offsets[Task{s.SubtopologyID, o.Partition}] = o.Offset
 		}

@@ -12,7 +12,8 @@ const (
 	Reached                       // the member has its target
 )
 
-// Holders records which members of a group may be running each task.
+// Holders records which members of a group may be running each task: those that are assigned the task, and those that are
+// still giving it up. With it, Reconcile hands a task to its new member only when that keeps the package's invariants.
 type Holders map[Task][]holding
 
 type holding struct {
@@ -20,7 +21,7 @@ type holding struct {
 	role   Role
 }
 
-// Set replaces the current assignment of a member. Setting it to nil releases the member's tasks.
+// Set replaces the tasks that m is assigned and those that it is giving up. Passing nil for both releases all its tasks.
 func (hs Holders) Set(m *Member, assigned, revoking Tasks) {
 	for _, tasks := range []Tasks{m.assigned, m.revoking} {
 		for t := range tasks {
@@ -45,19 +46,22 @@ func (hs Holders) prevent(m *Member, t Task, role Role) bool {
 	})
 }
 
-// Reconcile takes a member one step towards its target, which has the given epoch. The member first gives up tasks, and
-// then gets each new task as soon as it is free.
+// Reconcile takes a member one step towards its target, which has the given epoch. owned holds the tasks that the member
+// reports in its heartbeat. The member first gives up tasks, and then gets each new task as soon as it is free.
 //
 // A member whose role for a task changes always has the task in one of the roles, so that it keeps the state open.
 func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
+	// An earlier revocation must be confirmed first. released reports whether the heartbeat shows that the tasks are gone.
 	if len(m.revoking) > 0 && !owned.released(m.revoking, m.assigned) {
 		return StillRevoking
 	}
+	// Revoke what the target does not include, unless the heartbeat shows that the member does not run it anyway.
 	assigned, revoking := m.assigned.split(m.Target)
 	if len(revoking) > 0 && !owned.released(revoking, assigned) {
 		hs.Set(m, assigned, revoking)
 		return Revoking
 	}
+	// Nothing is left to give up. Add the tasks of the target that no other member blocks.
 	progress := Reached
 	for t, want := range m.Target {
 		switch {
@@ -65,7 +69,7 @@ func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
 		case hs.prevent(m, t, want.Role):
 			progress = Waiting
 		case want.Role == Active:
-			assigned[t] = Grant{Active, epoch}
+			assigned[t] = Grant{Role: Active, Epoch: epoch}
 		default:
 			assigned[t] = want
 		}
@@ -74,8 +78,8 @@ func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
 	return progress
 }
 
-// split divides a member's tasks into those that it keeps on the way to target and those that it has to give up. A
-// demoted active task is in both.
+// split divides a member's tasks into those that it keeps on the way to target and those that it has to give up. An active
+// task that becomes a standby task is in both: it is revoked as active, and kept as standby.
 func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 	kept, revoked = Tasks{}, Tasks{}
 	for t, held := range ts {
@@ -84,7 +88,7 @@ func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 		case !ok:
 			revoked[t] = held
 		case want.Role == Active:
-			kept[t] = held
+			kept[t] = held // a standby task stays one until Reconcile finds the active role free
 		default:
 			kept[t] = want
 			if held.Role == Active {
@@ -95,8 +99,8 @@ func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 	return kept, revoked
 }
 
-// Suspend prepares a static member for its restart. It keeps its tasks, and has stopped those that it was revoking. The
-// tasks get epoch 0, because the member starts again from that epoch.
+// Suspend is called when a static member leaves in order to restart. The member keeps its assigned tasks. It has stopped,
+// so the tasks that it was giving up are released. The kept tasks get epoch 0, because the member rejoins with that epoch.
 func (hs Holders) Suspend(m *Member) {
 	assigned := Tasks{}
 	for t, g := range m.assigned {

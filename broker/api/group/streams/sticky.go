@@ -22,6 +22,7 @@ func (l *Layout) Assign(members []*Member, standbyReplicas int) []Tasks {
 	if len(members) > 0 {
 		all, stateful := l.listTasks()
 		a.assignActive(all)
+		// A process has a task only once, and one process has the active task. That bounds the standby tasks.
 		a.assignStandby(stateful, min(standbyReplicas, len(a.processes)-1), len(all))
 	}
 	targets := make([]Tasks, len(members))
@@ -42,8 +43,9 @@ func (l *Layout) CountTasks(standbyReplicas int) (total int64) {
 	return total
 }
 
-// listTasks returns all tasks and the stateful ones, by partition and then subtopology. A member that has to give up
-// tasks keeps the first in this order, and so a part of every subtopology.
+// listTasks returns all tasks and the stateful ones, which are those with a changelog topic. Both lists are ordered by
+// partition and then by subtopology. A member that has too many tasks keeps the first ones in this order, so it keeps a
+// part of every subtopology.
 func (l *Layout) listTasks() (all, stateful []Task) {
 	for id, n := range l.tasks {
 		for p := range n {
@@ -63,33 +65,37 @@ func (l *Layout) listTasks() (all, stateful []Task) {
 type assignor struct {
 	members   []*assignee
 	processes []*process
-	copies    map[Task][]stateCopy // the most recent first
+	copies    map[Task][]stateCopy // the most up-to-date first: by role, and then by highest offset
 	quota     quota
 }
 
+// assignee is a member together with the target that it has been given so far.
 type assignee struct {
 	index   int // in process.members
 	process *process
 	target  Tasks
 }
 
+// process is an instance of the application. Its members are its stream threads.
 type process struct {
-	index   int
+	index   int // in assignor.processes
 	members []*assignee
-	least   *assignee // the first member with the fewest tasks
-	tasks   map[Task]bool
+	least   *assignee     // the first member with the fewest tasks
+	tasks   map[Task]bool // in the targets of all its members
 }
 
 // stateCopy is a member that runs a task, or that has the task's state on disk.
 type stateCopy struct {
 	member *assignee
-	role   Role // NumRoles if the member does not run the task
-	offset int64
+	role   Role  // NumRoles if the member does not run the task
+	offset int64 // from Member.Offsets
 }
 
-// quota lets each member have base tasks, and spare members one more.
+// quota keeps the members balanced. Every member may have base tasks. spare is the number of members that may still get one
+// task more than that.
 type quota struct{ base, spare int }
 
+// newAssignor groups the members by process, and finds the copies of each task's state.
 func newAssignor(members []*Member) *assignor {
 	a := &assignor{copies: map[Task][]stateCopy{}}
 	byID := map[string]*process{}
@@ -116,6 +122,8 @@ func newAssignor(members []*Member) *assignor {
 	return a
 }
 
+// assignActive gives out the active tasks in three passes, as far as the quota allows. First, a task stays with its active
+// member. Second, it goes to a process with a copy of its state. The rest goes to the least loaded members.
 func (a *assignor) assignActive(tasks []Task) {
 	a.setQuota(len(tasks))
 	var moved, fresh []Task
@@ -132,6 +140,8 @@ func (a *assignor) assignActive(tasks []Task) {
 	a.spread(fresh, Active)
 }
 
+// assignStandby gives out replicas standby tasks for each of tasks, preferably to processes with a copy of the state. The
+// quota covers them together with the numActive active tasks.
 func (a *assignor) assignStandby(tasks []Task, replicas, numActive int) {
 	a.setQuota(numActive + len(tasks)*replicas)
 	var fresh []Task
@@ -145,7 +155,7 @@ func (a *assignor) assignStandby(tasks []Task, replicas, numActive int) {
 	a.spread(fresh, Standby)
 }
 
-// setQuota divides total tasks among the members, including the tasks that they have been given.
+// setQuota sets the quota for a total number of tasks, which includes the tasks that the members have already been given.
 func (a *assignor) setQuota(total int) {
 	a.quota = quota{total / len(a.members), total % len(a.members)}
 	for _, m := range a.members {
@@ -168,7 +178,8 @@ func (a *assignor) offer(m *assignee, t Task, role Role) bool {
 	return true
 }
 
-// offerToCopies offers a task to each member that has its state, and to another member of the same process.
+// offerToCopies offers a task to each member that has its state, and after each to the least loaded member of the same
+// process, which shares the state directory. It stops at the first member that takes the task, and reports whether one did.
 func (a *assignor) offerToCopies(t Task, role Role) bool {
 	return slices.ContainsFunc(a.copies[t], func(c stateCopy) bool {
 		return a.offer(c.member, t, role) || a.offer(c.member.process.least, t, role)
@@ -194,13 +205,16 @@ func (a *assignor) spread(tasks []Task, role Role) {
 	}
 }
 
+// add puts a task into the target of m, and keeps process.least up to date.
 func (m *assignee) add(t Task, role Role) {
 	p := m.process
 	m.target[t], p.tasks[t] = Grant{Role: role}, true
 	if m != p.least {
 		return
 	}
-	for _, next := range p.members[m.index+1:] { // the earlier members have more tasks than m had
+	// m was the first member with the fewest tasks, so only a later member can still have that few. If none has, the minimum
+	// has risen, and all members are searched.
+	for _, next := range p.members[m.index+1:] {
 		if len(next.target) < len(m.target) {
 			p.least = next
 			return
@@ -218,6 +232,7 @@ func (h *byLoad) Push(p any)   { *h = append(*h, p.(*process)) }
 
 func (h byLoad) Less(i, j int) bool {
 	a, b := h[i], h[j]
+	// The second term compares tasks per member, multiplied out to avoid a division.
 	return cmp.Or(len(a.least.target)-len(b.least.target), len(a.tasks)*len(b.members)-len(b.tasks)*len(a.members), a.index-b.index) < 0
 }
 

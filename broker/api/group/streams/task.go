@@ -40,7 +40,8 @@ type Grant struct {
 // Tasks is a set of tasks of one member. It is not modified once it is part of a member's state.
 type Tasks map[Task]Grant
 
-// Lists holds the task lists of a request, by Role.
+// Lists holds the tasks that a member reports in a heartbeat as the ones that it runs, indexed by Role. A heartbeat either
+// has all three lists, or leaves all of them nil because they are unchanged.
 type Lists [NumRoles][]kmsg.TaskIDs
 
 // SameRoles reports whether both sets have the same tasks in the same roles.
@@ -48,7 +49,8 @@ func (ts Tasks) SameRoles(other Tasks) bool {
 	return maps.EqualFunc(ts, other, func(a, b Grant) bool { return a.Role == b.Role })
 }
 
-// List returns the tasks that have a role, in order. The result is never nil, which would mean "unchanged" to a client.
+// List returns the tasks with the given role, sorted and grouped by subtopology. The result is never nil, which would mean
+// "unchanged" to a client.
 func (ts Tasks) List(role Role) []kmsg.TaskIDs {
 	list := []kmsg.TaskIDs{}
 	for _, t := range slices.SortedFunc(maps.Keys(ts), compareTasks) {
@@ -82,6 +84,7 @@ func OwnedBy(req *kmsg.StreamsGroupHeartbeatRequest) Lists {
 // reported is false if the heartbeat left the lists out because they are unchanged.
 func (l Lists) reported() bool { return l[Active] != nil }
 
+// all yields each reported task with its role.
 func (l Lists) all(yield func(Task, Role) bool) {
 	for role, list := range l {
 		for _, ids := range list {
@@ -94,7 +97,7 @@ func (l Lists) all(yield func(Task, Role) bool) {
 	}
 }
 
-// Within reports whether the member is known to run no tasks other than ts.
+// Within reports whether every reported task is in ts, in the same role. It is false if the heartbeat left the lists out.
 func (l Lists) Within(ts Tasks) bool {
 	for t, role := range l.all {
 		if !ts.has(t, role) {
@@ -104,7 +107,8 @@ func (l Lists) Within(ts Tasks) bool {
 	return l.reported()
 }
 
-// Differ reports whether the member is known to run other tasks than exactly ts.
+// Differ reports whether the reported tasks and their roles differ from ts. It is false if the heartbeat left the lists
+// out.
 func (l Lists) Differ(ts Tasks) bool {
 	n := 0
 	for range l.all {
@@ -113,8 +117,11 @@ func (l Lists) Differ(ts Tasks) bool {
 	return l.reported() && (n != len(ts) || !l.Within(ts))
 }
 
-// released reports whether the member is known to have given up the revoked tasks. A task that it does not keep in
-// another role must be gone from every list, because the member may not have applied its last change of role.
+// released reports whether the heartbeat shows that the member has given up the revoked tasks. It is false if the heartbeat
+// left the lists out.
+//
+// A task that is also in kept only changes its role, and must be gone from the list of the revoked role. Any other revoked
+// task must be gone from every list, because the member may still run it in a role that it had earlier.
 func (l Lists) released(revoked, kept Tasks) bool {
 	for t, role := range l.all {
 		held, isRevoked := revoked[t]

@@ -27,9 +27,13 @@ const (
 )
 
 // Topology is an application's topology as its members declare it. It is immutable.
+//
+// A subtopology reads source topics, which belong to the user, and repartition topics, which subtopologies write. It backs
+// up its state stores in changelog topics.
 type Topology struct {
 	Epoch int32
-	// Subtopologies is ordered by ID, and numerically for the numbers that Kafka Streams uses as IDs.
+	// Subtopologies is ordered by the length of the ID and then by the ID. Kafka Streams uses numbers as IDs, and those are
+	// thus in numerical order.
 	Subtopologies []Subtopology
 
 	byID   map[string]*Subtopology
@@ -37,8 +41,8 @@ type Topology struct {
 	topics []string          // sorted; the topics that must exist before tasks are assigned
 }
 
-// NewTopology indexes a topology. It keeps subs and sorts it. A topology from a client has to pass Validate before any
-// other use.
+// NewTopology indexes a topology. It sorts subs in place and retains it. A topology from a client has to pass Validate
+// before any other use.
 func NewTopology(epoch int32, subs []Subtopology) *Topology {
 	slices.SortFunc(subs, func(a, b Subtopology) int {
 		return cmp.Or(len(a.SubtopologyID)-len(b.SubtopologyID), cmp.Compare(a.SubtopologyID, b.SubtopologyID))
@@ -76,7 +80,8 @@ func (t *Topology) TaskOf(topic string, partition int32) (Task, bool) {
 	return Task{id, partition}, ok
 }
 
-// Validate returns an error, worded for the client, if the topology cannot be configured whichever topics exist.
+// Validate returns an error, worded for the client, if the topology exceeds a limit or has a defect that does not depend on
+// which topics exist.
 func (t *Topology) Validate() error {
 	switch {
 	case t.Epoch < 0:
@@ -93,6 +98,8 @@ func (t *Topology) Validate() error {
 			return err
 		}
 	}
+	// A repartition topic needs a declared partition count, or must inherit one from a source topic. Which topics get a
+	// count does not depend on the sizes of the source topics, so assume one partition for each.
 	sizes := t.sizeRepartitionTopics(func(string) int32 { return 1 })
 	for _, s := range t.Subtopologies {
 		for _, r := range s.RepartitionSourceTopics {
@@ -112,7 +119,7 @@ func validateSubtopology(s *Subtopology) error {
 		return fmt.Errorf("subtopology %s has no source topics", s.SubtopologyID)
 	}
 	for _, c := range s.StateChangelogTopics {
-		if c.NumPartitions != 0 {
+		if c.NumPartitions != 0 { // the count follows from the number of tasks
 			return fmt.Errorf("changelog topic %s must not have a partition count, but has %d", c.Topic, c.NumPartitions)
 		}
 	}
@@ -121,6 +128,7 @@ func validateSubtopology(s *Subtopology) error {
 			return fmt.Errorf("repartition topic %s has the partition count %d", r.Topic, r.NumPartitions)
 		}
 	}
+	// A copartition group refers to topics by their indexes in the subtopology's lists.
 	outside := func(indexes []int16, n int) bool {
 		return slices.ContainsFunc(indexes, func(i int16) bool { return i < 0 || int(i) >= n })
 	}
@@ -132,7 +140,7 @@ func validateSubtopology(s *Subtopology) error {
 	return nil
 }
 
-// Names returns every mention of a topic in the topology.
+// Names returns the name of every topic that the topology reads or writes, once for each mention.
 func (t *Topology) Names() (names []string) {
 	for i, s := range t.Subtopologies {
 		names = append(append(names, inputsOf(&t.Subtopologies[i])...), s.RepartitionSinkTopics...)
