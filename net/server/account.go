@@ -8,12 +8,16 @@ import (
 	"millrace/net/fair"
 )
 
-// account is the memory that one user holds on all of its connections. It has only atomic counters, because every request
-// changes them on its event loop, where a fair.Limit would need a lock that all loops share.
+// This file keeps one user from taking all memory for requests or responses. An account counts what a user holds, and usage
+// has the rules that decide from those counts whether the user may take more. inputbudget.go and outputbudget.go apply the
+// rules.
+
+// account is the memory that one user holds on all of its connections. The amounts are atomic counters, because every
+// request changes them on its event loop, where a fair.Limit would need a lock that all loops share.
 type account struct {
 	user    fair.User
 	input   atomic.Int64 // bytes of unanswered requests and partial frames
-	held    atomic.Int64 // bytes of input that paused connections have read
+	held    atomic.Int64 // bytes that were read before a connection paused, and wait to be processed
 	output  atomic.Int64 // bytes of unsent responses
 	socket  atomic.Int64 // bytes in the kernel's queues, as last measured
 	waiters atomic.Int64 // connections paused for request memory
@@ -65,25 +69,26 @@ func (s *accounts) prune() {
 	})
 }
 
-// largest returns the user with the largest value of held, such as its request memory, and that value.
-func (s *accounts) largest(held func(*account) int64) (u fair.User, bytes int64) {
+// largest returns the user for whose account measure returns the most bytes, and that amount.
+func (s *accounts) largest(measure func(*account) int64) (u fair.User, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range s.byUser {
-		if n := held(a); n > bytes {
+		if n := measure(a); n > bytes {
 			u, bytes = a.user, n
 		}
 	}
 	return u, bytes
 }
 
-// bindAccount points c to the account of its current user. c must have no partial frame and no held input. Requests that
-// have begun stay charged to their own account.
+// bindAccount points c to the account of its current user, which changes when c logs in. c must have no partial frame and
+// no held input. Requests that have begun stay charged to the account under which they began.
 func (l *loop) bindAccount(c *Conn) {
 	old, principal := c.account.Load(), c.principal.Load()
 	if old != nil && principal == c.accountOf {
 		return
 	}
+	// Take the charge for c's queue of answered requests off the old account. The next flush charges the new one.
 	c.unchargeBacklog()
 	c.accountOf = principal
 	c.account.Store(l.s.accounts.join(c.User()))
@@ -98,13 +103,14 @@ func (l *loop) bindAccount(c *Conn) {
 //   - No user may hold more than a fixed fraction (a share) of what the other users leave of the budget and the reserve.
 //     So the total is bounded, and some memory is always left for the next user.
 type usage struct {
-	budget, total int64
+	budget, total int64 // in bytes; total is what all users hold
 }
 
 // free returns what is left of the budget and the reserve.
 func (u usage) free() int64 { return 2*u.budget - u.total }
 
-// admits reports whether a user who holds own bytes may begin more work.
+// admits reports whether a user who holds own bytes may begin more work. Once the budget is used up, the user must hold
+// less than a quarter of what is free.
 func (u usage) admits(own int64) bool { return u.total < u.budget || own < u.free()/4 }
 
 // readmits is admits with lower thresholds, so that a paused connection does not resume for every response.
@@ -119,9 +125,15 @@ const (
 	outputShare  share = 14 // for unsent responses
 )
 
-// exceeds reports whether a user who holds own bytes of the total has more than share s. For example, with a budget and
-// a reserve of 256 MiB each and 192 MiB held by other users, frameShare is 12/16 of 320 MiB.
+// exceeds reports whether a user who holds own bytes of the total has more than share s. What the other users leave is
+// u.free()+own. For example, with a budget and a reserve of 256 MiB each and 192 MiB held by other users, frameShare is
+// 12/16 of 320 MiB.
 func (u usage) exceeds(own int64, s share) bool { return own > (u.free()+own)/16*int64(s) }
 
-func (s *Server) inputUsage() usage  { return usage{s.o.MaxInputBytes, s.inputBytes.Load()} }
-func (s *Server) outputUsage() usage { return usage{s.o.MaxOutputBytes, s.outBytes.Load()} }
+func (s *Server) inputUsage() usage {
+	return usage{budget: s.o.MaxInputBytes, total: s.inputBytes.Load()}
+}
+
+func (s *Server) outputUsage() usage {
+	return usage{budget: s.o.MaxOutputBytes, total: s.outBytes.Load()}
+}

@@ -16,8 +16,9 @@ const (
 	RecentTopicAge = 5 * time.Minute
 )
 
-// activity is what a connection has done recently. It is loop only, so counting needs neither a lock nor a clock.
-// Its durations are measured from the time opened.
+// activity is what a connection has done recently: the rates and the topics that Server.Connections reports in a ConnInfo.
+// It is loop only, so counting needs no lock, and it uses the time that the loop has already read (loop.now). Its durations
+// are measured from the moment when the connection was opened.
 type activity struct {
 	opened            time.Time
 	windowStart       time.Duration // a multiple of RateWindow
@@ -35,7 +36,7 @@ type topicUse struct {
 	at       time.Duration
 }
 
-// window returns the counts of the window that contains now.
+// window returns the counts of the window that contains now. If the current window has ended, it starts a new one first.
 func (a *activity) window(now time.Time) *counts {
 	age := now.Sub(a.opened)
 	if age-a.windowStart < RateWindow {
@@ -43,7 +44,7 @@ func (a *activity) window(now time.Time) *counts {
 	}
 	a.previous = a.current
 	a.current = counts{}
-	if age-a.windowStart >= 2*RateWindow {
+	if age-a.windowStart >= 2*RateWindow { // a whole window has passed without traffic
 		a.previous = counts{}
 	}
 	a.windowStart = age.Truncate(RateWindow)
@@ -55,7 +56,8 @@ type Rates struct{ Requests, BytesIn, BytesOut float64 }
 
 func (a *activity) rates(now time.Time) Rates {
 	current := a.window(now)
-	// The first bytes of a new connection would otherwise be a huge rate.
+	// The counts cover the time since the previous window began, or since the connection was opened. That time is taken as
+	// at least a second, because the first bytes of a new connection would otherwise be a huge rate.
 	seconds := max(now.Sub(a.opened)-max(a.windowStart-RateWindow, 0), time.Second).Seconds()
 	return Rates{
 		Requests: float64(current.requests+a.previous.requests) / seconds,
@@ -66,6 +68,7 @@ func (a *activity) rates(now time.Time) Rates {
 
 // useTopic records a use of a topic. A new topic replaces the one that was used least recently.
 func (a *activity) useTopic(now time.Time, name string, produced bool) {
+	// The entries fill from the front and are never cleared, so no match can follow an unused entry.
 	entry := &a.topics[0]
 	for i := range a.topics {
 		t := &a.topics[i]
@@ -79,7 +82,7 @@ func (a *activity) useTopic(now time.Time, name string, produced bool) {
 			entry = t
 		}
 	}
-	*entry = topicUse{name, produced, now.Sub(a.opened)}
+	*entry = topicUse{name: name, produced: produced, at: now.Sub(a.opened)}
 }
 
 func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
@@ -95,7 +98,8 @@ func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 	return produced, fetched
 }
 
-// requestTopics carries topic names from the owner of a request, which may be any goroutine, to the loop.
+// requestTopics carries topic names to the loop from the goroutine that handles a request, which is called the request's
+// owner.
 type requestTopics struct {
 	names [MaxRecentTopics]string
 	n     int
@@ -118,8 +122,8 @@ func (r *Request) NoteTopic(name string) {
 func (l *loop) countRequest(r *Request) {
 	c := r.Conn
 	c.activity.window(l.now).requests++
-	if !c.unframed {
-		c.clientID(r.Header.ClientID)
+	if !c.unframed { // a bare SASL message has no header, and so no client ID
+		c.clientID(r.Header.ClientID) // stores it in c
 	}
 }
 

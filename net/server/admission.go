@@ -18,10 +18,11 @@ import (
 // listener and from its address, and their memory. The total and the memory are divided among users. Until a connection
 // has a principal, its IP address counts as its user.
 //
-// Other nodes must be able to connect when those limits are reached, but a node can be told from a client only by its first
-// request, the hello. On a listener that serves nodes, a connection that is over a limit is therefore not refused at once,
-// but takes a place in the reserve. It keeps that place until its first request, at most for LoginTimeout, and a newer
-// connection displaces it when the reserve is full. A client is never served from the reserve.
+// Other nodes of the cluster must be able to connect when those limits are reached, but a node can be told from a client only
+// by its first request, the hello, which has the API key Options.NodeAPIKey. On a listener that serves nodes, a connection
+// that is over a limit is therefore not refused at once, but takes one of Options.MaxReserve places in the reserve. It keeps
+// that place until its first request, at most for LoginTimeout, and a newer connection displaces it when the reserve is full.
+// A client is never served from the reserve: it gets a client's place if one has become free, and is closed otherwise.
 
 // The reasons for a refusal. They name the limit for the log.
 var (
@@ -80,13 +81,13 @@ type admission struct {
 type limits struct {
 	s     *Server
 	open  atomic.Int64  // in any place
-	empty chan struct{} // receives a value when the last connection closes
+	empty chan struct{} // receives a value whenever open drops to 0
 
 	mu            sync.Mutex
 	byAddress     map[netip.Addr]int
 	byListener    map[*Listener]int
-	count, memory fair.Limit
-	largest       fair.User // the user with the most connections at the time largestAt
+	count, memory fair.Limit // the connections and their idleBytes, by user
+	largest       fair.User  // the user with the most connections at the time largestAt
 	largestAt     time.Time
 	reserve       fair.Pending[source, *Conn]
 }
@@ -101,6 +102,7 @@ func (m *limits) init(s *Server) {
 // enter counts an accepted connection whose file descriptor is fd. It reports false if the connection must be closed.
 func (m *limits) enter(c *Conn, fd int) bool {
 	m.mu.Lock()
+	// The kernel assigns the lowest free descriptor, so a high one means that the process is near its open file limit.
 	err := errFileLimit
 	if m.s.o.MaxFile == 0 || fd < m.s.o.MaxFile {
 		err = m.takeClientPlace(c)
@@ -142,7 +144,8 @@ func (m *limits) loggedIn(c *Conn) {
 	}
 }
 
-// leaveReserve is called when c turns out to be a client. It reports false if c must be closed.
+// leaveReserve is called when c turns out to be a client. If c is in the reserve, it must now pass the same checks as in
+// enter. leaveReserve reports false if c must be closed, because it fails them or has been evicted.
 func (m *limits) leaveReserve(c *Conn) bool {
 	m.mu.Lock()
 	var err error
@@ -179,12 +182,14 @@ func (m *limits) takeClientPlace(c *Conn) error {
 	if o.Limits != nil {
 		all, perIP = o.Limits(address)
 	}
+	// The limit on all connections is max.connections, or MaxClients if the open file limit allows fewer.
 	total, errTotal := int64(all), errMaxConnections
 	if o.MaxClients > 0 && o.MaxClients < all {
 		total, errTotal = int64(o.MaxClients), errFileLimit
 	}
 	user, bytes := c.User(), c.idleBytes()
-	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64) // a fair.Limit can be exceeded by a quarter
+	// A fair.Limit can be exceeded by a quarter, so four fifths of MaxConnMemory keep the total within it. 0 means no limit.
+	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64)
 	switch {
 	case m.byAddress[address] >= perIP:
 		return errAddressLimit
@@ -216,14 +221,17 @@ func (m *limits) recharge(c *Conn) error {
 	return m.takeClientPlace(c)
 }
 
-// fallBack puts c into the reserve if there is a refusal and c may be a node. ok reports whether c can stay open. The
-// caller must pass displaced to evict. m.mu must be held.
+// fallBack decides what becomes of c after an attempt to get a clientPlace. refusal is that attempt's error, or nil. A
+// refused connection goes into the reserve if its listener serves nodes. ok reports whether c can stay open. displaced is
+// the connection that had to make room in the reserve, or nil, and the caller must pass it to evict after unlocking. m.mu
+// must be held.
 func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
 	o := &m.s.o
 	if refusal == nil || o.ServesNodes == nil || !o.ServesNodes(c.listener) {
 		return refusal == nil, nil
 	}
 	if m.reserve.Len() >= o.MaxReserve {
+		// The victim is the oldest connection of a source that has unusually many, or else the oldest of all.
 		victim := m.reserve.Victim()
 		m.reserve.Remove(victim)
 		displaced = victim.Value
@@ -287,7 +295,9 @@ func (c *Conn) idleBytes() int64 {
 
 // closeSoon closes c from any goroutine, also during its TLS handshake and before a loop has opened it.
 func (c *Conn) closeSoon(reason error) {
-	c.cancel() // OnOpen checks the context after it has set opened
+	// Canceling c's context ends a TLS handshake. OnOpen sets opened and then checks the context, and this function does the
+	// reverse. So either OnOpen sees the cancellation and closes c, or opened is true here and the task below closes c.
+	c.cancel()
 	if !c.opened.Load() {
 		return
 	}
@@ -340,9 +350,10 @@ const (
 )
 
 // identify tells a node from a client by the first input of c. It returns an error if c must be closed. A node sends its
-// first request in one piece.
+// hello in one piece, so input that is too short to show an API key comes from a client.
 func (l *loop) identify(c *Conn, first []byte) error {
 	o := &l.s.o
+	// A frame begins with its length (prefixBytes) and the 2 bytes of its API key.
 	isHello := len(first) >= prefixBytes+2 && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
 		int16(binary.BigEndian.Uint16(first[prefixBytes:])) == o.NodeAPIKey
 	if isHello && o.ServesNodes != nil && o.ServesNodes(c.listener) {

@@ -8,7 +8,8 @@ import (
 	"millrace/net/tlsconf"
 )
 
-// ExternalListener returns a Listener for Adopt. Another component owns the socket, so the address in c is ignored.
+// ExternalListener returns a Listener without a socket, to pass to Adopt. Another component accepts its connections, so the
+// address to listen on in c is ignored.
 func ExternalListener(c ListenerConfig) *Listener {
 	return &Listener{Name: c.Name, AdvertisedHost: c.AdvertisedHost, AdvertisedPort: c.AdvertisedPort, tls: c.TLS, requiresLogin: c.RequiresLogin}
 }
@@ -17,21 +18,22 @@ func ExternalListener(c ListenerConfig) *Listener {
 type Accepted struct {
 	// Conn is a *net.TCPConn, or a *tls.Conn on a tlsconf.Socket that holds one. The TLS handshake is complete.
 	Conn           net.Conn
-	HandshakeBytes int    // received during the TLS handshake
+	HandshakeBytes int    // the bytes received during the TLS handshake, for the estimate of memory
 	FirstInput     []byte // the bytes that the component has already read from Conn
 }
 
 var errWrongProtocol = errors.New("the client does not use the security protocol of the listener")
 
-// Adopt serves a connection as if ln had accepted it, except that Options.Admit does not apply. It takes ownership of
-// the connection, and returns nil also if a limit refuses it. Adopt must not be called during or after Shutdown.
+// Adopt serves a connection as if ln had accepted it, except that the rate limit of Options.Admit does not apply. It takes
+// ownership of the connection, even if it fails. If a connection limit refuses the connection, Adopt closes it and returns
+// nil. Adopt must not be called during or after Shutdown.
 func (s *Server) Adopt(ln *Listener, a Accepted) error {
 	nc := a.Conn
 	encrypted, isTLS := nc.(*tls.Conn)
 	if isTLS {
 		nc = encrypted.NetConn().(*tlsconf.Socket).Conn
 	}
-	defer nc.Close() // gnet duplicates the descriptor
+	defer nc.Close() // also on success, because the event loop gets a duplicate of the descriptor
 	if isTLS != (ln.tls != nil) {
 		return errWrongProtocol
 	}
@@ -45,6 +47,7 @@ func (s *Server) Adopt(ln *Listener, a Accepted) error {
 	} else {
 		c.firstInput = a.FirstInput
 	}
+	// enter counts c against the connection limits, and reports a refusal itself.
 	if !s.limits.enter(c, fileOf(nc)) {
 		return nil
 	}

@@ -2,12 +2,14 @@ package server
 
 import "time"
 
-// taskTime is how long one pass runs the tasks of connections. The remaining tasks wait in loop.backlog, where users take
-// turns. A limit is needed because a task may read thousands of partitions, and one user may post a task for each of its
-// connections.
+// taskTime is how long a loop runs the tasks of connections in one pass, before it polls its sockets again. Tasks are the
+// work that handlers hand to the loop with Conn.Post. The remaining tasks wait for the next pass in loop.backlog, a queue
+// in which users take turns. A limit is needed because a task may read thousands of partitions, and one user may post a
+// task for each of its connections.
 const taskTime = 2 * time.Millisecond
 
-// postedTask is a Task and the connection that it works for, which is nil for the loop's own tasks.
+// postedTask is a Task and the connection that it works for. conn is nil for the loop's own tasks, which never wait in the
+// backlog.
 type postedTask struct {
 	Task
 	conn *Conn
@@ -18,6 +20,7 @@ type TaskMeter interface {
 	Worked(start, end time.Time)
 }
 
+// run runs the task, and reports its duration to the connection's TaskMeter if there is one.
 func (t postedTask) run() {
 	if t.conn == nil || t.conn.TaskMeter == nil {
 		t.Run()
@@ -29,8 +32,9 @@ func (t postedTask) run() {
 	meter.Worked(start, time.Now())
 }
 
-// runTasks runs all of the loop's own tasks in posted. It runs the tasks of connections until taskTime has passed, but at
-// least one of them, and leaves the others in the backlog.
+// runTasks runs the tasks of one pass. posted holds those that have arrived since the previous pass. All of the loop's own
+// tasks run. The tasks of connections run until taskTime has passed, and the rest stay in the backlog. At least one of them
+// runs in every pass, so the backlog always advances.
 func (l *loop) runTasks(posted []postedTask) {
 	if len(posted) == 0 && l.backlog.empty() {
 		return

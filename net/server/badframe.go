@@ -6,11 +6,11 @@ import (
 )
 
 // logBadFrame logs a rejected frame, at most once a minute, with a guess at its protocol. Most bad frames come from a
-// client at the wrong port.
-func (s *Server) logBadFrame(c *Conn, first []byte, what string) {
+// client at the wrong port. first holds the frame's first bytes.
+func (s *Server) logBadFrame(c *Conn, first []byte, reason string) {
 	if s.badFrameLog.allow(time.Now()) {
 		s.log.Warn("invalid request frame; closing the connection", "remote", c.remote, "listener", c.listener.Name,
-			"reason", what, "looks_like", guessProtocol(first))
+			"reason", reason, "looks_like", guessProtocol(first))
 	}
 }
 
@@ -22,6 +22,7 @@ func guessProtocol(first []byte) string {
 		}
 	}
 	switch {
+	// A TLS record begins with its type and the major version, which is 3.
 	case len(first) >= 2 && first[0] == recordHandshake && first[1] == 3:
 		return "TLS handshake on a plaintext port; check the client's security.protocol"
 	case bytes.HasPrefix(first, []byte("SSH-")):
@@ -30,9 +31,10 @@ func guessProtocol(first []byte) string {
 	return "a Kafka request that is too large or corrupt, or an unknown protocol"
 }
 
-// guessProtocolOnTLS is guessProtocol for a client that has not begun with a TLS handshake.
+// guessProtocolOnTLS is guessProtocol for a client of a TLS listener that has not begun with a TLS handshake. first must
+// not be empty.
 func guessProtocolOnTLS(first []byte) string {
-	if first[0] == 0 { // the length of a small frame
+	if first[0] == 0 { // the high byte of the length of a Kafka frame below 16 MiB
 		return "plaintext Kafka request on a TLS port; check the client's security.protocol"
 	}
 	return guessProtocol(first)

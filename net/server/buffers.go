@@ -11,7 +11,7 @@ import (
 // them are in use at once, because a frame is freed as soon as its batches are copied to the log, but producers send
 // every size up to their limit, and a pool per class would retain memory for all of those sizes.
 const (
-	minClassBits = 9
+	minClassBits = 9         // the smallest class has 1<<minClassBits bytes
 	pooledMax    = 256 << 10 // bytes
 )
 
@@ -21,6 +21,8 @@ type buffer struct {
 	class int    // -1 for buffers above pooledMax
 }
 
+// bufferPools has a pool for each class: the smallest, and four for each doubling from there up to pooledMax, which is
+// 1<<18.
 var bufferPools [4*(18-minClassBits) + 1]sync.Pool
 
 // sizeClass returns the smallest class that holds n bytes and its size.
@@ -29,6 +31,7 @@ func sizeClass(n int) (class, size int) {
 		return 0, 1 << minClassBits
 	}
 	top := bits.Len(uint(n-1)) - 1 // 1<<top < n <= 1<<(top+1)
+	// Four classes divide that range into equal steps. q is the number of steps above 1<<top, rounded up.
 	step := 1 << (top - 2)
 	q := (n - 1<<top + step - 1) / step // 1 to 4
 	return 4*(top-minClassBits) + q, 1<<top + q*step
@@ -46,7 +49,7 @@ func getBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, size), class: class}
 }
 
-// Release implements Ref. It returns the buffer to its pool. b may be nil.
+// Release returns the buffer to its pool. b may be nil. With this method a buffer can be the Ref of a response's Part.
 func (b *buffer) Release() {
 	if b == nil {
 		return
@@ -61,8 +64,8 @@ func (b *buffer) Release() {
 // largeBuffers is the free list for buffers above pooledMax. It holds at most MaxFreeBufferBytes.
 type largeBuffers struct {
 	mu    sync.Mutex
-	free  []*buffer
-	bytes int
+	free  []*buffer // oldest first
+	bytes int       // the total size of free
 }
 
 // MaxFreeBufferBytes bounds the memory retained in free buffers for large requests. Set it before starting a server.
@@ -70,8 +73,8 @@ var MaxFreeBufferBytes = 32 << 20
 
 var large largeBuffers
 
-// get returns a buffer of the class of n bytes. It never returns one of a larger class, because the user is charged
-// only for n.
+// get returns a buffer of the smallest class that holds n bytes. It does not reuse a free buffer of a larger class, because
+// only n bytes count against the request memory of the client's user.
 func (l *largeBuffers) get(n int) *buffer {
 	_, size := sizeClass(n)
 	l.mu.Lock()
@@ -105,8 +108,9 @@ func (l *largeBuffers) remove(i int) {
 	l.free = slices.Delete(l.free, i, i+1)
 }
 
-// A frame's buffer grows in proportion to the bytes received, not to the length that the client claims. Each step copies those
-// bytes. After a first read of 64 KiB, the rest of a typical produce request with 1 MiB of records is read into its final place.
+// A frame's buffer grows in proportion to the bytes received, so a client cannot take much memory merely by claiming a large
+// length. Each growth copies the bytes received so far, which is why the factor is large: after a first read of 64 KiB, the
+// buffer already has room for a typical produce request with 1 MiB of records.
 const (
 	firstBytes   = 4 << 10
 	growthFactor = 20

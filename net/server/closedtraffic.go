@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// maxClosedClients bounds the entries of a loop in one window. The first maxClosedClients clients get an entry each. Later
-// clients share one entry per user. Once there are twice that many entries, all further users share a single one.
+// maxClosedClients bounds the entries that a loop keeps for one window. A client is a combination of user, client ID and
+// host. The first maxClosedClients clients get an entry each. Later clients share one entry per user. Once there are
+// 2*maxClosedClients entries, all further users share a single one.
 const maxClosedClients = 256
 
 // Others is the ClientID and Host, and possibly the User, of a ClosedInfo that sums several clients; see maxClosedClients.
@@ -19,8 +20,9 @@ type ClosedInfo struct {
 	Rates                Rates
 }
 
-// closedTraffic keeps the traffic of a loop's closed connections, so that a client which uses each connection briefly can
-// be found. It is loop only.
+// closedTraffic keeps the traffic of a loop's recently closed connections. A client that uses each connection only briefly
+// would otherwise be missing from the listing of connections, however much load it causes. Like the traffic of an open
+// connection (activity), it is kept for the current and the previous RateWindow. It is loop only.
 type closedTraffic struct {
 	windowStart       time.Time
 	current, previous map[closedClient]closedCounts
@@ -43,7 +45,7 @@ func (t *closedTraffic) advance(now time.Time) {
 	}
 }
 
-// add counts a connection that closes, with its traffic in its current and previous window.
+// add counts a connection that closes. The traffic of both windows of its activity a goes into the current window of t.
 func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 	t.advance(now)
 	if t.current == nil {
@@ -64,24 +66,32 @@ func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 	t.current[client] = sum
 }
 
+// lacksRoom reports whether client needs a new entry, but the current window already has limit entries.
 func (t *closedTraffic) lacksRoom(client closedClient, limit int) bool {
 	_, known := t.current[client]
 	return !known && len(t.current) >= limit
 }
 
+// describe returns a ClosedInfo for each entry of each window. Every rate is a mean over both windows together, so the
+// rates of a client that is in both add up.
 func (t *closedTraffic) describe(now time.Time) (infos []ClosedInfo) {
 	t.advance(now)
 	seconds := (RateWindow + max(now.Sub(t.windowStart), 0)).Seconds()
 	for _, window := range []map[closedClient]closedCounts{t.previous, t.current} {
 		for c, n := range window {
-			rates := Rates{float64(n.requests) / seconds, float64(n.bytesIn) / seconds, float64(n.bytesOut) / seconds}
-			infos = append(infos, ClosedInfo{c.user, c.clientID, c.host, n.connections, rates})
+			rates := Rates{
+				Requests: float64(n.requests) / seconds,
+				BytesIn:  float64(n.bytesIn) / seconds,
+				BytesOut: float64(n.bytesOut) / seconds,
+			}
+			infos = append(infos, ClosedInfo{User: c.user, ClientID: c.clientID, Host: c.host, Connections: n.connections, Rates: rates})
 		}
 	}
 	return infos
 }
 
-// countClosed keeps the traffic of c, unless c has sent no request or is another node's.
+// countClosed keeps the traffic of c, which is closing. It skips a connection that has sent no request, and so has no
+// client ID. It also skips a detached connection, which is another node's and lives on outside this server.
 func (l *loop) countClosed(c *Conn) {
 	id := c.client.Load()
 	if id != nil && !c.detached {
@@ -89,7 +99,9 @@ func (l *loop) countClosed(c *Conn) {
 	}
 }
 
-// ClosedConnections is Connections for the connections that have closed recently. A client may be visited more than once.
+// ClosedConnections calls visit, on the caller's goroutine, for the clients whose connections have closed recently. A
+// client may be visited more than once, because each loop and each window has its own entry. ClosedConnections must not be
+// called on an event loop. It fails only if ctx ends.
 func (s *Server) ClosedConnections(ctx context.Context, visit func(ClosedInfo)) error {
 	for _, l := range s.loops {
 		infos, err := onLoop(ctx, l, func() []ClosedInfo { return l.closedTraffic.describe(time.Now()) })

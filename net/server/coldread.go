@@ -9,6 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// A response may include ranges of log files. Sending a range that is not in the page cache would block the event loop, and
+// all its connections, on the disk. The loop therefore hands such a range to a reader goroutine (readCold), and resumes
+// sending when the reader has loaded it (readDone). That is a demand read: a connection waits for it. A prefetch loads a
+// range that will probably be sent soon, and nothing waits for it.
+
 // errDisk is the error of a failed disk read.
 const errDisk = unix.EIO
 
@@ -113,7 +118,8 @@ func (p *readers) submit(job coldRead) {
 	p.nonEmpty.Signal()
 }
 
-// prefetch queues a speculative read. It returns false if the queue is full or the pool is stopping.
+// prefetch queues a speculative read, which takes its own reference to f. It returns false if the queue is full or the pool
+// is stopping.
 func (p *readers) prefetch(f File, off int64, n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,6 +151,7 @@ func (p *readers) next() (job coldRead, ok bool) {
 	}
 }
 
+// run is the body of a reader goroutine.
 func (p *readers) run() {
 	for {
 		job, ok := p.next()
@@ -156,6 +163,7 @@ func (p *readers) run() {
 			c.loop.post(TaskFunc(func() { c.loop.readDone(c, err) }))
 			continue
 		}
+		// The job is a prefetch. Its error is ignored, because nothing waits for it.
 		job.f.Release()
 		p.mu.Lock()
 		p.prefetching--
@@ -177,10 +185,13 @@ func (p *readers) close() {
 	p.wg.Wait()
 }
 
-// readCold starts loading n bytes at position sent of part i of r, and prefetches the following parts. The connection
-// is woken when the n bytes are in the page cache.
+// readCold starts a demand read of n bytes of r.parts[i], beginning after the part's first sent bytes, and prefetches the
+// following parts. r is the request whose response c is sending.
+//
+// c.warm records up to which position the part is known to be in the page cache. readCold notes in c.warm.next where this
+// read ends, and readDone then advances c.warm.end to there.
 func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
-	if c.warm.reading {
+	if c.warm.reading { // a connection has one demand read at a time
 		return
 	}
 	p := &r.parts[i]
@@ -190,12 +201,12 @@ func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
 	c.warm.reading = true
 	c.warm.next = sent + n
 	l.n.coldReads.Add(1)
-	c.head.Enter(PhaseDisk)
+	c.head.Enter(PhaseDisk) // the request's time now counts as waiting for the disk
 	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})
 	if c.cold == nil {
 		c.cold = new(coldStreams)
 	}
-	l.readParts(c, r, i)
+	l.readParts(c, r, i) // prefetches; c.cold keeps track of what has been requested
 }
 
 // readDone handles a completed demand read on the loop. After a disk error it closes the connection, because sendfile
@@ -204,14 +215,15 @@ func (l *loop) readDone(c *Conn, err error) {
 	c.warm.reading = false
 	switch {
 	case c.closed.Load():
+		// c closed during the read. Its unsent responses were kept in c.orphans, because the reader was using one's file.
 		l.discard(c.orphans)
 		c.orphans = nil
 	case errors.Is(err, errDisk):
 		c.warm.part.reportDiskError(errDisk)
 		l.close(c, errUnreadable)
-	default: // sendfile reports any other error
+	default: // the range is loaded, or the read had another error, which the attempt to send the range will report
 		c.warm.end = c.warm.next
-		l.markDirty(c)
+		l.markDirty(c) // schedules a flush, which resumes sending
 		if r := c.head; r != nil && r.ready {
 			r.Enter(PhaseSend)
 		}

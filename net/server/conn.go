@@ -15,7 +15,11 @@ import (
 	"millrace/net/wire"
 )
 
-// Conn is one client connection.
+// Conn is one client connection. It belongs to one event loop.
+//
+// Its main job is to keep responses in request order. begin appends each request to a queue and calls the handler. The
+// handler answers in any order, and loop.reply marks each answered request as ready. flush (output.go) sends the ready
+// requests at the head of the queue, and pop removes them.
 type Conn struct {
 	// State is reserved for the handler. It may be accessed only on the connection's event loop.
 	State any
@@ -28,18 +32,18 @@ type Conn struct {
 	remote   netip.AddrPort
 	host     string // remote without the port
 	closed   atomic.Bool
-	opened   atomic.Bool
+	opened   atomic.Bool            // a loop has taken the connection, and the field loop is set
 	client   atomic.Pointer[string] // the most recent client ID
 
 	principal atomic.Pointer[Principal] // nil until the client has authenticated
 
-	account atomic.Pointer[account] // nil until the first input; written on the loop
+	account atomic.Pointer[account] // the memory counters of the user; nil until the first input; written on the loop
 
 	ctx    context.Context // ends when the client has gone
 	cancel context.CancelFunc
 
-	mute      mute
-	admission admission
+	mute      mute      // how long a quota keeps new requests from beginning
+	admission admission // what the connection counts against in the connection limits
 
 	outBytes      atomic.Int64 // bytes of memory in unsent responses
 	outputBlocked atomic.Bool  // outputWaiter is set, and no new requests begin
@@ -61,25 +65,28 @@ type Conn struct {
 
 	firstInput []byte // input of a plaintext connection that was read before Adopt
 	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
-	head, tail       *Request
-	inFlight         int        // length of the queue
-	inBytes          int        // bytes charged for unanswered requests
-	queued           int        // bytes of unsent in-memory responses
-	unsent           int        // answered requests in the queue
-	backlog          int        // bytes charged for the unsent requests; see chargeBacklog
-	mayWait          int        // unanswered requests other than Produce, which may be long polls
-	accountOf        *Principal // the value of principal for which account was chosen
-	warm             warmRange
-	cold             *coldStreams // nil until the first page cache miss
-	orphans          *Request     // responses of a closed connection whose file a reader still uses
-	lastActive       time.Time    // time of the last input or response
-	halfClosedAt     time.Time    // when the write side was shut down; zero if it is open
-	stall            stall
-	readProgress     readProgress
-	socket           socketMemory
-	party            party
-	activity         activity
-	unframed         bool // see SetUnframed
+	head, tail *Request
+	inFlight   int        // length of the queue
+	inBytes    int        // bytes charged for unanswered requests
+	queued     int        // bytes of unsent in-memory responses
+	unsent     int        // answered requests in the queue
+	backlog    int        // bytes charged for the unsent requests; see chargeBacklog
+	mayWait    int        // unanswered requests other than Produce, which may be long polls
+	accountOf  *Principal // the value of principal for which account was chosen
+
+	warm    warmRange    // how much of the file range being sent is in the page cache
+	cold    *coldStreams // the state of read-ahead; nil until the first page cache miss
+	orphans *Request     // responses of a closed connection whose file a reader goroutine still uses
+
+	lastActive   time.Time    // time of the last input or response
+	halfClosedAt time.Time    // when the write side was shut down; zero if it is open
+	stall        stall        // the progress of output since the socket filled up
+	readProgress readProgress // when the client was last seen to read
+	socket       socketMemory // the memory in the kernel's queues
+	party        party        // whether the other end is a client or a node
+	activity     activity     // recent traffic and topics, for Server.Connections
+
+	unframed         bool // frames have no request header; see SetUnframed
 	consuming        bool // input is being consumed, and a flush will follow
 	dirty            bool // in loop.dirty
 	requeued         bool // in loop.requeued
@@ -87,8 +94,8 @@ type Conn struct {
 	inEpoll          bool // registered with the auxiliary epoll
 	paused           bool // read interest is removed
 	waitingForMemory bool // paused for the process's input budget
-	refused          bool // paused for good; closes once its queue is sent
-	detached         bool // another descriptor of the socket is in use, so the socket must not be shut down or read
+	refused          bool // a frame was refused, so the connection stays paused and closes once its queue is sent
+	detached         bool // Request.Detach has given the socket to another owner, so it must not be shut down or read
 }
 
 // lastConnID is global, because several servers may share a handler, which needs unique IDs.
@@ -126,8 +133,8 @@ func (c *Conn) Context() context.Context { return c.ctx }
 // does not allocate, so waking a long poll is cheap.
 func (c *Conn) Post(t Task) { c.loop.postFor(c, t) }
 
-// PostShort is Post for a task that only completes a small reply. It does not take turns with the tasks of other users, which
-// may be long.
+// PostShort is Post for a task that only completes a small reply. The task always runs in the loop's next pass, whereas a
+// task from Post may have to wait behind the long tasks of other users.
 func (c *Conn) PostShort(t Task) { c.loop.postFor(nil, t) }
 
 // SetSoftware records the client's software name and version (ApiVersions v3+).
@@ -174,13 +181,17 @@ func (c *Conn) runClosers() {
 	c.closers = nil
 	c.mu.Unlock()
 	c.cancel()
+	// A handler that waits in AwaitOutputBudget must continue, because no response will be sent any more to free its
+	// budget.
 	c.runOutputWaiter()
 	for _, cl := range closers {
 		cl.f()
 	}
 }
 
-// clientID returns view as a string. It reuses the previous request's string, which nearly always matches.
+// clientID returns the client ID of a request header as a string, and records it as the connection's most recent one. view
+// points into the frame. To save an allocation, the previous request's string is reused if it matches, as it nearly always
+// does.
 func (c *Conn) clientID(view []byte) string {
 	view = view[:min(len(view), clientIDMax)]
 	if last := c.client.Load(); last != nil && *last == string(view) {
@@ -191,14 +202,17 @@ func (c *Conn) clientID(view []byte) string {
 	return id
 }
 
-// begin parses the header of a complete frame, queues the request and calls the handler. If the handler replies before
-// it returns, no wakeup is needed. frame points into r.frame or r.inline.
+// begin parses the header of a complete frame, queues the request and calls the handler. frame points into r.frame or
+// r.inline, and the caller has charged r.charge bytes for it. If the header is invalid, begin frees r and returns an error
+// that wraps errFrame.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
 	r.account = c.account.Load()
 	r.connCharge = r.charge
+	// Guard turns a panic of the parser into an error, so that a hostile header costs only its own connection.
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
+			// After SaslHandshake v0, a frame is a bare SASL message. The handler gets it as a SaslAuthenticate request.
 			r.Header = wire.RequestHeader{APIKey: keySaslAuthenticate, APIVersion: UnframedVersion}
 			r.Body = frame
 			return nil
@@ -213,8 +227,9 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 		r.recycle()
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
-	if header := len(frame) - len(r.Body); header > max(len(r.Body), minRequestBytes) {
-		r.ReplaceBody(bytes.Clone(r.Body)) // frees a frame that is mostly header, as with padding by tagged fields
+	if headerBytes := len(frame) - len(r.Body); headerBytes > max(len(r.Body), minRequestBytes) {
+		// The frame is mostly header, which a client can pad with tagged fields. Keep only the body, and free the frame.
+		r.ReplaceBody(bytes.Clone(r.Body))
 	}
 	if r.Header.APIKey != wire.KeyProduce {
 		c.mayWait++
@@ -225,6 +240,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 	r.state.Store(stateBegin)
 	l.s.handler.Begin(r)
 	if !r.state.CompareAndSwap(stateBegin, stateWaiting) {
+		// The request was answered before Begin returned. Such a reply does not wake the loop, and must be picked up here.
 		l.reply(r)
 	}
 	return nil
@@ -257,7 +273,7 @@ func (l *loop) reply(r *Request) {
 		return
 	}
 	for i := range r.parts {
-		if r.parts[i].Fd == 0 {
+		if r.parts[i].Fd == 0 { // bytes in memory, not a file range
 			r.queued += len(r.parts[i].Bytes)
 		}
 	}
@@ -287,6 +303,7 @@ func (c *Conn) pop() {
 // the others when their replies arrive.
 func (l *loop) closed(c *Conn) {
 	s := l.s
+	// Remove the connection from the lists, counters and timers of the loop.
 	s.writable.forget(c)
 	l.remove(c)
 	l.countClosed(c)
@@ -297,13 +314,16 @@ func (l *loop) closed(c *Conn) {
 	l.stopWaitingForMemory(c)
 	c.mute.stop()
 	l.endLogin(c)
+	// Send the TLS close_notify, unless the session lives on with the caller of Detach.
 	if c.tls != nil && !c.detached {
 		c.tls.end(c.fd)
 	}
+	// Return the connection's memory to the budgets.
 	c.in.discard(c)
 	c.unchargeBacklog()
 	l.releaseSocket(c)
 	s.accounts.leave(c.account.Load())
+	// Take the queue apart, and collect the answered requests. The others still belong to the handler.
 	var answered *Request
 	for r := c.head; r != nil; {
 		next := r.next
@@ -316,6 +336,8 @@ func (l *loop) closed(c *Conn) {
 	}
 	c.head, c.tail = nil, nil
 	if c.warm.reading {
+		// A reader goroutine is loading from the file of one of these responses. readDone discards them when it has
+		// finished.
 		c.orphans = answered
 	} else {
 		l.discard(answered)
@@ -334,8 +356,8 @@ func (l *loop) discard(r *Request) {
 	}
 }
 
-// drop releases an answered request of a closed connection. Its phases are still recorded, because the client may have
-// closed the connection after waiting too long for this request.
+// drop releases an answered request of a closed connection. Its latency by phase (phase.go) is still recorded, because the
+// client may have closed the connection after waiting too long for this request.
 func (l *loop) drop(r *Request) {
 	if r.timed() {
 		l.recordPhases(r)

@@ -17,6 +17,7 @@ func (s *Server) Connect(ln *Listener, from netip.Addr, principal Principal) (ne
 	defer ours.Close() // net.FileConn duplicates it
 	c := newConn(ln, netip.AddrPortFrom(from, 0))
 	c.SetPrincipal(principal)
+	// Count the connection as open without applying the limits. Shutdown waits for this count, and closing decrements it.
 	s.limits.open.Add(1)
 	if err := s.register(served, c); err != nil {
 		return nil, err

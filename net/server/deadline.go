@@ -7,6 +7,9 @@ import (
 	"millrace/net/wait"
 )
 
+// This file closes connections that are idle, or whose clients send or read too slowly. There are no timers for these
+// deadlines. tickLoops periodically makes each loop run sweep, which asks overdue about some of the loop's connections.
+
 var (
 	errSlowSender   = errors.New("request took too long to arrive")
 	errBlocksOthers = errors.New("request stopped arriving while other connections wait for its memory")
@@ -21,15 +24,15 @@ type stall struct {
 	sent  int       // bytes sent since the socket first filled up
 }
 
-// wait records that the socket is full.
+// wait records that the socket is full. A stall that has already begun keeps its start time.
 func (s *stall) wait(now time.Time) {
 	if s.since.IsZero() {
 		*s = stall{since: now, moved: now}
 	}
 }
 
-// slow reports whether the client has read nothing for limit, or has fallen more than limit behind a rate of rate bytes
-// per second. Queued output holds memory that other connections need.
+// slow reports whether the client reads too slowly: either no bytes have been sent for longer than limit, or the stall has
+// lasted more than limit longer than the bytes sent during it would take at rate bytes per second.
 func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
 	if s.since.IsZero() {
 		return false
@@ -58,39 +61,47 @@ func (l *loop) sweep() {
 			}
 		}
 		c := l.conns[l.sweepAt]
-		l.sweepSocket(c)
+		l.sweepSocket(c) // measures the kernel's memory for the socket
 		if err := l.overdue(c); err != nil {
-			l.close(c, err) // moves another connection to this index
+			l.close(c, err) // moves another connection to this index, so sweepAt must not advance
 			continue
 		}
 		l.sweepAt++
 	}
 }
 
-// overdue returns the reason to close c if one of its deadlines has passed, or nil.
+// overdue returns the reason to close c if one of its deadlines has passed, or nil. Only the first matching case applies.
 func (l *loop) overdue(c *Conn) error {
 	o := &l.s.o
 	switch {
 	case !c.halfClosedAt.IsZero():
+		// sweep does not get here during shutdown, so c was half-closed after a refused frame. It waits for its client to
+		// close.
 		if l.canClose(c) {
 			return errRefused
 		}
 		return nil
 	case c.login != nil && c.restricted() && l.now.After(c.login.deadline):
+		// The client has not authenticated in time.
 		l.s.loginTimeouts.Add(1)
 		return errLoginTimeout
 	case l.shouldShed(c):
+		// Memory is short, c holds much of it, and its client has stopped reading.
 		return l.shed(c, errOutputShed)
 	case c.armed && l.stalled(c):
 		l.n.slowReaders.Add(1)
 		return errSlowReader
 	case c.paused:
+		// The server is not reading, so the client cannot be blamed for sending slowly or for being idle.
 		return l.checkPaused(c)
 	case !c.in.between():
+		// A frame has arrived in part.
 		if l.blocksOthers(c) {
 			l.n.slowSenders.Add(1)
 			return errBlocksOthers
 		}
+		// The time allowed grows with the bytes received, including those that were dropped from an oversized Produce
+		// request.
 		received := c.in.fill + c.in.shortener.Dropped()
 		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(received, o.MinByteRate) {
 			l.n.slowSenders.Add(1)
@@ -103,24 +114,29 @@ func (l *loop) overdue(c *Conn) error {
 	return nil
 }
 
-// checkPaused ends the context of a paused connection whose client has closed it. The connection stays open, because its
-// unread input may hold records that were sent with acks=0. A later sweep closes it if a request other than Produce is
-// still unanswered.
+// checkPaused is the part of overdue for a paused connection, whose loop does not notice when the client closes it.
+//
+// If the client has closed it, checkPaused only ends the connection's context. The connection stays open, because its
+// unread input may hold records that were sent with acks=0. But if a later sweep finds that a request other than Produce is
+// still unanswered, checkPaused returns an error: that request may be a long poll, which could keep the connection paused
+// for as long as the client has asked.
 func (l *loop) checkPaused(c *Conn) error {
 	switch {
 	case c.ctx.Err() != nil && c.mayWait > 0:
 		return errEOF
 	case l.peerClosed(c):
 		c.cancel()
-	case l.resumable(c): // its user's other connections have freed memory
+	case l.resumable(c):
+		// Other connections of the same user have freed memory, which does not by itself wake c.
 		l.requeue(c)
 	}
 	return nil
 }
 
-// blocksOthers reports whether c has stopped in the middle of a request while other connections are paused for the
-// memory that the request holds. Without this check, two clients that lose power during large requests could lock
-// everyone out for an hour.
+// blocksOthers reports whether c has stopped in the middle of a request while other connections are paused for the memory
+// that the request holds. That is assumed if request memory is short, the user of c holds much of it (userShort), and
+// nothing has arrived for a sixth of FrameTimeout. The ordinary deadline of a frame grows with the bytes received, so
+// without this check two clients that lose power during large requests could lock everyone out for an hour.
 func (l *loop) blocksOthers(c *Conn) bool {
 	return c.in.charged > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.userShort(c)
 }
@@ -135,10 +151,13 @@ func (l *loop) stalled(c *Conn) bool {
 	if l.now.Sub(c.stall.moved) > o.MaxIdle {
 		return true
 	}
+	// Memory is short if the user of c holds much of the scarce request memory, or if MemoryPressure says so. A nil
+	// MemoryPressure means that there is always pressure.
 	return l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
-// tickLoops triggers a sweep on every loop that has connections at each tick, until stop is closed.
+// tickLoops runs until shutdown begins. At each tick it samples the state for Server.Shortage, forgets unused accounts, and
+// triggers a sweep on every loop that has connections.
 func (s *Server) tickLoops() {
 	for range wait.Ticks(s.stop, s.o.tick()) {
 		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
@@ -151,6 +170,7 @@ func (s *Server) tickLoops() {
 	}
 }
 
+// tick makes the loop sweep in its next pass. It may be called from any goroutine.
 func (l *loop) tick() {
 	if !l.ticked.Swap(true) {
 		l.notify()

@@ -1,6 +1,20 @@
 // Package server moves Kafka request and response frames between sockets and a Handler. It understands frames and
 // request headers, but not topics.
 //
+// # Terms
+//
+//   - A frame is a 4-byte length followed by that many bytes. A request begins when its frame is passed to Handler.Begin,
+//     and is answered when the handler replies. It is in flight until its response has been sent.
+//   - A user is an authenticated principal, or else the client's IP address. Memory is divided among users.
+//   - To charge memory is to count it against a budget. A user's counters are in its account (account.go).
+//   - A paused connection is not read. Input that had already been read from it is held until it resumes.
+//   - A connection is armed while its socket is full and it waits to become writable.
+//   - To shed a connection is to close it in order to free memory.
+//   - A pass is one round of a loop over the work that was handed to it (loop.go). A sweep is the periodic check of the
+//     connections' deadlines (deadline.go).
+//
+// Three short field names occur throughout: loop.s is the Server, Server.o its Options, and loop.n the counters for Stats.
+//
 // # Goroutines
 //
 // Connections are owned by gnet event loops, one per core by default. gnet polls, reads and closes; this package does

@@ -12,7 +12,7 @@ import (
 // Closing a socket that has unread input, or receives input later, resets the connection and discards responses that
 // the client has not read yet. The client would then resend records that are already in the log. So at shutdown the
 // server half-closes each connection once all responses are sent, and discards input until the client closes its side.
-// Clients do so as soon as they read EOF.
+// Clients do so as soon as they read EOF. A connection with a refused frame (see loop.refuse) ends in the same way.
 
 const (
 	// maxCloseGrace is how long a client has to close its side after its last response was sent. It bounds how long one
@@ -38,7 +38,8 @@ func closeGrace(ctx context.Context) time.Duration {
 	return maxCloseGrace
 }
 
-// awaitDrained waits until the last connection is gone.
+// awaitDrained waits until the last connection is gone, or ctx ends. Meanwhile it ticks the loops, which makes them run
+// sweepDrained.
 func (s *Server) awaitDrained(ctx context.Context) error {
 	t := time.NewTicker(drainTick)
 	defer t.Stop()
@@ -56,9 +57,11 @@ func (s *Server) awaitDrained(ctx context.Context) error {
 	return nil
 }
 
-// drain stops reading new frames. Each connection is half-closed once its queue is empty.
+// drain begins the shutdown of a loop. It stops reading new frames, and schedules a flush of each connection. A flush
+// half-closes its connection once the last response has been sent.
 func (l *loop) drain() {
 	l.draining = true
+	// Iterate over a copy, because closing a connection changes l.conns.
 	for _, c := range append([]*Conn(nil), l.conns...) {
 		if !c.halfClosedAt.IsZero() {
 			continue // already half-closed; its input is being discarded
@@ -71,11 +74,13 @@ func (l *loop) drain() {
 	}
 }
 
-// sweepDrained closes the connections that no longer need to wait for their clients.
+// sweepDrained replaces the ordinary sweep during shutdown. It closes the connections that no longer need to wait for their
+// clients, and those whose clients have stopped reading.
 func (l *loop) sweepDrained() {
-	for i := len(l.conns) - 1; i >= 0; i-- { // closing one moves the last, already visited, to its index
+	// Go backwards, because closing a connection moves the last one of l.conns to its index.
+	for i := len(l.conns) - 1; i >= 0; i-- {
 		c := l.conns[i]
-		if c.head != nil {
+		if c.head != nil { // requests are still in flight
 			if c.armed && l.notReadingFor(c, l.s.closeGrace) {
 				l.close(c, errSlowReader) // do not let one client delay the restart
 			}
@@ -87,8 +92,10 @@ func (l *loop) sweepDrained() {
 	}
 }
 
-// halfClose shuts down the write side of c, whose responses have all been sent, and resumes reading so that
-// loop.traffic discards further input. An error means that c should be closed now. It is called repeatedly until then.
+// halfClose shuts down the write side of c, which must be paused and have no responses left to send. It then resumes
+// reading, so that loop.traffic discards further input. Calling it again only checks whether the wait is over.
+//
+// An error means that c should be closed now. That is also the normal end, for which the error is errRefused or errDrained.
 func (l *loop) halfClose(c *Conn) error {
 	if l.canClose(c) {
 		if c.refused {
@@ -102,7 +109,7 @@ func (l *loop) halfClose(c *Conn) error {
 	c.halfClosedAt = l.now
 	c.in.discard(c) // these requests never began, so none of their records are in a log
 	if c.tls != nil {
-		c.tls.end(c.fd)
+		c.tls.end(c.fd) // sends close_notify
 	}
 	if err := unix.Shutdown(c.fd, unix.SHUT_WR); err != nil {
 		return fmt.Errorf("half-close socket: %w", err)
@@ -110,14 +117,15 @@ func (l *loop) halfClose(c *Conn) error {
 	return l.resume(c)
 }
 
-// canClose reports whether c can be closed without a reset that would lose a response, or its grace period has expired.
-// An idle connection can be closed immediately.
+// canClose reports whether the server may stop waiting for the client of c. It may if the grace period after the half-close
+// has expired. It also may, even before a half-close, if c is idle and its socket is empty, because then no response can be
+// lost.
 func (l *loop) canClose(c *Conn) bool {
-	within := maxCloseGrace
+	grace := maxCloseGrace
 	if l.draining {
-		within = l.s.closeGrace
+		grace = l.s.closeGrace
 	}
-	if !c.halfClosedAt.IsZero() && l.now.Sub(c.halfClosedAt) >= within {
+	if !c.halfClosedAt.IsZero() && l.now.Sub(c.halfClosedAt) >= grace {
 		return true
 	}
 	return l.now.Sub(c.lastActive) >= quietTime && socketEmpty(c.fd)

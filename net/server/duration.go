@@ -25,8 +25,8 @@ func (l *loop) recordDuration(apiKey int16, d time.Duration) {
 func (s *Server) Durations() iter.Seq2[int16, wait.Histogram] {
 	return func(yield func(int16, wait.Histogram) bool) {
 		for key := range int16(apiKeys) {
-			sum, any := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.durations[key] })
-			if any && !yield(key, sum) {
+			sum, nonEmpty := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.durations[key] })
+			if nonEmpty && !yield(key, sum) {
 				return
 			}
 		}
@@ -34,11 +34,11 @@ func (s *Server) Durations() iter.Seq2[int16, wait.Histogram] {
 }
 
 // sumDurations adds up one histogram over all loops. Each loop has its own copy, so that loops do not share cache lines.
-// any is false if they are all empty.
-func (s *Server) sumDurations(of func(*loop) *wait.HistogramCounters) (sum wait.Histogram, any bool) {
+// histogramOf selects that copy. nonEmpty reports whether any loop has recorded a value.
+func (s *Server) sumDurations(histogramOf func(*loop) *wait.HistogramCounters) (sum wait.Histogram, nonEmpty bool) {
 	sum.FirstBound = firstDurationBound
 	for _, l := range s.loops {
-		of(l).AddTo(&sum)
+		histogramOf(l).AddTo(&sum)
 	}
 	return sum, sum.Count() > 0
 }

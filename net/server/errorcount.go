@@ -9,10 +9,12 @@ import (
 	"millrace/net/wire"
 )
 
-// errorCodes is the number of error codes that are counted, from -1 (UNKNOWN_SERVER_ERROR) on. Any other counts as -1.
+// errorCodes is the number of distinct error codes that are counted. They start at -1 (UNKNOWN_SERVER_ERROR), and a code
+// outside the range is counted as -1.
 const errorCodes = 192
 
-// errorCounts counts the error codes in responses by API key and code + 1.
+// errorCounts counts the error codes in responses, for metrics. The first index is the API key. The second is the code plus
+// 1, so that -1 has index 0.
 type errorCounts [apiKeys][errorCodes]atomic.Int64
 
 // CountError counts one error code of the response to r, unless it is 0. It must be called before the reply.
@@ -37,7 +39,7 @@ func (c *errorCounts) add(apiKey, code int16) {
 // ErrorKey names one error code of one API.
 type ErrorKey struct{ APIKey, Code int16 }
 
-// Errors yields how often each error code has been in a response, omitting those that have not.
+// Errors yields how often each API has returned each error code. It omits the counts that are zero.
 func (s *Server) Errors() iter.Seq2[ErrorKey, int64] {
 	return func(yield func(ErrorKey, int64) bool) {
 		for key := range int16(apiKeys) {

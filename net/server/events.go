@@ -13,21 +13,24 @@ import (
 	"millrace/net/handoff"
 )
 
-// events implements gnet's callbacks. The context of a gnet connection is a *Conn for a client, or the *loop for a wakeup
-// socket.
+// events implements gnet's callbacks, which run on the event loops. The context of a gnet connection tells its kind. It is
+// a *Conn for a client. It is the *loop for that loop's wakeup socket, to which other goroutines write a byte when they
+// have work for the loop.
 type events struct {
 	gnet.BuiltinEventEngine
 	s *Server
 }
 
+// OnOpen runs when gnet has assigned a connection to one of its loops.
 func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
+		// The wakeup socket reveals which of gnet's loops belongs to this loop struct.
 		c.ev = g.EventLoop()
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
-			return nil, gnet.Close
+			return nil, gnet.Close // c.opened stays false, so Server.register reports an error
 		}
 		c.g = g
 		c.fd = g.Fd()
@@ -36,23 +39,29 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)
 		c.opened.Store(true)
+		// closeSoon cannot close a connection that is not yet opened, and only cancels its context. So the context must be
+		// checked after opened is set.
 		if l.draining || c.ctx.Err() != nil {
 			return nil, gnet.Close
 		}
-		if c.restricted() {
+		if c.restricted() { // the client must authenticate first
 			l.awaitLogin(c)
 		}
 		if c.tls != nil || c.firstInput != nil {
-			return nil, l.receive(c, c.firstInput) // a TLS handshake may have read the first request too
+			// The first request may have left the socket already, so that epoll will not report it. A TLS handshake may have
+			// read it into the buffer of crypto/tls, or the caller of Adopt into firstInput.
+			return nil, l.receive(c, c.firstInput)
 		}
 	}
 	return nil, gnet.None
 }
 
-// OnTraffic runs when gnet has read from a connection.
+// OnTraffic runs when gnet has read from a connection. The work runs in a handoff scope: the goroutines that get work
+// meanwhile are woken only by scope.Wake, and so only once each.
 func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *loop:
+		// The bytes on a wakeup socket have no meaning. They only ask for a pass.
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
 		}
@@ -68,7 +77,8 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	return gnet.None
 }
 
-// OnClose runs on the loop while the descriptor is still open.
+// OnClose runs on the loop while the descriptor is still open. There is nothing to clean up for a wakeup socket, or for a
+// client that OnOpen did not add to a loop.
 func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	if c, ok := g.Context().(*Conn); ok && c.loop != nil {
 		c.loop.closed(c)

@@ -34,18 +34,19 @@ func (p *Part) size() int {
 	return len(p.Bytes)
 }
 
-// allocatedBytes returns the memory allocated just for this part. A log's own buffers (slabs) and files do not
-// count, because they exist without the response too.
+// allocatedBytes returns the memory allocated just for this part, which is what the output budget is charged. The type of
+// Ref tells who owns the bytes.
 func (p *Part) allocatedBytes() int {
 	if p.Fd != 0 {
 		return 0
 	}
 	switch p.Ref.(type) {
-	case pooled:
+	case pooled: // from PooledPart: the part keeps the whole buffer out of its pool
 		return cap(p.Bytes)
-	case nil, ReleaseFunc, *buffer:
+	case nil, ReleaseFunc, *buffer: // built or copied for this response
 		return len(p.Bytes)
 	}
+	// Any other Ref stands for a log's own buffer. Like a file, that buffer exists without the response too.
 	return 0
 }
 

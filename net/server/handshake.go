@@ -12,14 +12,19 @@ import (
 	"millrace/net/tlsconf"
 )
 
+// This file runs the TLS handshakes of accepted connections, each on its own goroutine. The clients have not authenticated
+// yet, so a handshake is limited in time (Options.LoginTimeout), in memory (Server.logins, which cancels handshakes when it
+// is over its limit), and in CPU (handshakes.keyExchanges).
+
 const (
 	// Estimates of a handshake's memory, apart from its input. Most of it is the goroutine's stack.
 	waitingMemory     = 12 << 10 // while it waits for the ClientHello
 	keyExchangeMemory = 28 << 10 // in addition, once the key exchange has begun
 )
 
-// tlsMemory estimates the memory of a tls.Conn that has received n bytes. It keeps records, messages and their parsed
-// form, in buffers that grow by doubling, and it limits the size of a message.
+// tlsMemory estimates the memory of a tls.Conn that has received n bytes. The estimate is a multiple of n, because
+// crypto/tls keeps records, messages and their parsed form, in buffers that grow by doubling. It has a ceiling, because
+// crypto/tls limits the size of a message.
 func tlsMemory(n int) int { return min(4*n, 1<<20) }
 
 // handshakes is what the TLS handshakes of a server share.
@@ -34,7 +39,8 @@ type handshakes struct {
 	log                        onceAMinute
 }
 
-// handshake is the transport of a tls.Conn during its handshake. One goroutine uses it.
+// handshake is the transport of a tls.Conn during its handshake. It wraps the socket in order to count the input, and to
+// see when the key exchange has been computed. One goroutine uses it.
 type handshake struct {
 	net.Conn
 	s      *Server
@@ -43,9 +49,9 @@ type handshake struct {
 	user   fair.User // listener and address, which take turns for keyExchanges
 
 	received   int
-	first      []byte // the first bytes received
-	sawHello   bool
-	exchanging bool // holds a unit of keyExchanges
+	first      []byte // the first bytes received, from which report guesses the protocol of a client that is not using TLS
+	sawHello   bool   // a ClientHello has arrived, and its key exchange has begun
+	exchanging bool   // holds a unit of keyExchanges
 }
 
 // serveTLS completes the handshake of an accepted connection and hands it to a loop. It runs on a goroutine of its own,
@@ -54,6 +60,7 @@ func (s *Server) serveTLS(nc net.Conn, c *Conn) {
 	s.handshakes.pending.Add(1)
 	ok := s.handshake(nc, c)
 	s.handshakes.pending.Add(-1)
+	// handshakeDone checks the connection limits again, because a client certificate changes the user of c.
 	if !ok || !s.limits.handshakeDone(c) {
 		_ = nc.Close()
 		s.limits.leave(c)
@@ -65,8 +72,11 @@ func (s *Server) serveTLS(nc net.Conn, c *Conn) {
 	}
 }
 
-// handshake sets c.tls, and the principal if the client's certificate provides it. It reports a failure itself.
+// handshake performs the TLS handshake on nc. On success it sets c.tls, and the principal if the client's certificate
+// provides it. It counts and logs a failure itself.
 func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
+	// Four events interrupt the handshake by canceling ctx, which closes nc: the shutdown, the timeout, a connection limit
+	// (which cancels c.ctx), and eviction from the login budget.
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
 	defer time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) }).Stop()
@@ -84,11 +94,13 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	if err == nil && keepOpen() {
 		return true
 	}
+	// After an interruption, err says at most that nc was closed. The cause of ctx says why.
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	h.report(c, err)
 	if h.sawHello {
+		// Give the client a moment to read the TLS alert. Closing at once could reset the connection and discard the alert.
 		tlsconf.AwaitClose(nc.(*net.TCPConn))
 	}
 	return false
@@ -106,7 +118,8 @@ func (h *handshake) run(c *Conn) error {
 // beginTLSSession takes over conn, whose handshake is complete. It sets c.tls, and the principal if the client's
 // certificate provides it.
 func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
-	if ln := c.listener; !ln.requiresLogin { // otherwise the login decides who the client is
+	// On a listener that requires a SASL login, that login decides who the client is, and the certificate does not.
+	if ln := c.listener; !ln.requiresLogin {
 		principal, err := CertifiedPrincipal(ln.tls, conn.ConnectionState())
 		if err != nil {
 			return err
@@ -116,6 +129,7 @@ func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 		}
 	}
 	c.tls = &tlsSession{conn: conn, socket: conn.NetConn().(*tlsconf.Socket), handshakeBytes: handshakeBytes, received: handshakeBytes}
+	// From here on, conn reads and writes memory buffers instead of the socket, so it never blocks a loop.
 	c.tls.socket.Conn = &c.tls.buffers
 	return nil
 }
@@ -126,6 +140,7 @@ func serverConfig(c *tlsconf.Context) *tls.Config {
 	config := c.Server()
 	current := config.GetConfigForClient
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		// hello.Conn is the transport that handshake.run has passed to tls.Server.
 		if err := hello.Conn.(*tlsconf.Socket).Conn.(*handshake).beginKeyExchange(); err != nil {
 			return nil, err
 		}
@@ -134,8 +149,8 @@ func serverConfig(c *tlsconf.Context) *tls.Config {
 	return config
 }
 
-// beginKeyExchange waits for a turn to compute the server's first flight. The turn ends at the next Read or Write, so
-// a client that stalls does not hold it.
+// beginKeyExchange waits for a turn to compute the server's answer to the ClientHello. The turn ends at the next Read or
+// Write, so a client that stalls does not hold it.
 func (h *handshake) beginKeyExchange() error {
 	if h.s.handshakes.keyExchanges.Acquire(h.ctx, h.user, 1) != nil {
 		return context.Cause(h.ctx)
@@ -153,6 +168,7 @@ func (h *handshake) endKeyExchange() {
 	}
 }
 
+// charge updates the handshake's estimated memory in the login budget. That may evict other handshakes, or this one.
 func (h *handshake) charge() {
 	n := waitingMemory + tlsMemory(h.received)
 	if h.sawHello {
@@ -178,7 +194,8 @@ func (h *handshake) Write(b []byte) (int, error) {
 	return h.Conn.Write(b)
 }
 
-// report counts and logs a failed handshake. A connection that closes without a byte is a port check, not a failure.
+// report counts and logs a failed handshake. It ignores three cases: a shutdown, a connection limit, which has its own
+// count and log, and a connection that closes without sending a byte, which is a port check.
 func (h *handshake) report(c *Conn, err error) {
 	s := h.s
 	interrupted := h.ctx.Err() != nil
@@ -192,10 +209,11 @@ func (h *handshake) report(c *Conn, err error) {
 		s.loginTimeouts.Add(1)
 	}
 	if h.sawHello && !interrupted {
+		// The client speaks TLS and the server did not interrupt it, so one side has refused the other.
 		s.reportRefusedHandshake(c, err)
 	}
 	attrs := []any{"remote", c.remote, "listener", c.listener.Name, "err", err}
-	if len(h.first) > 0 && h.first[0] != recordHandshake {
+	if len(h.first) > 0 && h.first[0] != recordHandshake { // the input is not TLS
 		attrs = append(attrs, "looks_like", guessProtocolOnTLS(h.first))
 	}
 	if s.handshakes.log.allow(time.Now()) {

@@ -2,7 +2,8 @@ package server
 
 import "millrace/net/handoff"
 
-// Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
+// Other goroutines hand work to a loop by pushing it on one of the loop's two lists and calling notify. The list answers has
+// the requests that handlers have answered, and the list posted has tasks. The loop takes both in its next pass.
 
 // answered hands an answered request to the loop, from any goroutine.
 func (l *loop) answered(r *Request) {
@@ -18,7 +19,8 @@ func (l *loop) wake(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
 // post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) { l.postFor(nil, t) }
 
-// postFor is post for a task that works for c. Unless c is nil, the task takes turns with those of other users.
+// postFor is post for a task that works for c. If the loop has more such tasks than a pass has time for, the users of their
+// connections take turns. With a nil c, the task always runs in the next pass.
 func (l *loop) postFor(c *Conn, t Task) {
 	l.mu.Lock()
 	l.posted = append(l.posted, postedTask{t, c})
@@ -26,31 +28,33 @@ func (l *loop) postFor(c *Conn, t Task) {
 	l.notify()
 }
 
-// notify arranges for a pass, unless one is pending or running. A pass checks for work before it ends.
+// notify arranges for a pass. It does nothing if a pass is pending or running, because a pass checks for new work before it
+// ends. If the loop has exited, the calling goroutine does the work itself.
 func (l *loop) notify() {
 	if l.stopped.Load() {
 		l.runAfterStop()
 		return
 	}
 	if l.wakeupPending.CompareAndSwap(false, true) {
-		handoff.Notify(l)
+		handoff.Notify(l) // calls l.Wake, now or when the caller's handoff scope ends
 	}
 }
 
-// Wake implements handoff.Target.
+// Wake implements handoff.Target. It writes a byte to the loop's wakeup socket, which makes gnet start a pass.
 func (l *loop) Wake() {
 	if l.stopped.Load() {
 		l.runAfterStop()
 		return
 	}
-	// At most one byte is written between two passes, and the loop reads them when it wakes, so the socket pair has room.
-	// While gnet stops, it may close its end early; stopAll then does the remaining work.
+	// The write does not block: at most one byte is written between two passes, and the loop reads it when it wakes. An
+	// error is expected while gnet stops, because gnet closes its end. Server.stopAll then does the remaining work.
 	if _, err := l.wakeupSocket.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
 		l.s.log.Error("failed to wake an event loop", "loop", l.index, "err", err)
 	}
 }
 
-// takeAnswers handles the answered requests in the order in which they were answered.
+// takeAnswers handles the answered requests in the order in which they were answered. It swaps the list with a spare one,
+// so that it neither holds the lock meanwhile nor allocates.
 func (l *loop) takeAnswers() {
 	l.mu.Lock()
 	l.answers, l.spareAnswers = l.spareAnswers[:0], l.answers
@@ -61,6 +65,8 @@ func (l *loop) takeAnswers() {
 	clear(l.spareAnswers)
 }
 
+// runPosted runs the posted tasks, and swaps lists as takeAnswers does. The tasks for which there is no time stay in
+// l.backlog, for later passes.
 func (l *loop) runPosted() {
 	l.mu.Lock()
 	posted := l.posted

@@ -11,8 +11,18 @@ import (
 	"millrace/net/wire"
 )
 
-// input assembles frames. Each read by gnet is consumed entirely: complete frames begin immediately, and a trailing
-// partial frame is copied to frame. The rest of a large frame is read from the socket directly into frame.
+// This file turns the bytes of a connection into requests. The entry point is consume. A frame takes one of two paths:
+//
+//   - A frame that is complete within one read is copied once and begun (beginCopy).
+//   - Any other frame is assembled in a buffer that grows as the bytes arrive (growFrame, frameFilled). If much of the
+//     frame is missing, the rest is read from the socket directly into that buffer (readDirect).
+//
+// Backpressure applies only between frames: if a budget is used up, the connection is paused and its remaining input is
+// held (hold). A frame in progress is not paused. If its user exceeds its share of the request memory, the connection is
+// closed instead. frameShare and controlShare (account.go) are such shares. controlShare is the larger one, so that small
+// requests other than Produce still pass when the same user's producers have reached frameShare.
+
+// input is the state of a connection's partial frame, and the input that it holds while it is paused. Loop only.
 type input struct {
 	prefix  [4]byte // the bytes of the length prefix received so far
 	prefixN int
@@ -23,12 +33,16 @@ type input struct {
 	began   time.Time // when the first byte of the prefix arrived
 	rest    *buffer   // input held until the connection is resumed
 	restN   int
-	// shortener is nil unless the frame exceeds Options.MaxFrameBytes. need and fill exclude what it has dropped.
+	// shortener is nil unless the frame exceeds Options.MaxFrameBytes. It drops the records of the batches that do not fit
+	// while they arrive, so that the producer can be answered instead of disconnected. need and fill exclude the dropped
+	// bytes.
 	shortener *wire.ProduceShortener
 }
 
 const (
 	prefixBytes = 4
+	// badFrameBytes is how much of a refused frame is passed to logBadFrame, which guesses the client's protocol from it.
+	badFrameBytes = 16
 	// directRead is the minimum remainder of a frame that is read directly, bypassing gnet. For less, gnet's read is as
 	// good, and may bring the next frame too.
 	directRead = 16 << 10
@@ -52,10 +66,12 @@ func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
 	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
-		// At most the length prefix has arrived, so the frame passed overBudget without being charged. Any number of the user's
-		// connections can be in that state, and together they would exceed its share.
+		// An earlier read brought at most the length prefix of this frame. The frame passed overBudget then, but nothing
+		// has been charged for it. Any number of the user's connections can be in that state, and together they would
+		// exceed its share, so the share is checked again.
 		return l.shed(c, errShed)
 	}
+	// The first input tells a client from another node, to which the connection limits do not apply.
 	if c.party == unknownParty && len(data) > 0 {
 		if err := l.identify(c, data); err != nil {
 			return err
@@ -64,7 +80,9 @@ func (l *loop) consume(c *Conn, data []byte) error {
 	var turn beginTurn
 	for len(data) > 0 {
 		if in.between() {
+			// A new frame starts. A login may have changed the user since the previous frame.
 			l.bindAccount(c)
+			// The first request of another node never waits. Any other frame waits for its budgets and for its turn.
 			if !c.awaitsHello() {
 				if l.overBudget(c, data) || turn.endsBefore(data) {
 					return l.hold(c, data)
@@ -72,7 +90,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 			}
 			in.began = l.now
 		}
-		if in.need == 0 {
+		if in.need == 0 { // the length prefix is incomplete
 			n := copy(in.prefix[in.prefixN:], data)
 			in.prefixN += n
 			data = data[n:]
@@ -89,6 +107,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 		}
 		data = rest
 	}
+	// For a TLS connection, loop.decrypt does the equivalent.
 	if in.wantsDirectRead() && c.tls == nil {
 		return l.readDirect(c)
 	}
@@ -106,8 +125,9 @@ type beginTurn struct {
 	began    time.Time
 }
 
-// endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. Only
-// small control requests wait. Produce requests take little time for their size.
+// endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. It counts
+// and delays only requests other than Produce of up to 64 KiB (isSmallControl). Produce requests take little time for their
+// size.
 func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
@@ -118,13 +138,15 @@ func (t *beginTurn) endsBefore(next []byte) bool {
 	return t.requests > 2 && time.Since(t.began) > beginTime
 }
 
-// wantsDirectRead reports whether much of the current frame is missing. Nothing is allocated for a frame of which only
-// the length has arrived.
+// wantsDirectRead reports whether the rest of the current frame is large enough to be read directly. It is false while only
+// the length has arrived, so that a length alone does not make the server allocate a buffer.
 func (in *input) wantsDirectRead() bool { return in.fill > 0 && in.need-in.fill >= directRead }
 
-// refuse handles an input error. If err concerns only the next frame and earlier requests are pending, c is closed
-// after their responses are sent: a producer that missed them would resend records that are already in the log.
-// Otherwise refuse returns err, which may be nil.
+// refuse decides what to do about err, the result of consuming input. It returns an error if c must be closed at once.
+//
+// If err concerns only the next frame and earlier requests are in flight, refuse returns nil and c is closed after their
+// responses are sent: a producer that missed them would resend records that are already in the log. In all other cases
+// refuse returns err, which may be nil.
 func (l *loop) refuse(c *Conn, err error) error {
 	if c.head == nil {
 		return err
@@ -133,6 +155,7 @@ func (l *loop) refuse(c *Conn, err error) error {
 		return err
 	}
 	c.in.discard(c)
+	// Queue a failed request in the place of the frame. flush ends the connection when it reaches this request.
 	r := newRequest(c, l.now)
 	r.state.Store(stateAnswered)
 	r.ready = true
@@ -148,11 +171,11 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 	in := &c.in
 	n := int(int32(binary.BigEndian.Uint32(in.prefix[:])))
 	limit, config := max(l.s.o.MaxFrameBytes, l.s.o.MaxProduceBytes), "socket.request.max.bytes"
-	if c.restricted() && l.s.o.MaxLoginBytes < limit {
+	if c.restricted() && l.s.o.MaxLoginBytes < limit { // the client has yet to authenticate
 		limit, config = l.s.o.MaxLoginBytes, "sasl.server.max.receive.size, before authentication"
 	}
 	switch {
-	case n < 0, n == 0 && !c.unframed: // a message of GSSAPI may be empty
+	case n < 0, n == 0 && !c.unframed: // only a bare SASL message may be empty, as one of GSSAPI can be
 		l.n.malformed.Add(1)
 	case n > limit:
 		l.n.tooLarge.Add(1)
@@ -160,18 +183,19 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 		in.need, in.fill = n, 0
 		in.prefixN = 0
 		in.shortener = nil
-		if n > l.s.o.MaxFrameBytes { // checkControlSize refuses it unless it is a Produce
+		if n > l.s.o.MaxFrameBytes { // only Produce may be this large, which checkControlSize enforces later
 			in.shortener = &wire.ProduceShortener{Limit: l.s.o.MaxFrameBytes}
 		}
 		return nil
 	}
-	first := append(in.prefix[:], data[:min(len(data), 12)]...)
+	// The length is invalid or too large.
+	first := append(in.prefix[:], data[:min(len(data), badFrameBytes-prefixBytes)]...)
 	l.s.logBadFrame(c, first, fmt.Sprintf("frame length %d is not between 1 and %d (%s)", n, limit, config))
 	return errFrame
 }
 
-// checkControlSize applies the lower size limit for requests other than Produce, as soon as the API key has arrived.
-// Those requests are decoded into structs several times their size.
+// checkControlSize applies the lower size limit for control requests, which are all requests other than Produce. They are
+// decoded into structs several times their size. frame is the part received so far, and must include the 2-byte API key.
 func (l *loop) checkControlSize(c *Conn, frame []byte) error {
 	if c.in.need <= l.s.o.MaxControlBytes || isProduce(frame) {
 		return nil
@@ -179,7 +203,7 @@ func (l *loop) checkControlSize(c *Conn, frame []byte) error {
 	key := int16(binary.BigEndian.Uint16(frame))
 	l.n.tooLarge.Add(1)
 	reason := fmt.Sprintf("request with API key %d has %d bytes; the limit is %d", key, c.in.need, l.s.o.MaxControlBytes)
-	l.s.logBadFrame(c, frame[:min(len(frame), 16)], reason)
+	l.s.logBadFrame(c, frame[:min(len(frame), badFrameBytes)], reason)
 	return errFrame
 }
 
@@ -215,10 +239,11 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 		}
 	}
 	if in.shortener != nil {
+		// Drop the records that do not fit from the bytes received so far. The frame becomes shorter by the same amount.
 		kept, err := in.shortener.Shorten(in.frame.b[:in.fill])
 		if err != nil {
 			l.n.tooLarge.Add(1)
-			l.s.logBadFrame(c, in.frame.b[:min(in.fill, 16)], "Produce request beyond socket.request.max.bytes: "+err.Error())
+			l.s.logBadFrame(c, in.frame.b[:min(in.fill, badFrameBytes)], "Produce request beyond socket.request.max.bytes: "+err.Error())
 			return errFrame
 		}
 		in.need -= in.fill - len(kept)
@@ -227,6 +252,7 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 	if in.fill < in.need {
 		return nil
 	}
+	// The frame is complete. Move its buffer to a request, and raise the charge to the minimum for a request.
 	r := newRequest(c, l.now)
 	r.Shortened, in.shortener = in.shortener, nil
 	r.frame = in.frame
@@ -242,13 +268,14 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 // for the next read.
 func (l *loop) beginCopy(c *Conn, frame []byte) error {
 	in := &c.in
-	if len(frame) >= 2 {
+	if hasAPIKey := len(frame) >= 2; hasAPIKey {
 		if err := l.checkControlSize(c, frame); err != nil {
 			return err
 		}
 	}
 	in.need = 0
 	r := newRequest(c, l.now)
+	// A small frame fits into the Request itself.
 	into := r.inline[:]
 	if len(frame) > len(into) {
 		r.frame = getBuffer(len(frame))
@@ -259,7 +286,8 @@ func (l *loop) beginCopy(c *Conn, frame []byte) error {
 	return c.begin(r, into[:copy(into, frame)])
 }
 
-// growFrame grows the frame's buffer to at least size bytes; see frameCapacity.
+// growFrame grows the frame's buffer to at least size bytes, and charges for it. It allocates ahead in proportion to size
+// (frameCapacity), but never beyond the frame's length. It returns errShed if the memory is not available.
 func (l *loop) growFrame(c *Conn, size int) error {
 	in := &c.in
 	if in.frame != nil && len(in.frame.b) >= size {
@@ -269,18 +297,21 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	if in.shortener != nil {
 		want = max(size, min(want, in.shortener.MaxBytes()+directRead))
 	}
+	// Charge first, so that the checks below include the new buffer.
 	more := want - in.charged
 	l.s.charge(c, more)
 	limit := frameShare
 	if in.need <= smallControlBytes {
 		limit = controlShare
 	}
-	// The old buffer exists beside the new one until it has been copied.
+	// The old buffer, of in.charged bytes, exists beside the new one until it has been copied, so it must fit as well.
 	lacksMemory := l.s.inputUsage().free() < int64(in.charged) || l.s.overShare(c, limit)
+	// The first buffer of a frame is always granted if it is small.
 	smallFirstBuffer := in.charged == 0 && want <= firstBytes
 	if lacksMemory && !smallFirstBuffer {
-		// Frames in progress may use the reserve, up to their user's share. Beyond that, the connection is closed to protect
-		// other users. It is not paused, because partial frames could then wait for each other's memory forever.
+		// A frame in progress may use the reserve above the input budget, up to its user's share. Beyond that, the
+		// connection is closed to protect other users. It is not paused, because partial frames could then wait for each
+		// other's memory forever.
 		l.s.charge(c, -more)
 		return l.shed(c, errShed)
 	}
@@ -305,9 +336,10 @@ func (l *loop) readDirect(c *Conn) error {
 		}
 		n, err := l.readSocket(c, into)
 		if n == 0 {
-			return err
+			return err // nil if the socket is merely empty
 		}
 		turn += n
+		// A short read means that the socket is empty.
 		if err := l.frameFilled(c, n); err != nil || n < len(into) {
 			return err
 		}
@@ -340,7 +372,8 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	in := &c.in
 	room := 1
 	if in.shortener != nil {
-		// Dropped bytes never fill the buffer. If only a few bytes of it were free, every read would stay that small.
+		// The shortener frees the space of the bytes that it drops, so the buffer may never fill up and grow. If only a few
+		// bytes of it were free, every read would stay that small.
 		room = directRead
 	}
 	if err := l.growFrame(c, in.fill+room); err != nil {
@@ -349,8 +382,10 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil
 }
 
-// hold pauses c, and adds data, at most one gnet read, to the input that waits until c is resumed. gnet has read the data
-// before any budget is checked, so the held input of a user with many connections can be bounded only by closing them.
+// hold pauses c, and appends data, which is at most one gnet read, to the input that waits until c is resumed.
+//
+// It returns errShed instead if the held input is more than smallHeld and the user is over its share. gnet reads the data
+// before any budget can be checked, so closing connections is the only way to bound the held input of a user who has many.
 func (l *loop) hold(c *Conn, data []byte) error {
 	in := &c.in
 	all := getBuffer(in.restN + len(data))

@@ -7,6 +7,16 @@ import (
 	"time"
 )
 
+// This file bounds the memory of requests. A connection that is over a budget is paused before its next frame (overBudget),
+// and resumes when enough requests have been answered (resumable). Each connection has limits of its own, and all of them
+// share Options.MaxInputBytes. The type usage (account.go) divides that budget among users:
+//
+//   - While the total is below the budget, any user may begin requests.
+//   - Above the budget there is a reserve of the same size. It admits only users who hold little (usage.admits), and small
+//     requests other than Produce up to a fraction of the memory called controlShare.
+//   - A connection that waits for this budget resumes at lower thresholds (usage.readmits), so that it does not pause and
+//     resume with every response.
+
 // minRequestBytes is the least that a request is charged: the Request itself, and the state of its handler.
 const minRequestBytes = 2 << 10
 
@@ -34,17 +44,20 @@ func (r *Request) recharge(n int) {
 	}
 }
 
-// chargeUser adds n to a counter of a and to the total. If that frees enough memory, it wakes the loops that have
-// connections waiting for it. Other users whose share has grown are not checked here, and resume at the next
-// tick. Any goroutine may call it.
+// chargeUser adds n, which may be negative, to the total of the process and to counter, which is a.input or a.held. Any
+// goroutine may call it.
+//
+// It wakes the loops that have connections waiting for memory if the total has just fallen below the low-water mark, or if
+// the waiting connections of a may resume. Freed memory may also let the connections of another user resume. Those are not
+// checked here, and resume at the next tick.
 func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	counter.Add(int64(n))
-	now := s.inputBytes.Add(int64(n))
+	total := s.inputBytes.Add(int64(n))
 	if n > 0 {
 		return
 	}
 	low := s.inputLow()
-	fellBelowLow := now < low && now-int64(n) >= low
+	fellBelowLow := total < low && total-int64(n) >= low
 	if fellBelowLow || s.hasResumableWaiters(a) {
 		for _, l := range s.loops {
 			if l.numMemoryWaiters.Load() > 0 {
@@ -57,15 +70,15 @@ func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 // inputLow is the low-water mark of the process's input budget. All connections paused for memory resume below it.
 func (s *Server) inputLow() int64 { return s.o.MaxInputBytes / 4 * 3 }
 
-// readmits reports whether the connections of a that wait for memory may resume. Their held input does not count, because
-// only resuming frees it.
+// readmits reports whether the connections of account a that wait for memory may resume. The input that they hold while
+// paused is not counted as the user's own, because only resuming can free it.
 func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.input.Load()) }
 
 // hasResumableWaiters reports whether a has connections that wait for memory and may now resume.
 func (s *Server) hasResumableWaiters(a *account) bool { return a.waiters.Load() > 0 && s.readmits(a) }
 
-// userShort reports whether request memory is short and the user of c holds much of it. The connections of other users
-// are not closed to free memory.
+// userShort reports whether request memory is short and the user of c holds much of it. The checks that close stalled
+// connections to free request memory use it to spare the other users.
 func (s *Server) userShort(c *Conn) bool { return !s.readmits(c.account.Load()) }
 
 // overShare reports whether the user of c holds more than a share of the request memory.
@@ -87,28 +100,33 @@ func (l *loop) shed(c *Conn, err error) error {
 // smallControlBytes is the size limit of isSmallControl.
 const smallControlBytes = 64 << 10
 
-// isSmallControl reports whether next starts a small request other than Produce. Such requests may use the reserve, so
-// that heartbeats and fetches continue while producers wait for a slow disk or send slowly.
+// isSmallControl reports whether next starts a small request other than Produce. It is false until the length prefix and
+// the 2-byte API key have arrived. Such requests may use the reserve, so that heartbeats and fetches continue while
+// producers wait for a slow disk or send slowly.
 func isSmallControl(next []byte) bool {
 	return len(next) >= prefixBytes+2 && binary.BigEndian.Uint32(next) <= smallControlBytes && !isProduce(next[prefixBytes:])
 }
 
 // isHandover reports whether next starts with a complete request of Options.NodeAPIKey, with which another node asks the
-// handler to detach the connection.
+// handler to detach the connection. Such a request need not wait for memory, because the handler ends it at once.
 func (s *Server) isHandover(next []byte) bool {
 	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.NodeAPIKey &&
 		int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
 }
 
-// overBudget reports whether c must pause before starting another frame. next is the received part of that frame.
+// overBudget reports whether c must pause before starting another frame. next is the received part of that frame. If the
+// reason is the budget of the process, overBudget also registers c as waiting for memory.
 func (l *loop) overBudget(c *Conn, next []byte) bool {
 	s, o := l.s, &l.s.o
+	// Shutdown, a quota, or an earlier request holds the frame back.
 	if l.draining || l.muted(c) || c.awaitsLoginReply() || l.awaitsEarlierRequest(c, next) {
 		return true
 	}
+	// The connection has reached one of its own limits, or its handler waits for the output budget.
 	if c.inFlight >= o.MaxConnRequests || c.inBytes >= o.MaxConnBytes || c.queued >= o.MaxConnQueued || c.outputBlocked.Load() {
 		return true
 	}
+	// What remains is the budget of the process.
 	if s.inputUsage().admits(c.account.Load().input.Load()) {
 		return false
 	}
@@ -120,10 +138,11 @@ func (l *loop) overBudget(c *Conn, next []byte) bool {
 	return true
 }
 
-// awaitsEarlierRequest reports whether the frame at the start of next must wait until the earlier requests of c, other than
-// Produce, are answered. Such a request, for example a Fetch, may wait as long as its client likes, and the requests behind
-// it would hold their memory meanwhile. So nothing is pipelined behind it if the frame is very large, or if the user holds
-// half of the budget. Kafka never begins a request before it has answered the previous one.
+// awaitsEarlierRequest reports whether the frame at the start of next must wait until c has no unanswered request other
+// than Produce. Such a request, for example a Fetch, may wait as long as its client likes, and the requests behind it would
+// hold their memory meanwhile. So a frame is not pipelined behind it if the frame is very large, or if the user holds half
+// of the budget. Clients cannot depend on pipelining, because Kafka never begins a request before it has answered the
+// previous one.
 func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 	if c.mayWait == 0 {
 		return false
@@ -162,7 +181,8 @@ func (l *loop) waitForMemory(c *Conn) {
 	l.memoryWaiters[a] = append(l.memoryWaiters[a], c)
 	l.numMemoryWaiters.Add(1)
 	a.waiters.Add(1)
-	if l.s.readmits(a) { // memory was freed before the waiter was visible
+	// Check again. A goroutine that freed memory before the counters above were raised saw no waiter, and woke no loop.
+	if l.s.readmits(a) {
 		l.notify()
 	}
 }
@@ -219,7 +239,7 @@ func (c *Conn) InputShort() bool {
 const maxWaitWhenShort = 500 * time.Millisecond
 
 // MaxWait returns how long a long poll may wait if its client asks for d. The result is d, but at most 500 ms while the
-// user's request memory is short.
+// user's request memory is short, because a waiting request holds its memory and may hold back the frames behind it.
 func (r *Request) MaxWait(d time.Duration) time.Duration {
 	s := r.Conn.loop.s
 	if d <= maxWaitWhenShort {

@@ -9,6 +9,9 @@ import (
 	"millrace/net/wait"
 )
 
+// This file lets an administrator list and close connections. A connection's state may be read only on its event loop, so
+// each function posts tasks to the loops and waits for them.
+
 // inspectBatch is the number of connections that a loop describes before it serves its sockets again.
 const inspectBatch = 256
 
@@ -24,8 +27,9 @@ type ConnInfo struct {
 	ThrottledFor      time.Duration // the total time for which it has been muted
 }
 
-// Connections calls visit, on the caller's goroutine, for each connection that is open throughout the call, and possibly for
-// others. It must not be called on an event loop. It fails only if ctx ends.
+// Connections calls visit, on the caller's goroutine, for each connection that is open throughout the call. A connection
+// that opens or closes meanwhile may or may not be visited. Connections must not be called on an event loop. It fails only
+// if ctx ends.
 func (s *Server) Connections(ctx context.Context, visit func(ConnInfo)) error {
 	for _, l := range s.loops {
 		conns, err := onLoop(ctx, l, l.copyConns)
@@ -45,10 +49,12 @@ func (s *Server) Connections(ctx context.Context, visit func(ConnInfo)) error {
 	return nil
 }
 
-// Disconnect closes the connection with an ID and discards its unsent responses. It reports whether the connection was open.
-// closed is called on the event loop if it was, even after ctx has ended, and must not block. Disconnect must not be called
-// on an event loop.
-func (s *Server) Disconnect(ctx context.Context, id uint64, closed func(ConnInfo)) (wasOpen bool, err error) {
+// Disconnect closes the connection with the given ID and discards its unsent responses. It reports whether the connection
+// was open. It must not be called on an event loop.
+//
+// If the connection is open, onClose is called on its event loop just before it is closed, and must not block. The
+// connection may still be closed, and onClose called, after Disconnect has returned because ctx ended.
+func (s *Server) Disconnect(ctx context.Context, id uint64, onClose func(ConnInfo)) (wasOpen bool, err error) {
 	for _, l := range s.loops {
 		conns, err := onLoop(ctx, l, l.copyConns)
 		if err != nil {
@@ -63,7 +69,7 @@ func (s *Server) Disconnect(ctx context.Context, id uint64, closed func(ConnInfo
 			if c.closed.Load() {
 				return false
 			}
-			closed(l.describe(c))
+			onClose(l.describe(c))
 			l.close(c, errDisconnected)
 			return true
 		})
@@ -99,7 +105,9 @@ func (l *loop) describe(c *Conn) ConnInfo {
 	}
 	info.Software, info.SoftwareVersion = c.Software()
 	info.Produced, info.Fetched = c.activity.recentTopics(l.now)
+	// A mute had time left one RateWindow ago if it ended since then, or has not ended yet.
 	info.Throttled = c.mute.left(l.now.Add(-RateWindow)) > 0
+	// mute.total includes the part of the current mute that is still to come.
 	info.ThrottledFor = max(time.Duration(c.mute.total.Load())-c.mute.left(l.now), 0)
 	return info
 }

@@ -30,7 +30,8 @@ type Listener struct {
 	requiresLogin bool
 }
 
-// listen binds c's address.
+// listen returns the Listener that c describes. It binds the address unless c.Bound is set, and fills in the defaults of
+// the advertised host and port.
 func listen(c ListenerConfig) (*Listener, error) {
 	host := strings.TrimSuffix(strings.TrimPrefix(c.Host, "["), "]")
 	addr := net.JoinHostPort(host, strconv.Itoa(c.Port))
@@ -43,7 +44,7 @@ func listen(c ListenerConfig) (*Listener, error) {
 		return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
 	}
 	bound := unmapped(ln.Addr().(*net.TCPAddr).AddrPort())
-	l := ExternalListener(c)
+	l := ExternalListener(c) // copies the settings of c, and has no socket yet
 	l.Addr = bound
 	l.ln = ln
 	if c.TLS != nil {
@@ -99,7 +100,8 @@ func (s *Server) acceptFailed(ln *Listener, err error) {
 }
 
 // enroll takes ownership of an accepted connection. If the limits allow, it starts the TLS handshake or assigns the
-// connection to a loop.
+// connection to a loop. Otherwise it closes the connection and returns nil, because a refusal is no reason for accept to
+// back off.
 func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 	remote := unmapped(nc.RemoteAddr().(*net.TCPAddr).AddrPort())
 	if !s.admit(ln, remote.Addr()) {
@@ -118,7 +120,8 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 	return s.register(nc, c)
 }
 
-// register assigns c to a loop. nc is always closed, because gnet duplicates the descriptor.
+// register assigns c to a loop, and waits until the loop has opened it. c must already be counted in s.limits, and register
+// undoes that if it fails. nc is closed in either case: gnet duplicates the descriptor and closes the original.
 func (s *Server) register(nc net.Conn, c *Conn) error {
 	_, err := s.gnet.EnrollContext(nc, c)
 	if err != nil {
@@ -134,7 +137,8 @@ func (s *Server) register(nc net.Conn, c *Conn) error {
 	return nil
 }
 
-// admit applies Options.Admit to a new connection, and reports whether to serve it.
+// admit applies the connection rate limit, Options.Admit, to a new connection, and reports whether to serve it. It sleeps
+// for the delay that the limit demands, and returns false if the shutdown begins meanwhile.
 func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 	if s.o.Admit == nil {
 		return true
@@ -146,8 +150,8 @@ func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 	return delay <= 0 || wait.Sleep(s.stop, delay)
 }
 
-// fileOf returns the connection's file descriptor. The kernel assigns the lowest free one, so the value is also a lower
-// bound on the number in use.
+// fileOf returns the connection's file descriptor, or 0 if it is unavailable. The kernel assigns the lowest free one, so
+// the value is also a lower bound on the number in use, and is compared with Options.MaxFile.
 func fileOf(nc net.Conn) (fd int) {
 	if raw, err := nc.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(x uintptr) { fd = int(x) })

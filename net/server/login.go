@@ -9,8 +9,11 @@ import (
 )
 
 // On a listener with RequiresLogin, a connection is restricted until it has a principal: its frames are limited to
-// MaxLoginBytes, it has one request in flight at a time, and it is closed after LoginTimeout. One request at a time also
-// means that a request which follows the last step of a login is judged by the limits after the login.
+// MaxLoginBytes, it has one request in flight at a time, and it is closed after LoginTimeout. The handler performs the login
+// (SASL), and ends the restriction with Conn.SetPrincipal.
+//
+// A client may send a large request right behind the last step of its login. That request waits until the step has been
+// answered, so MaxLoginBytes no longer applies to it.
 
 var (
 	errLoginTimeout = errors.New("client took too long to authenticate")
@@ -36,19 +39,21 @@ func (l *loop) awaitLogin(c *Conn) {
 	c.login.memory.evict = func() { c.closeSoon(errLoginMemory) }
 }
 
-// chargeLogin updates the memory that c holds before its login, and forgets the login once it is complete.
+// chargeLogin runs after each flush of a connection whose login is pending. It updates the connection's charge in the login
+// budget, or calls endLogin if the client has authenticated.
 func (l *loop) chargeLogin(c *Conn) {
 	if !c.restricted() {
 		l.endLogin(c)
 		return
 	}
-	n := c.inBytes + c.in.restN
+	n := c.inBytes + c.in.restN // unanswered requests, the partial frame, and held input
 	if c.tls != nil {
 		n += tlsMemory(c.tls.received)
 	}
 	l.s.logins.set(&c.login.memory, n)
 }
 
+// endLogin removes the deadline and the charge of a connection that has logged in or is closing.
 func (l *loop) endLogin(c *Conn) {
 	if c.login != nil {
 		l.s.logins.set(&c.login.memory, 0)
@@ -56,10 +61,12 @@ func (l *loop) endLogin(c *Conn) {
 	}
 }
 
-// loginBudget bounds the memory of all connections that are in a TLS handshake or have yet to log in. When it is
-// exceeded, it closes connections instead of refusing new ones: otherwise a few stalled clients would lock out all
-// others. Connections that hold much memory go first, then those of an address that has many, and then those that
-// have made no progress for the longest time.
+// loginBudget bounds the memory of all connections that are in a TLS handshake or have yet to log in. When it is exceeded,
+// it evicts (closes) connections instead of refusing new ones: otherwise a few stalled clients would lock out all others.
+//
+// The connections that hold more than largeLogin are evicted first, and then the rest. Within each of these two lists,
+// Victim prefers an address that has unusually many connections, and takes the connection whose charge has been unchanged
+// for the longest time.
 type loginBudget struct {
 	limit int64
 
@@ -76,16 +83,18 @@ const largeLogin = 128 << 10
 type loginCharge struct {
 	evict   func() // closes the connection soon; must not block
 	bytes   int
-	source  source
-	element *fair.Entry[source, *loginCharge] // nil while bytes is 0
-	evicted bool
+	source  source                            // the listener and the client's address
+	element *fair.Entry[source, *loginCharge] // the entry in the list large or small; nil while bytes is 0
+	evicted bool                              // the connection is being closed, and is not charged again
 }
 
-// set changes a connection's charge to n bytes, and evicts connections until the total is within the limit.
+// set changes a connection's charge to n bytes, and evicts connections until the total is within the limit. c itself may be
+// evicted. An n of 0 removes c from the budget.
 func (b *loginBudget) set(c *loginCharge, n int) {
 	var victims []*loginCharge
 	b.mu.Lock()
 	if n != c.bytes && !c.evicted {
+		// A changed charge counts as progress, and moves c to the end of its list.
 		b.remove(c)
 		b.add(c, n)
 	}

@@ -11,8 +11,11 @@ import (
 	"millrace/net/wait"
 )
 
-// loop is the state of one gnet event loop. Other goroutines hand it work through the lists in the first half
-// (inbox.go). Only the loop's own goroutine touches the fields under "Loop only".
+// loop is the state of one gnet event loop. Its goroutine enters this file in two ways: traffic handles input from a
+// client, and pass handles everything else, such as replies, posted tasks and ticks.
+//
+// Other goroutines hand the loop work through the lists answers and posted, and then call notify to get a pass (inbox.go).
+// Only the loop's own goroutine touches the fields under "Loop only".
 type loop struct {
 	s     *Server
 	index int
@@ -22,11 +25,11 @@ type loop struct {
 	wakeupSocket     *os.File    // our end of the wakeup socket pair
 	wakeupPending    atomic.Bool // a wakeup byte has been sent or deferred, and its pass has not ended
 	mu               sync.Mutex
-	answers          []*Request   // guarded by mu
-	posted           []postedTask // guarded by mu
-	sparePosted      []postedTask // guarded by mu; reused as the next posted
-	backlogged       bool         // guarded by mu; backlog is not empty
-	ticked           atomic.Bool
+	answers          []*Request                // guarded by mu; requests that were answered after Handler.Begin returned
+	posted           []postedTask              // guarded by mu
+	sparePosted      []postedTask              // guarded by mu; reused as the next posted
+	backlogged       bool                      // guarded by mu; backlog is not empty
+	ticked           atomic.Bool               // the next pass sweeps
 	hasConns         atomic.Bool               // conns is not empty
 	pinged           atomic.Bool               // Server.Ping awaits an answer
 	check            atomic.Pointer[loopCheck] // the task that Server.StuckLoops waits for, or nil
@@ -39,7 +42,7 @@ type loop struct {
 	phases    [timedAPIs][PhaseIdle]wait.HistogramCounters
 
 	// Loop only.
-	now           time.Time
+	now           time.Time // when the current pass or input began
 	conns         []*Conn
 	closedTraffic closedTraffic
 	backlog       turnQueue[postedTask] // the tasks for which a pass had no time
@@ -50,11 +53,11 @@ type loop struct {
 	passSent      int                   // bytes sent since the pass began
 	sweepAt       int                   // index in conns of the next connection to sweep
 	draining      bool                  // shutting down: no new frames begin
-	gather        gather
-	sockets       socketWatch
-	memoryWaiters map[*account][]*Conn // paused for the process's input budget
-	prober        prober
-	scratch       *tlsScratch // nil until the first TLS connection
+	gather        gather                // the pieces of the next sendmsg
+	sockets       socketWatch           // enforces Options.MaxSocketBytes
+	memoryWaiters map[*account][]*Conn  // paused for the process's input budget
+	prober        prober                // checks whether file ranges are in the page cache
+	scratch       *tlsScratch           // nil until the first TLS connection
 }
 
 // pass takes the work from each list once. It runs when the wakeup socket is readable. Work that arrives too late is left for
@@ -62,8 +65,10 @@ type loop struct {
 func (l *loop) pass() {
 	l.now = time.Now()
 	l.passSent = 0
+	// Take the work from other goroutines.
 	l.runPosted()
 	l.takeAnswers() // after runPosted, because most answers come from the posted tasks
+	// Check the deadlines and the memory budgets.
 	ticked := l.ticked.Swap(false)
 	if ticked {
 		l.sweep()
@@ -72,6 +77,7 @@ func (l *loop) pass() {
 		l.limitSockets()
 	}
 	l.resumeMemoryWaiters()
+	// Flush the connections that have something new to send. l.dirty may grow meanwhile.
 	for i := 0; i < len(l.dirty); i++ {
 		c := l.dirty[i]
 		c.dirty = false
@@ -81,7 +87,7 @@ func (l *loop) pass() {
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
-	// Connections requeued from here on wait for the next pass.
+	// Serve the requeued connections. A connection that is requeued from here on waits for the next pass.
 	again := l.requeued
 	l.requeued = l.spareRequeued[:0]
 	for _, c := range again {
@@ -91,7 +97,8 @@ func (l *loop) pass() {
 	clear(again)
 	l.spareRequeued = again
 
-	l.wakeupPending.Store(false) // before the last look for work, so that no wakeup is lost
+	// notify does nothing while wakeupPending is set. So clear it first, and then look for work that arrived during this pass.
+	l.wakeupPending.Store(false)
 	if l.hasPendingWork() {
 		l.notify()
 	}
@@ -130,8 +137,8 @@ func (l *loop) requeue(c *Conn) {
 	}
 }
 
-// serveInPass serves c, or requeues it if this pass has already sent passBytes. Without that limit a thousand busy
-// connections would keep the loop from its sockets.
+// serveInPass resumes and flushes c, or requeues it if this pass has already sent passBytes. Without that limit a thousand
+// busy connections would keep the loop from polling its sockets.
 func (l *loop) serveInPass(c *Conn) {
 	if l.passSent >= passBytes {
 		l.requeue(c)
@@ -148,6 +155,7 @@ func (l *loop) serveInPass(c *Conn) {
 // resumeAndFlush resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
+		// resume consumes the held input, so it can fail like any input; see consumeAndFlush.
 		c.consuming = true
 		err = l.resume(c)
 		c.consuming = false
@@ -180,16 +188,19 @@ func (l *loop) receive(c *Conn, data []byte) gnet.Action {
 	return gnet.None
 }
 
+// consumeAndFlush begins the requests in data, and sends the responses that are ready. An error means that c must be
+// closed.
 func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 	c.consuming = true
 	switch {
-	case c.refused: // the input is discarded
+	case c.refused: // an earlier frame was refused, so further input is discarded
 	case c.tls != nil:
 		err = l.decrypt(c, data)
 	default:
 		err = l.consumeOrHold(c, data)
 	}
 	c.consuming = false
+	// If only the next frame is at fault, refuse clears err, and c is closed after the earlier responses have been sent.
 	if err = l.refuse(c, err); err != nil {
 		return err
 	}
@@ -204,7 +215,8 @@ func (l *loop) consumeOrHold(c *Conn, data []byte) error {
 	return l.consume(c, data)
 }
 
-// close closes c from outside its OnTraffic callback.
+// close closes c from outside its OnTraffic callback. It runs loop.closed, and so removes c from l.conns, before it
+// returns.
 func (l *loop) close(c *Conn, err error) {
 	l.logClose(c, err)
 	if err := l.ev.Close(c.g); err != nil {

@@ -9,8 +9,9 @@ import (
 // clockOrigin is the origin of the times in mute. A duration since then is monotonic and fits an atomic integer.
 var clockOrigin = time.Now()
 
-// mute is the time for which a connection begins no requests, because its client has exceeded a quota (KIP-219). The
-// requests stay in the socket meanwhile, so they take no memory from other clients.
+// mute is the time for which a connection begins no requests, because its client has exceeded a quota (KIP-219). The loop
+// pauses a muted connection before its next frame. The requests stay in the socket meanwhile, so they take no memory from
+// other clients.
 type mute struct {
 	until atomic.Int64 // nanoseconds since clockOrigin; 0 if the connection has not been muted
 	total atomic.Int64 // nanoseconds of all mutes, including the rest of the current one
@@ -46,6 +47,7 @@ func (c *Conn) Mute(d time.Duration) {
 			return
 		}
 		if c.mute.until.CompareAndSwap(old, until) {
+			// If an earlier mute is still running, only the extension is new.
 			c.mute.total.Add(min(until-old, int64(d)))
 			return
 		}
@@ -66,12 +68,13 @@ func (l *loop) muted(c *Conn) bool {
 	return true
 }
 
-// Unmute ends the mutes of all connections. It does not wait until the loops have done so.
+// Unmute ends the mutes of all connections, so that a raised quota helps at once. It does not wait until the loops have
+// done so.
 func (s *Server) Unmute() {
 	for _, l := range s.loops {
 		l.post(TaskFunc(func() {
 			for _, c := range l.conns {
-				c.mute.total.Add(-int64(c.mute.left(l.now)))
+				c.mute.total.Add(-int64(c.mute.left(l.now))) // the rest of the mute does not happen
 				if c.mute.until.Swap(0) != 0 {
 					l.markDirty(c)
 				}
@@ -84,10 +87,11 @@ func (s *Server) Unmute() {
 // shutdown, and a client whose request times out sends it again. The mute enforces the rest of the wait.
 const maxReplyDelay = 5 * time.Second
 
-// ThrottleMs returns the throttle_time_ms of the response to r, which is what is left of the connection's mute. A client
-// that waits that long is therefore not delayed a second time. clientWaits is false for request versions from before
-// KIP-219. Their clients do not wait but expect the broker to have waited, so the response is delayed. ThrottleMs must be
-// called before the reply.
+// ThrottleMs returns the throttle_time_ms of the response to r. It must be called before the reply. The value is what is
+// left of the connection's mute, rounded up, so a client that waits that long finds the mute over.
+//
+// clientWaits is false for request versions from before KIP-219. Their clients do not wait but expect the broker to have
+// waited, so ThrottleMs also delays the response.
 func (r *Request) ThrottleMs(clientWaits bool) int32 {
 	if r.Conn.mute.until.Load() == 0 {
 		return 0
@@ -96,6 +100,7 @@ func (r *Request) ThrottleMs(clientWaits bool) int32 {
 	if !clientWaits {
 		r.DelayReply(left)
 	} else {
+		// If the handler has called DelayReply, that much of the mute is over when the response is sent.
 		left = max(left-r.delay, 0)
 	}
 	return int32(min((left+time.Millisecond-1)/time.Millisecond, math.MaxInt32))
@@ -112,7 +117,8 @@ type Meter interface {
 	Charge(now time.Time, n int) time.Duration
 }
 
-// MaxRecordBytes returns the limit of r.Meter, or the largest int without one.
+// MaxRecordBytes returns how many bytes of records the quota r.Meter allows in the response, or math.MaxInt without a
+// quota.
 func (r *Request) MaxRecordBytes() int {
 	if r.Meter == nil {
 		return math.MaxInt

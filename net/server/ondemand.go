@@ -41,7 +41,7 @@ func (d *OnDemand) Server() *Server {
 	return d.server
 }
 
-// Shutdown is like that of a Server.
+// Shutdown calls Server.Shutdown if the server was started. Afterwards Use returns net.ErrClosed.
 func (d *OnDemand) Shutdown(ctx context.Context) error {
 	d.mu.Lock()
 	s := d.server

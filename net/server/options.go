@@ -36,9 +36,12 @@ type Options struct {
 	Loops     int          // event loops; default GOMAXPROCS; at most MaxLoops
 	Readers   int          // goroutines per disk that load file ranges into the page cache; default DefaultReaders
 
-	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
-	MaxProduceBytes int // up to this size, a larger Produce request is shortened instead of closing its connection
-	MaxControlBytes int // the limit for requests other than Produce; default 16 MiB
+	MaxFrameBytes int // socket.request.max.bytes; default 100 MiB
+	// MaxProduceBytes, if it exceeds MaxFrameBytes, is the size up to which a Produce request is still accepted. The batches
+	// that do not fit into MaxFrameBytes lose their records while they arrive (Request.Shortened), so that the handler can
+	// answer the producer. A closed connection would only make the producer send the request again.
+	MaxProduceBytes int
+	MaxControlBytes int // the size limit for requests other than Produce; default 16 MiB
 
 	MaxLoginBytes int // the limit for requests before a login; default 512 KiB
 	// LoginTimeout is how long a client may take for the TLS handshake, and again for its login; default 10 s.
@@ -49,15 +52,19 @@ type Options struct {
 	// HandshakeRefused, if not nil, is told of each TLS handshake that one side has refused. It must not block.
 	HandshakeRefused func(Client, error)
 
-	// NodeAPIKey, if not 0, is the key of the requests with which other nodes connect. They never wait for memory that
-	// clients hold, so the handler must end them within Begin, as Request.Detach does.
+	// NodeAPIKey, if not 0, is the API key of the request with which another node of the cluster opens a connection. Such a
+	// request is admitted even if clients have used up the request memory. In return, the handler must end it within Begin,
+	// as Request.Detach does.
 	NodeAPIKey int16
 
+	// A connection that reaches one of the three MaxConn limits is paused. MaxInputBytes and MaxOutputBytes each have a
+	// reserve of the same size on top, for users who hold little and for work that has begun, so twice as much memory may
+	// be in use.
 	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
 	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
 	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
-	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; plus an equal reserve (account.go)
-	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB; has a reserve too
+	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB
+	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB
 	MaxSocketBytes  int64 // total bytes in the kernel's queues of the sockets, and of ciphertext that waits for them; default unlimited
 	MaxFile         int   // connections whose file descriptor is this or higher are refused; default unlimited
 
@@ -69,10 +76,12 @@ type Options struct {
 	MaxClients    int   // the number of connections that the open file limit allows; default unlimited
 	MaxConnMemory int64 // the memory of all connections, apart from requests and responses; default unlimited
 
-	// ServesNodes reports whether other nodes connect to a listener. Their first request has the key NodeAPIKey, and the
-	// handler must detach or fail it. No limit applies to them; see admission.go. Nil means that there are no nodes.
+	// ServesNodes reports whether other nodes connect to a listener. Nil means that there are no nodes. The connection
+	// limits do not apply to nodes, but a node can be recognized only by its first request, which has the key NodeAPIKey.
+	// The handler must detach or fail that request. On such a listener, a connection that is over a limit is therefore kept
+	// until its first request arrives; see admission.go.
 	ServesNodes func(*Listener) bool
-	MaxReserve  int // connections over a limit that may yet turn out to be nodes; default 256
+	MaxReserve  int // how many connections over a limit are kept in that way; default 256
 
 	// Admit limits the rate of new connections, and is called for each. If ok is false the connection is closed.
 	// Otherwise the listener waits before it serves this connection and accepts the next. Nil means no limit.
@@ -154,7 +163,8 @@ const (
 	sweepParts = 4
 )
 
-// tick returns the interval between sweeps, short enough for the shortest timeout.
+// tick returns the interval between sweeps, which check the deadlines of connections (deadline.go). Within the bounds
+// above, each connection is checked four times during the shortest timeout.
 func (o *Options) tick() time.Duration {
 	shortest := min(o.FrameTimeout, o.SlowReaderTimeout, o.MaxIdle, o.LoginTimeout)
 	return min(max(shortest/(4*sweepParts), minTick), maxTick)

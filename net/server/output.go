@@ -8,6 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file sends responses. A response is a list of parts, each of which is bytes in memory (Fd is 0) or a range of a
+// file. In a Request, part is the index of the part being sent, and sent is how many bytes of that part have been sent.
+//
+// Memory parts and small file ranges, even of several responses, are gathered into one sendmsg. A large file range goes out
+// by sendfile. The loop must not wait for the disk, so a range that is not in the page cache is first loaded by a reader
+// goroutine (readCold), which then schedules another flush. Likewise, if the socket is full, writable.arm schedules a flush
+// for when it has room.
+
 const (
 	// turnBytes is how much one connection may send before the loop serves others.
 	turnBytes = 1 << 20
@@ -28,9 +36,9 @@ type gather struct {
 	iov     [gatherParts]unix.Iovec
 	n       int // pieces
 	bytes   int
-	more    bool // a file range follows immediately
-	scratch []byte
-	used    int // bytes of scratch
+	more    bool   // a sendfile follows immediately
+	scratch []byte // holds the copies of file ranges
+	used    int    // bytes of scratch
 	msg     unix.Msghdr
 }
 
@@ -68,13 +76,16 @@ func (l *loop) flush(c *Conn) error {
 			break
 		}
 		if c.detached {
+			// Request.Detach has given the socket away, so only the server's descriptor is left to close.
 			return errDetached
 		}
 		if r.failed {
 			if c.refused && r.next == nil {
+				// r is the placeholder that loop.refuse has queued for a refused frame.
 				c.pop()
 				return l.halfClose(c) // closing now would reset a client that is still sending the refused frame
 			}
+			// The handler has called Fail or ReplyAndClose.
 			l.n.failed.Add(1)
 			return errors.New(r.reason)
 		}
@@ -94,9 +105,11 @@ func (l *loop) flush(c *Conn) error {
 	return l.afterFlush(c)
 }
 
-// afterFlush requeues c if it may resume reading, and half-closes it if it has drained during shutdown.
+// afterFlush updates the budgets of c, and decides whether c closes, resumes reading, or is half-closed for the shutdown.
+// An error means that c should be closed.
 func (l *loop) afterFlush(c *Conn) error {
 	if c.tls != nil && c.tls.ended && c.in.rest == nil {
+		// The client has sent close_notify, and no held input is left to begin.
 		return errEOF
 	}
 	if c.login != nil {
@@ -115,9 +128,10 @@ func (l *loop) afterFlush(c *Conn) error {
 	return nil
 }
 
-// sendSome sends at most left bytes of c, by one sendmsg or sendfile. wait reports that nothing more can be sent now.
+// sendSome sends at most left bytes of the responses of c, by one sendmsg or sendfile. wait reports that nothing more can
+// be sent now, because the socket is full or a file range is being loaded.
 func (l *loop) sendSome(c *Conn, left int) (n int, wait bool, err error) {
-	l.restrictIfShort(c)
+	l.restrictIfShort(c) // limits the socket's unsent data while the kernel's socket memory is short
 	if c.tls != nil {
 		return l.sendEncrypted(c, left)
 	}
@@ -136,8 +150,10 @@ func (l *loop) sendSome(c *Conn, left int) (n int, wait bool, err error) {
 	return n, wait, err
 }
 
-// collect fills the gather with pieces from the head of c's queue: memory, and small
-// file ranges that are in the page cache. It stops before a large range, or with TLS after a piece of it.
+// collect fills the gather with about left bytes from the head of c's queue: memory, and small file ranges that are in the
+// page cache. It stops before a large file range, which is left to sendfile. TLS cannot use sendfile, so for a TLS
+// connection it copies one piece of the large range and stops after that. The queue does not advance until the bytes are
+// sent.
 func (l *loop) collect(c *Conn, left int) error {
 	g := &l.gather
 	for r := c.head; r != nil && r.ready && !r.failed; r = r.next {
@@ -156,25 +172,26 @@ func (l *loop) collect(c *Conn, left int) error {
 			case p.Len-sent > smallRange && c.tls != nil:
 				return l.collectPiece(c, p, sent, left-g.bytes)
 			case p.Len-sent > smallRange:
+				// The sendfile can follow at once only if the range is in the page cache.
 				g.more = l.resident(c, p, sent)
 				return nil
-			case p.Len > sent:
+			case p.Len > sent: // a small file range
 				ok, err := l.collectRange(c, r, i, sent)
 				if !ok || err != nil {
 					return err
 				}
 			}
-			sent = 0
+			sent = 0 // only the first part can be partly sent
 		}
 		if r.last {
-			break
+			break // the connection closes after this response
 		}
 	}
 	return nil
 }
 
-// collectRange copies a small file range from the page cache into the gather. ok is false if the gather must end before
-// this range.
+// collectRange copies the unsent rest of part i of r, a small file range, from the page cache into the gather. ok is false
+// if the gather must end before this range, because the range does not fit or is not cached.
 func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err error) {
 	g := &l.gather
 	p := &r.parts[i]
@@ -186,6 +203,9 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 		return false, nil
 	}
 	into := g.space(n)
+	// A warm range gets an ordinary, blocking read. It was recently loaded or found in the page cache, or it has no File
+	// with which a reader goroutine could load it. Any other range gets a non-blocking read, unless cachestat has already
+	// shown that pages are missing. In that case no read is attempted, and err stays EAGAIN.
 	warm := c.warm.covers(p, sent, n) || p.file() == nil
 	got, err := 0, error(unix.EAGAIN)
 	if off := p.Off + int64(sent); warm || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
@@ -195,6 +215,8 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	partlyCached := err == nil && got > 0 && got < n && !warm
 	switch {
 	case notCached || partlyCached:
+		// Load the range only if it is the next thing to send. Otherwise the gather is sent first, and a later call returns
+		// here.
 		if g.n == 0 {
 			l.readCold(c, r, i, sent, n)
 		}
@@ -231,6 +253,7 @@ func (l *loop) sendGathered(c *Conn) (n int, wait bool, err error) {
 	}
 	whole := n == g.bytes
 	l.advanceOutput(c, n)
+	// A short write means that the socket is full.
 	if !whole {
 		return n, true, l.s.writable.arm(c)
 	}
@@ -277,8 +300,7 @@ func (l *loop) advanceOutput(c *Conn, n int) {
 	}
 }
 
-// popSent skips empty parts and takes requests with nothing left to send off the
-// queue.
+// popSent skips empty parts and takes requests with nothing left to send off the queue.
 func (l *loop) popSent(c *Conn) {
 	for r := c.head; r != nil && r.ready && !r.failed; r = c.head {
 		for r.part < len(r.parts) && r.parts[r.part].size() == 0 {
@@ -289,11 +311,12 @@ func (l *loop) popSent(c *Conn) {
 			return
 		}
 		if r.last {
+			// The response of ReplyAndClose has been sent. The request stays at the head, so that flush closes c.
 			r.failed = true
 			return
 		}
 		if c.cold != nil {
-			c.cold.parts = 0
+			c.cold.parts = 0 // no part of the next response has been prefetched
 		}
 		c.pop()
 	}

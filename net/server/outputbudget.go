@@ -14,10 +14,13 @@ import (
 //
 // Waiting alone does not bound a user with many connections: each connection may always have one response, and handlers
 // that reply later do not wait. The connections of a user that exceeds its share are therefore closed (overOutputShare).
+//
+// The type usage (account.go) divides the budget of the process among users. usage.admits is true while the total is below
+// the budget or the user holds little. usage.exceeds is true if the user holds most of what the other users leave.
 
 const (
-	// smallOutput is the size up to which a response is not charged. It is smaller than the Request itself, for
-	// which chargeBacklog charges.
+	// smallOutput is the size up to which the bytes of a response are not charged. They take less memory than the Request
+	// struct, which chargeBacklog accounts for.
 	smallOutput = inlineFrame
 	// backlogStep is the number of unsent responses that chargeBacklog charges at a time.
 	backlogStep = 4
@@ -45,7 +48,8 @@ func (r *Request) chargeOutput() {
 	r.Conn.loop.s.outBytes.Add(int64(n))
 }
 
-// chargeBacklog charges the user and the process for the Request structs whose responses are still unsent. It runs after a
+// chargeBacklog charges the user and the process for the backlog of c: the Request structs whose responses are still
+// unsent, at minRequestBytes each. Their number is rounded down to a multiple of backlogStep. chargeBacklog runs after a
 // flush, so that a response that is sent at once touches no shared counter.
 func (c *Conn) chargeBacklog() { c.setBacklog(c.unsent / backlogStep * backlogStep * minRequestBytes) }
 
@@ -74,6 +78,7 @@ func (l *loop) overOutputShare(c *Conn) bool {
 		u.total -= int64(c.head.output)
 		own -= int64(c.head.output)
 	}
+	// Even when memory is exhausted, a user may keep minFairShare.
 	return own > minFairShare && u.exceeds(own, outputShare)
 }
 
@@ -87,6 +92,7 @@ func (l *loop) unchargeOutput(r *Request) {
 	r.account.output.Add(int64(-r.output))
 	c.outBytes.Add(int64(-r.output))
 	r.output = 0
+	// The handler resumes only at half of the limit at which it began to wait.
 	if c.outputBlocked.Load() && c.hasOutputBudget(l.s.o.MaxConnQueued/2) {
 		c.runOutputWaiter()
 	}
@@ -114,17 +120,20 @@ func (c *Conn) AwaitOutputBudget(t Task) bool {
 		c.mu.Unlock()
 		return true
 	}
+	// Register the waiter first, and then check again. The loop frees memory first, and then checks outputBlocked
+	// (unchargeOutput). So at least one side sees what the other has done.
 	c.outputWaiter = t
 	c.outputBlocked.Store(true)
 	if !c.hasOutputBudget(limit) {
 		c.mu.Unlock()
 		return false
 	}
-	// The loop freed memory in the meantime, and may have checked outputBlocked before it was set.
+	// The loop freed memory in the meantime, and may have missed the waiter. Withdraw it.
 	c.outputWaiter = nil
 	c.outputBlocked.Store(false)
 	c.mu.Unlock()
-	c.loop.wake(c) // the loop may instead have seen outputBlocked, and paused c
+	// If the loop saw outputBlocked while it was briefly set, it has paused c. Let it look at c again.
+	c.loop.wake(c)
 	return true
 }
 
@@ -152,27 +161,33 @@ func (l *loop) shouldShed(c *Conn) bool {
 		c.readProgress = readProgress{}
 		return false
 	}
+	// A full socket shows that the client is at fault, so it gets less time. If the socket has room, the responses wait behind
+	// a request that is still unanswered, which may be the server's fault.
 	limit := l.s.o.SlowReaderTimeout
-	if c.armed { // otherwise the oldest request is still unanswered, which may not be the client's fault
+	if c.armed {
 		limit = min(limit, shedTimeout)
 	}
 	return l.notReadingFor(c, limit)
 }
 
-// notReadingFor reports whether the client has read nothing for longer than limit, judging by successive calls.
+// notReadingFor reports whether the client has read nothing for longer than limit. Each call samples the length of the
+// socket's send queue, and any change since the previous call counts as reading.
 func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
 	// Writability is too coarse a signal: a socket becomes writable only when a third of its buffer, possibly
 	// megabytes, is free.
 	unsent, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ)
 	if err != nil || c.readProgress.since.IsZero() || unsent != c.readProgress.unsent {
-		c.readProgress = readProgress{l.now, unsent}
+		c.readProgress = readProgress{since: l.now, unsent: unsent}
 		return false
 	}
 	return l.now.Sub(c.readProgress.since) > limit
 }
 
-// exceedsFairShare reports whether response memory is short and c holds more than an equal share of it, or request
-// memory is short and c has requests that wait for its client to read.
+// exceedsFairShare reports whether c holds memory that other connections need. There are two cases:
+//
+//   - Three quarters of the output budget are in use, and c holds at least an equal share of that amount.
+//   - Request memory is short, the user of c holds much of it, and the requests of c cannot be answered until its client
+//     reads.
 func (l *loop) exceedsFairShare(c *Conn) bool {
 	s := l.s
 	low := s.o.MaxOutputBytes / 4 * 3

@@ -22,6 +22,7 @@ const (
 // epollOf finds the epoll descriptor of the loop that owns g.
 func epollOf(g gnet.Conn) (int, error) {
 	v := reflect.ValueOf(g)
+	// Follow the unexported fields g.loop.poller.fd.
 	for _, name := range []string{"loop", "poller", "fd"} {
 		if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 			return 0, fmt.Errorf("gnet connection has no field %s", name)
@@ -66,7 +67,8 @@ func (l *loop) resume(c *Conn) error {
 	return l.consumeHeld(c)
 }
 
-// peerClosed reports whether the client has closed its side. The loop's epoll does not tell while c is paused.
+// peerClosed reports whether the client has closed its side. It polls the socket, because the loop's epoll does not report
+// that while c is paused.
 func (l *loop) peerClosed(c *Conn) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(c.fd), Events: unix.POLLRDHUP}}, 0)
 	return err == nil && n > 0

@@ -8,6 +8,10 @@ import (
 	"millrace/net/wire"
 )
 
+// This file splits the latency of Produce and Fetch requests into phases, so that the metrics show where slow requests
+// spend their time. Each request carries a phaseTimer. When its response has been sent, the time of each phase is added to
+// a histogram of the loop.
+
 // Phase is what a Produce or Fetch request is spending its time on. A request begins in PhaseQueue, and its reply puts it
 // in PhaseSend. The handler declares the phases between them.
 type Phase uint8
@@ -23,17 +27,18 @@ const (
 
 func (p Phase) String() string { return [...]string{"queue", "disk", "replication", "send", "idle"}[p] }
 
-// timedAPIs is the number of API keys whose phases are recorded: Produce and Fetch.
+// timedAPIs is the number of API keys whose phases are recorded: Produce (0) and Fetch (1).
 const timedAPIs = wire.KeyFetch + 1
 
 // phaseTimer divides the life of a request into phases. Its times count from Request.Arrived.
 type phaseTimer struct {
 	current Phase
-	since   time.Duration
+	since   time.Duration // the age of the request when the current phase began
 	spent   [PhaseIdle + 1]time.Duration
 }
 
-// Enter ends the request's current phase and begins p. Only the owner of the request may call it.
+// Enter ends the request's current phase and begins p. Only the owner of the request may call it: the handler until the
+// reply, and then the loop.
 func (r *Request) Enter(p Phase) { r.EnterAt(p, time.Since(r.Arrived)) }
 
 // EnterAt is Enter for a change that happened when the request had the given age. A phase cannot begin before its predecessor.
@@ -44,6 +49,7 @@ func (r *Request) EnterAt(p Phase, age time.Duration) {
 	t.current, t.since = p, age
 }
 
+// timed reports whether the phases of r are recorded. The conversion to uint16 excludes negative API keys.
 func (r *Request) timed() bool { return uint16(r.Header.APIKey) < timedAPIs && !r.failed }
 
 // beginSend is called when r becomes the head of its connection's queue. If r is already answered, its send phase starts
@@ -59,7 +65,7 @@ func (l *loop) endSend(r *Request) {
 	now := l.now
 	if r.timed() {
 		age := time.Since(r.Arrived)
-		r.EnterAt(PhaseIdle, age)
+		r.EnterAt(PhaseIdle, age) // ends the send phase
 		l.recordPhases(r)
 		now = r.Arrived.Add(age)
 	}
@@ -68,7 +74,8 @@ func (l *loop) endSend(r *Request) {
 	}
 }
 
-// recordPhases also records the phases that took no time, so that the means of the phases add up.
+// recordPhases adds the phases of r to the loop's histograms. It includes the phases that took no time, so that the means
+// of the phases add up. Only Produce has a replication phase.
 func (l *loop) recordPhases(r *Request) {
 	for p := range PhaseIdle {
 		if p != PhaseReplication || r.Header.APIKey == wire.KeyProduce {
@@ -88,8 +95,8 @@ func (s *Server) Phases() iter.Seq2[PhaseKey, wait.Histogram] {
 	return func(yield func(PhaseKey, wait.Histogram) bool) {
 		for key := range int16(timedAPIs) {
 			for p := range PhaseIdle {
-				sum, any := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.phases[key][p] })
-				if any && !yield(PhaseKey{key, p}, sum) {
+				sum, nonEmpty := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.phases[key][p] })
+				if nonEmpty && !yield(PhaseKey{key, p}, sum) {
 					return
 				}
 			}

@@ -26,8 +26,9 @@ type loopCheck struct {
 func (s *Server) StuckLoops(limit time.Duration) (n int) {
 	var checks []*loopCheck
 	for _, l := range s.loops {
-		c := &loopCheck{time.Now(), make(chan struct{})}
+		c := &loopCheck{posted: time.Now(), done: make(chan struct{})}
 		if !l.check.CompareAndSwap(nil, c) {
+			// The task of another call is pending, so wait for that one. c is nil if the loop has run it just now.
 			c = l.check.Load()
 		} else {
 			l.post(TaskFunc(func() { close(l.check.Swap(nil).done) }))
@@ -37,6 +38,8 @@ func (s *Server) StuckLoops(limit time.Duration) (n int) {
 		}
 	}
 	for _, c := range checks {
+		// The limit counts from when the task was posted. The timer gets at least a millisecond, so that select does not
+		// choose an expired timer over a task that is done.
 		select {
 		case <-c.done:
 		case <-time.After(max(time.Until(c.posted.Add(limit)), time.Millisecond)):

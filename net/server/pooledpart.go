@@ -8,9 +8,11 @@ type pooled struct{ *bytebufferpool.ByteBuffer }
 // Release implements Ref.
 func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 
-// PooledPart returns a Part for b.B[from:]. It must be the last part that refers to b, because sending it returns b to
-// its pool. The part is charged for the unused capacity of b too. A whole response that is much smaller than b is copied
-// instead, and b is returned to its pool at once.
+// PooledPart returns a Part for b.B[from:], and takes ownership of b, which returns to its pool when the part has been
+// sent. If several parts of a response refer to b, only the last one may come from PooledPart.
+//
+// The output budget is charged for the unused capacity of b too. So if the part is all of b.B and b is mostly unused, the
+// bytes are copied to a smaller buffer, and b returns to its pool at once.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
 	wholeResponse := from == 0 && len(b.B) > 0
 	mostlyUnused := cap(b.B) > max(2*len(b.B), firstBytes) // an earlier response has made b large

@@ -43,7 +43,7 @@ func (c *Conn) Principal() Principal {
 // share of the connections. It may be called from any goroutine.
 func (c *Conn) SetPrincipal(p Principal) {
 	c.principal.Store(&p)
-	if c.opened.Load() {
+	if c.opened.Load() { // false for the call from Connect, whose connections the limits do not apply to
 		c.loop.s.limits.loggedIn(c)
 	}
 }
@@ -56,6 +56,8 @@ func (c *Conn) User() fair.User { return userOf(c.Principal(), c.host) }
 // neither a principal nor an address, gets fair.Node.
 func (c Client) User() fair.User { return userOf(c.Principal, c.Host) }
 
+// userOf identifies a user by its principal if it has authenticated, and otherwise by its IP address. With neither, the
+// result is the zero User, which is fair.Node.
 func userOf(p Principal, host string) fair.User {
 	if p.Authenticated() {
 		return fair.User{Name: p.Name, Authenticated: true}

@@ -7,7 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prober checks whether file ranges are in the page cache, without allocating. It is not safe for concurrent use.
+// prober checks whether file ranges are in the page cache, so that an event loop does not block on the disk when it sends
+// them. It has two means: the system call cachestat, which counts cached pages, and a trial read with RWF_NOWAIT. The
+// arguments of the system calls are fields, so that a check does not allocate. A prober is not safe for concurrent use.
 type prober struct {
 	one         [1]unix.Iovec
 	byte1       [1]byte
@@ -18,9 +20,11 @@ type prober struct {
 
 var pageSize = int64(os.Getpagesize())
 
-// resident reports whether n bytes at off are in the page cache. It counts pages where the kernel allows, because the
-// first and last page may be cached only from reading a batch header. It also reads the last byte, because the count
-// includes pages that are still being read.
+// resident reports whether n bytes at off are in the page cache.
+//
+// It counts the pages with cachestat. Without cachestat it tries to read the first and the last byte, which is less
+// reliable, because those two pages may be cached only from reading a batch header. The last byte is tried even after
+// cachestat, whose count includes pages that are still being read from disk.
 func (p *prober) resident(fd int, off int64, n int) bool {
 	cached := p.has(fd, off, n)
 	if !cached && p.noCachestat {
@@ -39,7 +43,8 @@ func (p *prober) has(fd int, off int64, n int) bool {
 	_, _, errno := unix.RawSyscall6(unix.SYS_CACHESTAT, uintptr(fd), uintptr(unsafe.Pointer(&p.rng)), uintptr(unsafe.Pointer(&p.stat)), 0, 0, 0)
 	switch errno {
 	case 0:
-		return int64(p.stat.Cache) >= (off+int64(n)-1)/pageSize-off/pageSize+1
+		pagesInRange := (off+int64(n)-1)/pageSize - off/pageSize + 1
+		return int64(p.stat.Cache) >= pagesInRange
 	case unix.ENOSYS, unix.EPERM, unix.EOPNOTSUPP:
 		p.noCachestat = true
 	}
@@ -68,8 +73,8 @@ func (p *prober) readNow(fd int, b []byte, off int64, wait bool) (int, error) {
 		switch errno {
 		case 0:
 			return int(n), nil
-		case unix.EINTR:
-		case unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL:
+		case unix.EINTR: // try again
+		case unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL: // preadv2 or RWF_NOWAIT is not supported
 			return 0, unix.EAGAIN
 		default:
 			return 0, errno

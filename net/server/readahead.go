@@ -1,5 +1,9 @@
 package server
 
+// This file reads ahead for consumers whose data is not in the page cache. It begins after a connection's first cache miss,
+// which sets Conn.cold. A prefetch asks a reader goroutine to load a range, and nothing waits for it. It is refused if the
+// readers' queue is full, and a later call then tries again.
+
 const (
 	// aheadBlock is the size and alignment of one read-ahead, in bytes. It equals a huge page, which is cheap for the
 	// page cache.
@@ -28,7 +32,8 @@ type coldStream struct {
 	asked int64 // blocks below this position have been requested
 }
 
-// find returns the stream that reads f at off, and reports whether the read continues an earlier one.
+// find returns the stream that reads f at off. The read is sequential if it is at most one block past the previous position
+// of a stream. Otherwise find starts a new stream in the place of the oldest one.
 func (s *coldStreams) find(f File, off int64) (_ *coldStream, sequential bool) {
 	for i := range s.files {
 		if t := &s.files[i]; t.f == f && off >= t.at && off-t.at <= aheadBlock {
@@ -41,8 +46,9 @@ func (s *coldStreams) find(f File, off int64) (_ *coldStream, sequential bool) {
 	return t, false
 }
 
-// readAhead prefetches the blocks after position sent of p. It goes past the end of p only if the client is reading
-// sequentially.
+// readAhead prefetches up to aheadBlocks blocks after the one that is being sent. sent is how many bytes of p have been
+// sent. It goes past the end of p only if the client is reading sequentially, because the client's next fetch will then
+// want that data.
 func (l *loop) readAhead(c *Conn, p *Part, sent int) {
 	f := p.file()
 	if c.cold == nil || f == nil {
@@ -58,13 +64,14 @@ func (l *loop) readAhead(c *Conn, p *Part, sent int) {
 	}
 	for at = max(at, t.asked); at < until; at += aheadBlock {
 		if !l.prober.has(p.Fd, at, aheadBlock) && !l.s.readers.of(f).prefetch(f, at, aheadBlock) {
-			return
+			return // the block is not cached, and the prefetch was refused
 		}
 		t.asked = at + aheadBlock
 	}
 }
 
-// readParts prefetches the first block of a few file ranges after part i of r.
+// readParts prefetches the first block of up to aheadParts file ranges after part i of r, for which the connection is
+// waiting. A response with many partitions then does not wait for the disk once for each.
 func (l *loop) readParts(c *Conn, r *Request, i int) {
 	s := c.cold
 	for k := max(s.parts, i+1); k < min(len(r.parts), i+1+aheadParts); k++ {
@@ -73,7 +80,7 @@ func (l *loop) readParts(c *Conn, r *Request, i int) {
 		f := p.file()
 		needsLoading := f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n)
 		if needsLoading && !l.s.readers.of(f).prefetch(f, p.Off, n) {
-			return
+			return // the prefetch was refused
 		}
 		s.parts = k + 1
 	}

@@ -37,7 +37,8 @@ type Request struct {
 	Arrived time.Time // when the frame was complete
 	State   any       // reserved for the handler
 	Meter   Meter     // set by the handler if a quota limits the response
-	// Shortened is nil unless batches of a Produce request may have lost their records; see Options.MaxProduceBytes.
+	// Shortened is nil unless this is a Produce request larger than Options.MaxFrameBytes. The batches that did not fit
+	// have then lost their records, and only their headers are in Body.
 	Shortened *wire.ProduceShortener
 
 	state atomic.Uint32
@@ -46,8 +47,8 @@ type Request struct {
 
 	topics requestTopics // written by the handler until the reply, and then read by the loop
 
-	// Loop only, except that the replying goroutine writes parts, output, delay, failed, last and reason, and that frame
-	// and charge belong to the handler until the reply.
+	// The fields below are loop only, with two exceptions. The replying goroutine writes parts, output, delay, failed, last
+	// and reason. And frame and charge belong to the handler until the reply.
 	next       *Request // the request after this one on the connection
 	frame      *buffer  // nil if the frame is inline or freed
 	account    *account
@@ -103,8 +104,7 @@ func (r *Request) ReplyCopy(b []byte) {
 	r.Reply(Part{Bytes: into.b[:copy(into.b, b)], Ref: into})
 }
 
-// ReplyNothing ends the request without a response (acks=0). It keeps its place in
-// the order.
+// ReplyNothing ends the request without a response (acks=0). It keeps its place in the order.
 func (r *Request) ReplyNothing() { r.Reply() }
 
 // Fail closes the connection after all earlier responses have been sent. reason is logged at debug level.
@@ -128,10 +128,12 @@ func (r *Request) FreeFrame() {
 	r.Header.ClientID, r.Body = nil, nil
 }
 
-// Hold frees the frame of a request that is about to wait, and charges it for the n bytes that its handler keeps instead.
-// Body becomes invalid, and so does whatever aliases it. Hold must be called before the reply, and does not allocate.
+// Hold frees the frame of a request that is about to wait. From then on the input budgets of the user and the process are
+// charged for the n bytes that the handler keeps, instead of for the frame. Body becomes invalid, and so does whatever
+// aliases it, but Header stays valid. Hold must be called before the reply, and does not allocate.
 func (r *Request) Hold(n int) {
 	if r.frame != nil {
+		// ClientID aliases the frame. inline is unused when there is a separate frame, so it can take the copy.
 		r.Header.ClientID = r.inline[:copy(r.inline[:], r.Header.ClientID)]
 		r.frame.Release()
 		r.frame = nil
@@ -163,11 +165,12 @@ func (r *Request) Client() Client {
 func (r *Request) complete() {
 	age := time.Since(r.Arrived)
 	r.Conn.loop.recordDuration(r.Header.APIKey, age)
+	// A delay for a quota counts as idle time, so the send phase begins only after it.
 	r.EnterAt(PhaseIdle, age)
 	r.EnterAt(PhaseSend, age+r.delay)
 	r.chargeOutput()
 	if r.delay > 0 {
-		r.Hold(0)
+		r.Hold(0) // frees the frame during the delay
 		time.AfterFunc(r.delay, r.publish)
 		return
 	}
@@ -177,7 +180,7 @@ func (r *Request) complete() {
 // publish hands the response to the connection.
 func (r *Request) publish() {
 	if r.state.CompareAndSwap(stateBegin, stateAnswered) {
-		return
+		return // Handler.Begin is still running, and the loop picks up the reply when it returns
 	}
 	if r.state.CompareAndSwap(stateWaiting, stateAnswered) {
 		r.Conn.loop.answered(r)

@@ -6,9 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// warmRange is the prefix of the current file range that is known to be in the page cache, from a probe or a reader
-// goroutine. It is sent without probing again. If it was evicted meanwhile the loop blocks on the disk once, but the
-// connection makes progress under any page cache pressure.
+// This file sends large file ranges with sendfile. sendfile blocks if the data is not in the page cache, which would stall
+// every connection of the loop. So each piece is checked first, and a missing piece is loaded by a reader goroutine. Checks
+// and loads stop at the end of a block, an aligned 2 MiB of the file. A parameter named sent is the number of bytes of the
+// part that have already been sent.
+
+// warmRange is the prefix of the current file range that is known to be in the page cache, because a check found it there
+// or a reader goroutine loaded it. It is sent without checking again. If it was evicted meanwhile, the loop blocks on the
+// disk once. That is accepted, because under heavy page cache pressure a connection could otherwise load the same data
+// forever.
 type warmRange struct {
 	part    *Part
 	end     int  // position in the part up to which data is cached
@@ -18,7 +24,8 @@ type warmRange struct {
 
 func (w *warmRange) covers(p *Part, sent, n int) bool { return w.part == p && sent+n <= w.end }
 
-// sendFile sends the next piece of a file range, at most left bytes.
+// sendFile sends the next piece of the file range p, at most left bytes. wait reports that the piece must be loaded first
+// or that the socket is full. In both cases the connection is flushed again when it can continue.
 func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error) {
 	r := c.head
 	want := l.cachedBytes(c, p, r.sent, left)
@@ -47,8 +54,8 @@ func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error
 	return n, false, nil
 }
 
-// cachedBytes returns how many bytes at position sent of p, up to limit, can be read without waiting for the disk, and
-// reads ahead of them.
+// cachedBytes returns how many of the next bytes of p, up to limit, can be read without waiting for the disk. If there are
+// any, it also starts to prefetch the blocks after them.
 func (l *loop) cachedBytes(c *Conn, p *Part, sent, limit int) int {
 	if !l.resident(c, p, sent) {
 		return 0
@@ -69,15 +76,16 @@ func (l *loop) loadBlock(c *Conn) {
 	l.readCold(c, r, r.part, r.sent, min(p.Len-r.sent, int(blockAfter(off)-off)))
 }
 
-// errShortFile reports a file that ends within a response's range. The response's size has already been sent, so the
-// connection must be closed. It calls File.Unreadable, because the client's next fetch would otherwise fail in the
-// same way.
+// errShortFile returns the error for a file that ends within a response's range. The response's size has already been sent,
+// so the connection must be closed. errShortFile also reports a disk error to the file (File.Unreadable), because the
+// client's next fetch would otherwise fail in the same way.
 func errShortFile(p *Part, sent int) error {
 	p.reportDiskError(errDisk)
 	return fmt.Errorf("file ends at %d, within a response range of %d bytes at %d", p.Off+int64(sent), p.Len, p.Off)
 }
 
-// resident reports whether the next piece of p is in the page cache. A part without a File always counts as resident.
+// resident reports whether the next piece of p is in the page cache, and records such a piece in c.warm. A part whose Ref
+// is not a File cannot be loaded by a reader goroutine, and always counts as resident.
 func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 	if p.file() == nil {
 		return true
@@ -95,6 +103,7 @@ func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 	if !l.prober.resident(p.Fd, off, n) {
 		return false
 	}
+	// While a reader goroutine is loading another part, c.warm describes that load and must not be overwritten.
 	if !c.warm.reading {
 		c.warm = warmRange{part: p, end: sent + n}
 	}

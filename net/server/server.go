@@ -20,7 +20,7 @@ const readBuffer = 64 << 10
 
 // Server is a set of listeners and the loops that serve their connections.
 type Server struct {
-	errorCounts errorCounts
+	errorCounts errorCounts // the error codes in responses
 
 	o          Options
 	handler    Handler
@@ -28,13 +28,13 @@ type Server struct {
 	gnet       *gnet.Client // gnet's loops without its acceptor; see the package comment
 	loops      []*loop
 	listeners  []*Listener
-	writable   *writable
-	readers    *readerPools
-	limits     limits
-	logins     loginBudget
-	handshakes handshakes
-	accounts   accounts
-	shortage   shortageTimes
+	writable   *writable     // the auxiliary epoll, which waits for full sockets
+	readers    *readerPools  // the goroutines that load file ranges into the page cache
+	limits     limits        // counts the connections and enforces their limits
+	logins     loginBudget   // bounds the memory of clients that have not authenticated
+	handshakes handshakes    // the state that TLS handshakes share
+	accounts   accounts      // the memory that each user holds
+	shortage   shortageTimes // since when request memory has been short
 
 	stopping    atomic.Bool  // gnet is being stopped
 	inputBytes  atomic.Int64 // bytes of memory in unanswered requests
@@ -51,7 +51,7 @@ type Server struct {
 	wg        sync.WaitGroup // the goroutine of tickLoops
 	down      sync.Mutex     // serializes Shutdown
 
-	closeGrace time.Duration // set before the loops drain
+	closeGrace time.Duration // how long clients get to close their side at shutdown; set before the loops drain
 }
 
 // Start binds all listeners and returns once they accept connections. It fails if a listener cannot be bound or gnet
@@ -82,6 +82,8 @@ func Start(o Options) (*Server, error) {
 		return nil, fmt.Errorf("server: %w", err)
 	}
 	s.logins.limit = o.MaxLoginMemory
+	// Allow half as many concurrent TLS key exchanges as there are loops, so that they leave processors for the loops. One
+	// address may use all of them while no other waits.
 	exchanges := int64(max(o.Loops/2, 1))
 	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
@@ -92,8 +94,8 @@ func Start(o Options) (*Server, error) {
 	return s, nil
 }
 
-// StopGnetPool stops the goroutine pool that gnet starts in every process, and which wakes the process twice a second. This package
-// does not need the pool. It is for a program that has no other use for gnet.
+// StopGnetPool stops the global goroutine pool that gnet starts in every process, and which wakes the process twice a
+// second. This package does not need the pool. Only a program that has no other use for gnet may call StopGnetPool.
 func StopGnetPool() { goroutine.DefaultWorkerPool.Release() }
 
 // startLoops starts gnet's loops and gives each one a wakeup socket.
@@ -120,6 +122,8 @@ func (s *Server) startLoops() error {
 		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
+		// OnOpen has set l.ev by now. If an earlier loop has the same value, gnet has put two wakeup sockets on one of its
+		// loops.
 		if l.ev == nil || s.loopOf(l.ev) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
@@ -157,17 +161,20 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.down.Lock()
 	defer s.down.Unlock()
 	if wait.IsClosed(s.stop) {
-		return nil
+		return nil // an earlier call has done the work
 	}
+	// Stop accepting, and abort the TLS handshakes.
 	close(s.stop)
 	s.closeListeners()
 	s.handshakes.stop(errDrained)
 	s.acceptors.Wait()
+	// Let the loops finish the requests in progress and close their connections.
 	s.closeGrace = closeGrace(ctx)
 	for _, l := range s.loops {
 		l.post(TaskFunc(l.drain))
 	}
 	err := s.awaitDrained(ctx)
+	// Stop the goroutines. That closes the connections that are still open if ctx has ended.
 	s.wg.Wait()
 	s.stopAll()
 	return err

@@ -7,11 +7,13 @@ import (
 	"millrace/net/fair"
 )
 
-// Shortage describes a lack of request memory.
+// Shortage describes a lack of request memory, for the node's health checks. Request memory has a budget
+// (Options.MaxInputBytes) and, above the budget, a reserve of the same size for the users who hold little (account.go).
 type Shortage struct {
-	// Waiting is how long some connection has been waiting for request memory, or 0. One user at its share is enough.
+	// Waiting is how long there has always been a connection that waits for request memory, or 0. A single user who has
+	// used up its share can cause that.
 	Waiting time.Duration
-	// Exhausted is how long even the reserve has been used up, or 0. It takes several users to cause that.
+	// Exhausted is how long the reserve has been nearly used up too, or 0. It takes several users to cause that.
 	Exhausted time.Duration
 	User      fair.User // the user who holds the most request memory; set only during a shortage
 	UserBytes int64     // the request memory of that user
@@ -23,7 +25,8 @@ type shortageTimes struct {
 	waiting, exhausted time.Time
 }
 
-// observe records one sample.
+// observe records one sample: the usage of request memory, and the number of connections that wait for it. The reserve
+// counts as exhausted when less than 1/32 of it is free.
 func (s *shortageTimes) observe(now time.Time, u usage, waiters int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +58,8 @@ func (s *shortageTimes) at(now time.Time) (x Shortage) {
 	return x
 }
 
-// Shortage returns the lack of request memory, as sampled at every tick.
+// Shortage returns the lack of request memory, or the zero Shortage if there is none. The state is sampled periodically,
+// by tickLoops.
 func (s *Server) Shortage() Shortage {
 	x := s.shortage.at(time.Now())
 	if x != (Shortage{}) {

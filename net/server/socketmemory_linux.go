@@ -12,8 +12,11 @@ import (
 // The kernel keeps up to several megabytes in the queues of each socket, and cgroup v2 charges them to the process. A few
 // hundred clients that do not read could therefore have the process killed, although its own memory is within bounds.
 //
-// A loop measures its sockets whenever it has sent a fraction of Options.MaxSocketBytes, and the sweep measures those that
-// are paused or were not empty. Above half of the limit, the kernel is told to accept little unsent data, so responses wait
+// Options.MaxSocketBytes limits that memory; 0 means no limit. A loop measures its sockets whenever it has sent a fraction
+// of the limit. The sweep, a loop's periodic visit to each connection (deadline.go), also measures the sockets that are
+// paused or were not empty. Each measurement is charged to the server's total and to the account of the connection's user.
+//
+// Above half of the limit, socket memory is "short". The kernel is then told to accept little unsent data, so responses wait
 // in the server's own queues, where log data takes no memory. Above the limit, the users who hold the most lose connections.
 
 const (
@@ -27,9 +30,9 @@ var errSocketMemory = errors.New("memory for socket buffers is exhausted")
 
 // socketMemory is what is known about the queues of one socket. Loop only.
 type socketMemory struct {
-	bytes      int64    // at the last measurement
+	bytes      int64    // the memory of the queues at the last measurement
 	account    *account // to which bytes is charged
-	sent       int      // since the last measurement
+	sent       int      // bytes written since the last measurement
 	restricted bool     // TCP_NOTSENT_LOWAT is set
 }
 
@@ -40,7 +43,7 @@ type socketWatch struct {
 	short bool  // socket memory is short, so each socket gets TCP_NOTSENT_LOWAT before its next write
 }
 
-// noteSent records that n bytes have been written to the socket of c.
+// noteSent records that n bytes have been written to the socket of c, and schedules a measurement when one is due.
 func (l *loop) noteSent(c *Conn, n int) {
 	limit := l.s.o.MaxSocketBytes
 	w := &l.sockets
@@ -49,6 +52,7 @@ func (l *loop) noteSent(c *Conn, n int) {
 	}
 	c.socket.sent += n
 	w.sent += int64(n)
+	// Together, the loops send about a quarter of the limit between two measurements.
 	if !w.due && w.sent > limit/4/int64(len(l.s.loops)) {
 		w.due = true
 		l.notify()
@@ -83,6 +87,8 @@ func socketMemoryInfo(fd int) (info [unix.SK_MEMINFO_VARS]uint32) {
 	return info
 }
 
+// chargeSocket replaces the charge for the socket of c with the given number of bytes. The new charge goes to the
+// connection's current account, which may have changed with a login, and is nil before the first input.
 func (l *loop) chargeSocket(c *Conn, bytes int64) {
 	m := &c.socket
 	if m.account != nil {
@@ -97,7 +103,8 @@ func (l *loop) chargeSocket(c *Conn, bytes int64) {
 	}
 }
 
-// sweepSocket measures the socket of c if its queues can change although nothing is written to it.
+// sweepSocket measures the socket of c if its queues can change although nothing is written to it: unread input collects
+// while c is paused, and a queue that was not empty may have drained.
 func (l *loop) sweepSocket(c *Conn) {
 	mayChange := c.paused || c.socket.bytes > 0
 	if l.s.o.MaxSocketBytes > 0 && mayChange {
@@ -105,7 +112,8 @@ func (l *loop) sweepSocket(c *Conn) {
 	}
 }
 
-// limitSockets measures the sockets if that is due, and acts on the total of all loops.
+// limitSockets enforces the limit on the total of all loops. It first measures this loop's sockets if that is due, or if
+// the total is over the limit, so that it does not close connections because of old measurements.
 func (l *loop) limitSockets() {
 	s, w := l.s, &l.sockets
 	limit := s.o.MaxSocketBytes
@@ -121,15 +129,17 @@ func (l *loop) limitSockets() {
 		}
 	}
 	total := s.socketBytes.Load()
+	// A shortage begins above half of the limit, but ends only at a quarter.
 	staysShort := w.short && total > limit/4
 	w.short = total > limit/2 || staysShort
+	// A loop that is draining for shutdown closes its connections anyway.
 	if total > limit && !l.draining {
 		l.shedSockets()
 	}
 }
 
-// shedSockets closes the fullest connections of the users who hold the most, until the total is within the limit or this loop
-// has no more of them.
+// shedSockets closes connections, the fullest first, until the total is within the limit or this loop has no candidate
+// left. A connection is a candidate if its user holds more than half as much socket memory as the user who holds the most.
 func (l *loop) shedSockets() {
 	_, most := l.s.accounts.largest(func(a *account) int64 { return a.socket.Load() })
 	var full []*Conn
@@ -143,16 +153,19 @@ func (l *loop) shedSockets() {
 		if l.s.socketBytes.Load() <= l.s.o.MaxSocketBytes {
 			return
 		}
-		l.close(c, l.shed(c, errSocketMemory))
+		l.close(c, l.shed(c, errSocketMemory)) // shed only counts and logs
 	}
 }
 
 // releaseSocket ends the charge for a connection that is being closed. If the client has left responses unread, the
 // connection is reset, so that the kernel frees them.
 func (l *loop) releaseSocket(c *Conn) {
+	// The first condition saves the system call for a socket that cannot hold much. A detached socket is still in use by
+	// its new owner (Request.Detach), and at shutdown clients must still get their responses, so neither is reset.
 	if c.socket.bytes+int64(c.socket.sent) > maxOrphanBytes && !c.detached && !l.draining {
 		unsent, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQNSD)
 		if err == nil && unsent > maxOrphanBytes {
+			// With a linger time of zero, close resets the connection.
 			_ = unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}) // at worst the kernel times out
 		}
 	}

@@ -47,7 +47,7 @@ type counters struct {
 	requests, bytesIn, bytesOut, fileBytes, coldReads   atomic.Int64
 	slowSenders, slowReaders, idle, tooLarge, malformed atomic.Int64
 	shed, failed                                        atomic.Int64
-	_                                                   [64]byte
+	_                                                   [64]byte // padding of one cache line
 }
 
 // Stats returns the current statistics. The fields are not an atomic snapshot.
@@ -91,11 +91,12 @@ func (s *Server) Stats() Stats {
 // onceAMinute lets one log line through per minute.
 type onceAMinute struct{ last atomic.Pointer[time.Time] }
 
+// allow reports whether a line may be logged now. Of several concurrent callers, at most one gets true.
 func (o *onceAMinute) allow(now time.Time) bool {
 	last := o.last.Load()
 	if last != nil && now.Sub(*last) < time.Minute {
 		return false
 	}
-	this := now
+	this := now // a copy, so that the calls that return above do not allocate
 	return o.last.CompareAndSwap(last, &this)
 }

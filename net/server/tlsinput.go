@@ -5,33 +5,38 @@ import (
 	"io"
 )
 
-// decrypt consumes the ciphertext that gnet has read from c, and reads on while a large frame is incomplete. It leaves no
-// complete record inside crypto/tls, where epoll would not report it. If c pauses, the plaintext is held like any input.
+// decrypt consumes the ciphertext that gnet has read from c. While much of a large request frame is still missing, it also
+// reads more from the socket itself, up to readTurn bytes, after which the loop serves other connections.
+//
+// decrypt leaves no complete TLS record inside crypto/tls, where epoll would not report it. So it goes on even if c pauses
+// for backpressure, and the plaintext is then held until c resumes, like the input of a plaintext connection.
 func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 	t := c.tls
 	defer func() { t.buffers.in = nil }()
-	for turn := 0; ; {
+	for bytesRead := 0; ; {
 		t.buffers.in = ciphertext
 		t.received += len(ciphertext)
-		turn += len(ciphertext)
+		bytesRead += len(ciphertext)
 		if err := l.decryptBuffered(c); err != nil {
 			return err
 		}
-		socketDrained := len(ciphertext) < readBuffer
-		sessionOver := c.detached || t.ended
-		if socketDrained || turn >= readTurn || !c.in.wantsDirectRead() || sessionOver {
+		socketDrained := len(ciphertext) < readBuffer // the last read did not fill its buffer
+		sessionOver := c.detached || t.ended          // the handler has taken the socket, or the client has sent close_notify
+		if socketDrained || bytesRead >= readTurn || !c.in.wantsDirectRead() || sessionOver {
 			return nil
 		}
 		ciphertext = l.tlsScratch().cipherIn[:]
 		n, err := l.readSocket(c, ciphertext)
 		if n == 0 {
-			return err
+			return err // nil if the socket is only empty
 		}
 		ciphertext = ciphertext[:n]
 	}
 }
 
-// decryptBuffered consumes all complete records. The rest of a large frame goes straight into the frame's buffer.
+// decryptBuffered decrypts all complete TLS records that have been received, and passes the plaintext on to the assembly
+// of frames (input.go), which begins the requests. If much of the current frame is missing (wantsDirectRead), the
+// plaintext goes straight into the frame's buffer. Otherwise it goes through the loop's scratch memory.
 func (l *loop) decryptBuffered(c *Conn) (err error) {
 	t := c.tls
 	for more := true; more && err == nil && !c.detached; {
@@ -43,6 +48,7 @@ func (l *loop) decryptBuffered(c *Conn) (err error) {
 			}
 		}
 		n, readErr := t.read(into)
+		// The plaintext that came before a read error is still consumed.
 		if direct {
 			err = l.frameFilled(c, n)
 		} else {
@@ -51,20 +57,21 @@ func (l *loop) decryptBuffered(c *Conn) (err error) {
 		if err == nil {
 			err = readErr
 		}
-		more = n == len(into)
+		more = n == len(into) // a full buffer may have left plaintext behind
 	}
 	return err
 }
 
 // read decrypts the TLS records received so far into b, until b is full or no complete record is left.
 func (t *tlsSession) read(b []byte) (n int, err error) {
-	n = copy(b, t.unread)
+	n = copy(b, t.unread) // plaintext from before the server adopted the connection comes first
 	t.unread = t.unread[n:]
 	for n < len(b) && err == nil {
 		var more int
 		available := len(t.buffers.in)
 		more, err = t.conn.Read(b[n:])
 		n += more
+		// Limit the ciphertext that yields no plaintext, because crypto/tls may be buffering it.
 		t.withoutData += available - len(t.buffers.in)
 		if more > 0 {
 			t.withoutData = 0
@@ -73,9 +80,9 @@ func (t *tlsSession) read(b []byte) (n int, err error) {
 		}
 	}
 	switch err {
-	case nil, errNoInput:
+	case nil, errNoInput: // b is full, or the ciphertext is used up
 		return n, nil
-	case io.EOF:
+	case io.EOF: // close_notify
 		t.ended = true
 		return n, nil
 	}

@@ -7,20 +7,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendEncrypted is sendSome for a TLS connection. It encrypts the next piece of the responses, unless the socket has yet
-// to accept the previous piece.
+// A TLS connection sends its responses one piece at a time, in three steps. collect (output.go) lists the next plaintext
+// in the loop's gather, which is a vector of byte ranges with scratch memory for file data. seal encrypts the gather into
+// the loop's scratch memory. transmit writes the ciphertext to the socket, and the connection holds what does not fit. The
+// plaintext stays in the connection's queue, and counts as sent only when the socket has accepted all of the piece's
+// ciphertext.
+
+// sendEncrypted is sendSome for a TLS connection. It encrypts and sends the next piece of the responses, of about left
+// bytes at most. If the socket has yet to accept the previous piece, it sends the rest of that piece instead. n is the
+// plaintext that now counts as sent. wait reports that nothing more can be sent until the socket has room or file data has
+// been loaded.
 func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 	t := c.tls
-	if t.sealed == 0 {
+	if t.sealed == 0 { // no piece is under way
 		g := &l.gather
 		defer g.reset()
 		if err := l.collect(c, min(left, c.sealBytes())); err != nil || g.n == 0 {
-			return 0, true, err // without an error, the first piece is being loaded
+			return 0, true, err // if err is nil, the next bytes are being loaded from the disk
 		}
 		if err := t.seal(g, l.tlsScratch()); err != nil {
 			t.buffers.out = nil
 			return 0, false, fmt.Errorf("encrypt: %w", err)
 		}
+		// Count only the overhead of TLS here. advanceOutput counts the plaintext.
 		l.n.bytesOut.Add(int64(len(t.buffers.out) - t.sealed))
 	}
 	wasHeld := t.heldBytes()
@@ -29,10 +38,11 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 		return 0, false, err
 	}
 	if len(t.buffers.out) > 0 {
+		// The socket is full. The rest of the piece is sent when it becomes writable.
 		if sent > 0 {
-			c.stall.moved = l.now
+			c.stall.moved = l.now // progress postpones the timeout for slow readers
 		}
-		l.noteSent(c, t.heldBytes()-wasHeld) // counts as memory of the socket
+		l.noteSent(c, t.heldBytes()-wasHeld) // newly held ciphertext counts as memory of the socket
 		return 0, true, l.s.writable.arm(c)
 	}
 	n, t.sealed = t.sealed, 0
@@ -40,7 +50,7 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 	return n, false, nil
 }
 
-// sealBytes returns the size of the next piece of c's responses.
+// sealBytes returns the size of the next piece of c's responses. It is smaller while socket memory is short.
 func (c *Conn) sealBytes() int {
 	if c.socket.restricted {
 		return restrictedSealBytes
@@ -48,8 +58,9 @@ func (c *Conn) sealBytes() int {
 	return maxSealBytes
 }
 
-// collectPiece copies the next bytes of a large file range from the page cache into the gather, because TLS cannot use
-// sendfile. If they are not cached and the gather is empty, it starts to load them.
+// collectPiece copies the next bytes of the large file range p from the page cache into the gather, because TLS cannot use
+// sendfile. It skips the first sent bytes of p, and copies at most left bytes. If the bytes are not cached, it copies
+// nothing. It then starts to load them, unless the gather has earlier bytes to send first.
 func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 	g := &l.gather
 	n := l.cachedBytes(c, p, sent, min(left, scratchSize-g.used))
@@ -61,7 +72,7 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 	}
 	into := g.space(n)
 	off := p.Off + int64(sent)
-	got, err := l.prober.readNow(p.Fd, into, off, true)
+	got, err := l.prober.readNow(p.Fd, into, off, true) // true: the bytes are known to be cached
 	switch {
 	case err != nil:
 		p.reportDiskError(err)
@@ -90,7 +101,7 @@ func (r *Request) unsentExceeds(n int) bool {
 // each record from that buffer would save the second, but a system call and a packet for each record cost more.
 func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
-	m.out = append(scratch.cipherOut[:0], m.out...) // the answer to a key update comes first
+	m.out = append(scratch.cipherOut[:0], m.out...) // what crypto/tls has already written, such as a key update, comes first
 	m.sealing = true
 	m.control = 0
 	defer func() { m.sealing = false }()
@@ -104,14 +115,15 @@ func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	return scratch.plainOut.Flush()
 }
 
-// transmit writes the unsent ciphertext, and moves what the socket does not accept out of the loop's scratch memory. more
-// lets the kernel wait for the next piece before it sends a partial segment.
+// transmit writes the unsent ciphertext, and returns how much the socket has accepted. A full socket is not an error. If
+// more is true, another piece follows, and the kernel may wait for it before it sends a partial segment.
 func (t *tlsSession) transmit(fd int, more bool) (n int, err error) {
 	flags := unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
 	if more {
 		flags |= unix.MSG_MORE
 	}
 	out := t.buffers.out
+	// Make one call of sendto, and repeat it only if it is interrupted.
 	for errno := unix.EINTR; errno == unix.EINTR; {
 		var sent uintptr
 		sent, _, errno = unix.Syscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(out))), uintptr(len(out)), uintptr(flags), 0, 0)
@@ -123,13 +135,16 @@ func (t *tlsSession) transmit(fd int, more bool) (n int, err error) {
 			out, err = nil, fmt.Errorf("send: %w", errno)
 		}
 	}
+	// Keep the rest for the next call.
 	switch {
-	case len(out) == 0:
+	case len(out) == 0: // all was sent, or the connection has failed
 		t.dropOutput()
 	case t.held == nil:
+		// The rest must leave the scratch memory, which the next connection overwrites. The extra room is for the alerts and
+		// key updates that crypto/tls may append meanwhile.
 		t.held = getBuffer(len(out) + maxControlOutput)
 		t.buffers.out = t.held.b[:copy(t.held.b, out)]
-	default:
+	default: // the rest is in t.held already
 		t.buffers.out = out
 	}
 	return n, err
@@ -148,11 +163,11 @@ func (t *tlsSession) dropOutput() {
 	t.held, t.buffers.out = nil, nil
 }
 
-// end sends close_notify if the socket has room for it, and frees the session's output. It may be called twice. OpenSSL
-// reports a connection that ends without the alert as an error.
+// end tries to send the alert close_notify, and frees the session's output. OpenSSL reports a connection that ends without
+// the alert as an error. No alert is sent if the socket is full, or in the middle of a piece. end may be called twice.
 func (t *tlsSession) end(fd int) {
 	if t.sealed == 0 {
-		_ = t.conn.CloseWrite() // fails if an alert has already been queued, which is then sent instead
+		_ = t.conn.CloseWrite() // queues the alert; if it fails, an earlier alert is in the buffer and is sent instead
 		if len(t.buffers.out) > 0 {
 			_, _ = t.transmit(fd, false)
 		}

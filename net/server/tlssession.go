@@ -14,8 +14,9 @@ import (
 const (
 	// recordHandshake is the first byte of a TLS record that holds handshake messages.
 	recordHandshake = 0x16
-	// Responses are encrypted in pieces, one for each system call. What the socket does not accept stays in memory, so the
-	// pieces are smaller while socket memory is short; see restrictIfShort.
+	// Responses are encrypted ("sealed") in pieces, one for each system call. A piece has at most maxSealBytes. What the
+	// socket does not accept stays in memory, so the limit is restrictedSealBytes while socket memory is short; see
+	// restrictIfShort.
 	restrictedSealBytes = 2 * tlsconf.RecordBytes
 	maxSealBytes        = scratchSize
 	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
@@ -25,19 +26,21 @@ const (
 	maxWithoutData = tlsconf.RecordBytes + 4<<10
 )
 
-// tlsSession is the TLS state of a connection after its handshake. Loop only.
+// tlsSession is the TLS state of a connection after its handshake. Its tls.Conn reads from and writes to memory buffers,
+// and the loop moves the ciphertext between those and the socket (tlsinput.go, tlsoutput.go). Loop only.
 type tlsSession struct {
 	conn    *tls.Conn
-	socket  *tlsconf.Socket // the transport of conn: buffers, or a real socket after Detach
+	socket  *tlsconf.Socket // the transport of conn; it wraps the field buffers, or a real socket after Detach
 	buffers memoryConn
 	unread  []byte // plaintext that was read from conn before Adopt
 
-	// sealed is the number of bytes at the head of the connection's queue whose ciphertext is in buffers.out. They count
-	// as sent only when the socket has all of it, so an empty queue means the same as on a plaintext connection.
+	// sealed is the number of plaintext bytes at the head of the connection's queue whose ciphertext is in buffers.out.
+	// They count as sent only when the socket has all of that ciphertext. So, as on a plaintext connection, an empty queue
+	// means that the socket has accepted every response.
 	sealed int
 	held   *buffer // the memory of buffers.out while the socket is full
 
-	handshakeBytes int // received during the handshake
+	handshakeBytes int // bytes received during the handshake, to estimate the session's memory
 	withoutData    int // bytes that crypto/tls has taken since it last returned plaintext
 
 	received int  // bytes of ciphertext since the connection was opened
@@ -60,13 +63,14 @@ func (l *loop) tlsScratch() *tlsScratch {
 
 // memoryConn is a transport that never blocks: the loop provides the input and takes the output.
 type memoryConn struct {
-	in, out []byte
-	sealing bool // the writes are responses
-	control int  // bytes of other writes since the last piece of responses
+	in, out []byte // ciphertext that has yet to be decrypted, and to be sent
+	sealing bool   // seal is running, so the writes are responses
+	control int    // bytes of alerts and key updates written since the last piece of responses
 }
 
 var (
-	// errNoInput is a temporary error, after which crypto/tls keeps a partial record and lets Read be called again.
+	// errNoInput means that memoryConn.in is empty. It is a timeout, because crypto/tls treats that as temporary: it keeps
+	// a partial record and lets Read be called again.
 	errNoInput        = os.ErrDeadlineExceeded
 	errWithoutData    = errors.New("client sends TLS records without data")
 	errCiphertextFull = errors.New("client requests TLS key updates without reading")
@@ -81,6 +85,8 @@ func (m *memoryConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+// Write appends to m.out. The caller of seal bounds the responses. Other output is bounded here, because a client could
+// otherwise grow the buffer without limit by requesting key updates.
 func (m *memoryConn) Write(b []byte) (int, error) {
 	if !m.sealing {
 		if m.control += len(b); m.control > maxControlOutput {
@@ -98,7 +104,9 @@ func (*memoryConn) SetDeadline(time.Time) error      { return nil }
 func (*memoryConn) SetReadDeadline(time.Time) error  { return nil }
 func (*memoryConn) SetWriteDeadline(time.Time) error { return nil }
 
-// detach moves the session onto a blocking socket. The loop must not use it afterwards.
+// detach moves the session onto the blocking socket nc, for Request.Detach, and returns the TLS connection. The loop must
+// not use the session afterwards. detach fails and closes nc if ciphertext is still buffered, because those bytes would be
+// lost.
 func (t *tlsSession) detach(nc net.Conn) (net.Conn, error) {
 	if len(t.buffers.in) > 0 || len(t.buffers.out) > 0 {
 		_ = nc.Close()

@@ -2,7 +2,8 @@ package server
 
 import "millrace/net/fair"
 
-// turnQueue is a queue in which users take turns. The items of one user keep their order. The zero value is empty.
+// turnQueue is a queue that serves users round-robin, so that a user with many items does not delay the others. The items
+// of one user keep their order. The zero value is empty. It is not safe for concurrent use.
 type turnQueue[T any] struct {
 	items map[fair.User][]T
 	turns []fair.User // the keys of items, the least recently served first
@@ -34,6 +35,8 @@ func (q *turnQueue[T]) pop() T {
 	return item
 }
 
+// pop removes and returns the first element of a slice. It zeroes the element's place, so that the array keeps nothing
+// alive.
 func pop[T any](queue *[]T) T {
 	first := (*queue)[0]
 	clear((*queue)[:1])

@@ -1,8 +1,9 @@
 package server
 
+// keySaslAuthenticate is the API key of SaslAuthenticate.
 const keySaslAuthenticate = 36
 
-// UnframedVersion is the API version of the requests that SetUnframed causes.
+// UnframedVersion is the API version that the handler sees for a frame without a request header; see SetUnframed.
 const UnframedVersion = -1
 
 // SetUnframed says whether the next frames lack a request header, as the SASL messages after SaslHandshake v0 do. The

@@ -7,15 +7,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writable is the server's auxiliary epoll. gnet has no callback for a socket that becomes writable, so a connection
-// whose socket is full is armed here, one-shot. The event carries the connection ID rather than the descriptor, because
-// descriptors are reused.
+// writable tells a loop when a full socket can be written again. gnet has no callback for that, so the server has an
+// auxiliary epoll with a goroutine of its own. A connection whose socket is full is "armed": it is registered here for one
+// event, and is not flushed until that event arrives. The event carries the connection ID rather than the descriptor,
+// because descriptors are reused.
 type writable struct {
 	epoll int
 	stop  int // eventfd that ends the goroutine
 	mu    sync.Mutex
-	conns map[uint64]*Conn // guarded by mu
-	done  chan struct{}
+	conns map[uint64]*Conn // the registered connections by ID; guarded by mu
+	done  chan struct{}    // closed when the goroutine has ended
 }
 
 func startWritable() (*writable, error) {
@@ -53,22 +54,24 @@ func (w *writable) run() {
 		}
 		for i := range events[:n] {
 			id := eventID(&events[i])
-			if id == 0 {
+			if id == 0 { // the eventfd: close was called
 				return
 			}
 			w.mu.Lock()
 			c := w.conns[id]
 			w.mu.Unlock()
-			if c != nil {
+			if c != nil { // otherwise the connection has closed since the event
 				c.loop.post(TaskFunc(func() {
 					c.armed = false
-					c.loop.markDirty(c)
+					c.loop.markDirty(c) // schedules a flush
 				}))
 			}
 		}
 	}
 }
 
+// eventID returns the connection ID that arm has stored in an event. The fields Fd and Pad are the two halves of epoll's
+// 64 bits of user data.
 func eventID(e *unix.EpollEvent) uint64 { return uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32 }
 
 // arm requests one wakeup for c when its socket becomes writable. Loop only.
@@ -83,7 +86,7 @@ func (w *writable) arm(c *Conn) error {
 		c.inEpoll = true
 	}
 	c.armed = true
-	c.stall.wait(c.loop.now)
+	c.stall.wait(c.loop.now) // starts the timeout for a client that does not read
 	if err := unix.EpollCtl(w.epoll, op, c.fd, &ev); err != nil {
 		return fmt.Errorf("epoll_ctl on the writable set: %w", err)
 	}
@@ -96,7 +99,7 @@ func (w *writable) forget(c *Conn) {
 		return
 	}
 	c.inEpoll = false
-	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // on error it is not registered either
+	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // an error means that it was not registered
 	w.mu.Lock()
 	delete(w.conns, c.id)
 	w.mu.Unlock()
@@ -104,7 +107,7 @@ func (w *writable) forget(c *Conn) {
 
 // close ends the goroutine.
 func (w *writable) close() {
-	_, _ = unix.Write(w.stop, []byte{1, 0, 0, 0, 0, 0, 0, 0})
+	_, _ = unix.Write(w.stop, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // any nonzero 8-byte value makes an eventfd readable
 	<-w.done
 	_, _ = unix.Close(w.epoll), unix.Close(w.stop)
 }
