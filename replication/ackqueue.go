@@ -10,18 +10,19 @@ import (
 // pendingAck is an append that waits for its acknowledgement.
 type pendingAck struct {
 	end    int64 // the offset after the batch
-	ack    Acker
-	token  int
-	stored bool // reportStored has seen the append
+	ack    Acker // receives the outcome
+	token  int   // chosen by the appender, and passed back to ack
+	stored bool  // reportStored has seen the append
 }
 
-// ackQueue holds waiting appends in ascending order of their end.
+// ackQueue holds waiting appends in ascending order of their end. Partition.mu guards it.
 type ackQueue struct{ acks wait.Queue[pendingAck] }
 
 func (q *ackQueue) push(a pendingAck) {
 	q.acks.Push(a)
 	waiting := q.acks.Items()
-	// Only a duplicate from an idempotent producer does not belong at the end.
+	// Move a back to its place. Only a duplicate from an idempotent producer has to move, because it has the offsets of
+	// its original.
 	for i := len(waiting) - 1; i > 0 && waiting[i-1].end > a.end; i-- {
 		waiting[i], waiting[i-1] = waiting[i-1], waiting[i]
 	}
@@ -35,10 +36,12 @@ func (q *ackQueue) pop(offset int64) (pendingAck, bool) {
 	return q.acks.Pop(), true
 }
 
-// reportStored calls StoreObserver.Stored, once, for each waiting append that ends at or below offset.
+// reportStored is called when the leader's own log has stored the records below offset. It tells each waiting append that
+// ends at or below offset, once, if its Acker is a StoreObserver. The appends stay in the queue.
 func (q *ackQueue) reportStored(offset int64) {
 	waiting := q.acks.Items()
 	n := sort.Search(len(waiting), func(i int) bool { return waiting[i].end > offset })
+	// Walk back from the newest such append to the first one that an earlier call has seen.
 	for i := n - 1; i >= 0 && !waiting[i].stored; i-- {
 		waiting[i].stored = true
 		if o, ok := waiting[i].ack.(StoreObserver); ok {
@@ -55,6 +58,7 @@ func (q *ackQueue) remove(ack Acker, token int) bool {
 	if i < 0 {
 		return false
 	}
+	// Shift the older appends over the removed one, and drop the first place, which is then unused.
 	copy(waiting[1:], waiting[:i])
 	q.acks.Pop()
 	return true

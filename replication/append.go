@@ -27,9 +27,11 @@ func (p *Partition) AppendAsLeader(
 ) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
+	// An elected replica is about to lead, so the caller should wait rather than send the client to another broker.
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
+	// wait is what the acknowledgement waits for. It differs from acks for acks=0, and with durability=async.
 	epoch, wait, err := p.replica.CheckAppend(acks)
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
@@ -37,7 +39,7 @@ func (p *Partition) AppendAsLeader(
 	if b.IsControl() || rules.FromBroker {
 		wait = isr.AcksAll
 	}
-	rules.FollowersFull = p.replica.FollowersAreFull()
+	rules.FollowersFull = p.replica.FollowersAreFull() // if their disks are full, the log refuses a producer's batch
 	return p.append(b, rules, int32(epoch), wait, pendingAck{ack: ack, token: token})
 }
 
@@ -53,7 +55,8 @@ func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch i
 	return p.append(b, rules, epoch, isr.AcksAll, pendingAck{ack: ack, token: token})
 }
 
-// checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. p.mu must be held.
+// checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. If a storage error has
+// stopped the replica, refusal makes that the result. p.mu must be held.
 func (p *Partition) checkCommits(epoch int32) error {
 	err := p.checkLeads(epoch)
 	if err == nil {
@@ -65,18 +68,21 @@ func (p *Partition) checkCommits(epoch int32) error {
 	return nil
 }
 
-// append appends a batch and starts its wait. p.mu must be held since the check of the role.
+// append appends a batch and queues a for its acknowledgement. p.mu must have been held since the check of the role.
 func (p *Partition) append(
 	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, a pendingAck,
 ) (segment.AppendInfo, error) {
 	if p.swapping {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
+	// The log may call OnDurable from within the append, while p.mu is held. From here to endAppend, that callback does
+	// not take the lock, and leaves its work to endAppend.
 	p.appending.begin()
 	info, err := p.Log().TryAppendInTxn(b, epoch, rules)
 	if err == nil && a.ack != nil {
 		a.end = info.LastOffset + 1
 		p.waiters.queue(wait).push(a)
+		// The original batch may be acknowledged already, and then no later event would end this wait.
 		if info.Duplicate {
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
 		}
@@ -97,10 +103,10 @@ func (p *Partition) endAppend() {
 	}
 }
 
-// Await waits until an append that failed with err is worth retrying, and reports false if that did not happen within
-// the timeout. After segment.ErrBusy it waits for memory, and may give up early if memory has been exhausted for long.
-// After segment.ErrWouldBlock it waits until the log is no longer being replaced, opened, truncated or repaired,
-// or until the role has changed.
+// Await waits until an append that failed with err is worth retrying, and reports false if that did not happen within the
+// timeout. After segment.ErrBusy it waits for memory, and may give up early if memory has been exhausted for long. After
+// segment.ErrWouldBlock it waits until the log is no longer being replaced, opened, truncated or repaired, or until the
+// role or the leader epoch has changed.
 func (p *Partition) Await(err error, timeout time.Duration) bool {
 	if errors.Is(err, segment.ErrBusy) {
 		return p.Log().AwaitMemory(timeout)
@@ -143,6 +149,8 @@ func (w *unblockWait) start(p *Partition) <-chan struct{} {
 	return w.done
 }
 
+// run waits for the three causes of segment.ErrWouldBlock in turn: the replica is still becoming the leader, a Swap or a
+// truncation is in progress (settledLog), and the log's files are not ready.
 func (w *unblockWait) run(p *Partition) {
 	p.awaitRole()
 	p.settledLog().AwaitAppends()

@@ -16,20 +16,25 @@ func MustWait(err error) bool {
 
 // AppendOptions are the caller's rules for AppendAndWait.
 type AppendOptions struct {
-	Rules   segment.TxnRules
-	InEpoch bool // append with AppendInEpoch in Epoch, instead of AppendAsLeader with acks=all
+	Rules   segment.TxnRules // the checks for a transactional batch or a marker
+	InEpoch bool             // append with AppendInEpoch in Epoch, instead of AppendAsLeader with acks=all
 	Epoch   int32
-	// Await is called after an attempt that has to wait. It may block, and returns nil to try again or the final error.
+	// Await is called with the error of an attempt that would have had to wait (see MustWait). It may block, usually in
+	// Partition.Await. It returns nil to try again, or else the error with which the append fails.
 	Await         func(blocked error) error
 	Backlog       *AppendBacklog // required; the appends that share one reach the log in the order of the calls
 	CommitTimeout time.Duration  // how long the appended batch waits for its acknowledgement
 }
 
-// AppendAndWait appends a batch that the broker has made. It does not block: retries run on another goroutine. done is
-// called once, like an Acker. baseOffset is -1 if nothing was appended; after any other error the batch may still be committed.
+// AppendAndWait appends a batch that the broker has made, such as a coordinator's records or a transaction marker, and
+// calls done when the batch is acknowledged or has failed. Only done waits: AppendAndWait does not block, and retries run
+// on another goroutine.
+//
+// done is called once, on any goroutine, and must not block. baseOffset is -1 if nothing was appended. After an error with
+// another baseOffset, the batch is in the log and may still be committed.
 func (p *Partition) AppendAndWait(b batch.Batch, o AppendOptions, done func(baseOffset int64, err error)) {
 	a := &waitingAppend{partition: p, batch: b, opts: o, done: done}
-	if o.Backlog.has(p) {
+	if o.Backlog.has(p) { // earlier appends are waiting, and this one must not overtake them
 		o.Backlog.run(p, func() { a.retry(a.try()) })
 	} else if blocked := a.try(); blocked != nil {
 		o.Backlog.run(p, func() { a.retry(blocked) })
@@ -44,13 +49,14 @@ type waitingAppend struct {
 	opts      AppendOptions
 	done      func(int64, error)
 
-	info    segment.AppendInfo
-	err     error
+	info    segment.AppendInfo // the first input; set together with timeout
+	err     error              // the second input
 	timeout *time.Timer
-	inputs  atomic.Int32
+	inputs  atomic.Int32 // how many of the two inputs have arrived
 }
 
-// try returns an error only if the caller has to wait for the log and try again. done gets any other result.
+// try makes one attempt to append. It returns an error only if the caller has to wait for the log and try again. done gets
+// any other result. a is the Acker of this one append, so the token is always 0.
 func (a *waitingAppend) try() (err error) {
 	if a.opts.InEpoch {
 		a.info, err = a.partition.AppendInEpoch(a.batch, a.opts.Rules, a.opts.Epoch, a, 0)
@@ -85,6 +91,7 @@ func (a *waitingAppend) Appended(_ int, err error) {
 	a.inputArrived()
 }
 
+// inputArrived counts one input, and calls done if it is the second.
 func (a *waitingAppend) inputArrived() {
 	if a.inputs.Add(1) == 2 {
 		a.timeout.Stop()

@@ -2,8 +2,9 @@ package replication
 
 import "sync"
 
-// AppendBacklog keeps calls of AppendAndWait in order while a log cannot accept them. Otherwise a marker could
-// overtake the records of its transaction. The zero value is empty.
+// AppendBacklog keeps calls of AppendAndWait in order while a log cannot accept them. Otherwise a transaction marker could
+// overtake the records of its transaction. Each waiting append has a goroutine, which first waits for the previous append
+// to the same partition. The zero value is empty.
 type AppendBacklog struct {
 	mu sync.Mutex
 	// last holds, for each partition with waiting appends, a channel that is closed when the latest one has ended.
@@ -34,7 +35,7 @@ func (q *AppendBacklog) run(p *Partition, f func()) {
 		close(ended)
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		if q.last[p] == ended {
+		if q.last[p] == ended { // no later function is queued
 			delete(q.last, p)
 		}
 	}()

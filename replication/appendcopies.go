@@ -11,14 +11,16 @@ import (
 // copyRunBytes is roughly how much AppendCopies appends before it releases the partition's lock.
 const copyRunBytes = 256 << 10
 
-// AppendCopies serves mirrors: it appends whole batches from another cluster, and keeps their offsets. The replica must
-// lead in the given epoch, with an ISR that is large enough for acks=all. The leader epoch in each batch is overwritten
-// with that epoch. The rules for offsets and producers are those of segment.Log.AppendAsFollower.
+// AppendCopies is the append of a mirror, which copies a topic from another cluster. It appends whole batches and keeps
+// their offsets. The replica must lead in the given epoch, with an ISR that is large enough for acks=all. The leader epoch
+// of each batch is overwritten with that epoch, in the caller's slice. As in segment.Log.AppendAsFollower, offsets may
+// leave gaps but must not go back, and the sequences of producers are recorded but not checked.
 //
-// AppendCopies waits for files and memory, and gives up when it has made no progress for the timeout. It does not wait
-// for the high watermark. After an error, LogEndOffset tells how far it got.
+// AppendCopies waits for files and memory, and gives up when it has made no progress for the timeout. It does not wait for
+// the high watermark. After an error, LogEndOffset tells how far it got.
 func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Duration) error {
 	for deadline := time.Now().Add(timeout); len(batches) > 0; {
+		// Take the next run of whole batches, n bytes in all.
 		n := 0
 		for n < len(batches) && n < copyRunBytes {
 			b, size, err := batch.Next(batches[n:])
@@ -29,13 +31,14 @@ func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Durat
 			n += size
 		}
 		rest, err := p.tryAppendCopies(batches[:n], epoch)
-		if len(rest) < n {
+		if len(rest) < n { // some batches were appended, even if err is set
 			batches = batches[n-len(rest):]
 			deadline = time.Now().Add(timeout)
 		}
 		if err == nil {
 			continue
 		}
+		// Try again if the log only had to wait, and becomes ready in time.
 		left := time.Until(deadline)
 		mayWait := MustWait(err) && left > 0
 		if !mayWait || !p.Await(err, left) {
@@ -52,21 +55,22 @@ func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, e
 	if err := p.checkCommits(epoch); err != nil {
 		return batches, err
 	}
-	if p.replica.State().CutTo != nil { // a failback is truncating the partition
+	// The failback of a mirror is discarding the records from CutTo on. Nothing may be appended until it has finished.
+	if p.replica.State().CutTo != nil {
 		return batches, isr.ErrNotLeader
 	}
 	if p.swapping {
 		return batches, segment.ErrWouldBlock
 	}
-	p.appending.begin()
+	p.appending.begin() // until endAppend, the log's OnDurable callback does not take p.mu
 	rest, err = p.Log().TryAppendAtOffsets(batches)
 	p.endAppend()
 	return rest, err
 }
 
-// FollowersMatch reports whether every in-sync follower has reached the leader's log end offset. It is false unless the
-// replica leads in the given epoch, with an ISR that is large enough for acks=all. A mirror uses it during a failback,
-// to learn that all in-sync replicas have truncated their logs.
+// FollowersMatch reports whether every in-sync follower is exactly at the leader's log end offset. It is false unless the
+// replica leads in the given epoch, with an ISR that is large enough for acks=all. The failback of a mirror discards the
+// end of the log, and uses FollowersMatch to learn that all in-sync replicas have truncated theirs.
 func (p *Partition) FollowersMatch(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +78,7 @@ func (p *Partition) FollowersMatch(epoch int32) bool {
 		return false
 	}
 	var buffer [4]isr.FollowerStatus
-	for _, f := range p.replica.Followers(buffer[:0], 0) {
+	for _, f := range p.replica.Followers(buffer[:0], 0) { // the time 0 affects only Lag, which is not used
 		if f.InSync && f.Offset != p.LogEndOffset() {
 			return false
 		}

@@ -9,11 +9,13 @@ import (
 )
 
 // clock makes the broker's isr.Clock safe for concurrent use. It returns the running time, which is the monotonic time
-// without the pauses of the process. Shortly after a call of isr.Clock.Advance the two times differ by a constant, so
-// nearly all readings need no lock.
+// without the pauses of the process, so that a leader does not count its own pause as lag of its followers. isr.Clock
+// detects a pause as a gap of more than MaxStep between two calls of Advance, and counts only MaxStep of that gap.
 //
-// Nothing advances the clock while no timer is set. Idle time then counts as a pause, which is harmless: a replica
-// that measures an interval always has a timer.
+// Shortly after a call of Advance the two times differ by a constant, so nearly all readings need no lock.
+//
+// The goroutine of the timers reads the clock regularly, but only while a timer is set. Idle time without a timer may
+// therefore count as a pause, which is harmless: a replica that measures an interval always has a timer.
 type clock struct {
 	monotonic func() time.Duration
 
@@ -34,8 +36,9 @@ func (c *clock) interval() time.Duration { return c.clock.MaxStep / 2 }
 
 // now returns the running time. It does not decrease.
 func (c *clock) now() time.Duration {
-	// The slow path below stores paused and then validUntil, so they are loaded in the opposite order. If paused is
-	// newer than validUntil, then validUntil has passed, and the pair is not used.
+	// The slow path below stores paused and then validUntil, so they are loaded in the opposite order. The pair is then
+	// either consistent, or a new paused with an old validUntil. In the second case the old validUntil has already passed,
+	// because only then does the slow path store anything, and so the pair is not used.
 	validUntil, paused := c.validUntil.Load(), c.paused.Load()
 	if t := c.monotonic(); t < time.Duration(validUntil) {
 		return t - time.Duration(paused)
@@ -43,11 +46,12 @@ func (c *clock) now() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.monotonic()
-	if t < time.Duration(c.validUntil.Load()) {
+	if t < time.Duration(c.validUntil.Load()) { // another goroutine has advanced the clock meanwhile
 		return t - time.Duration(c.paused.Load())
 	}
 	running := c.clock.Advance(t)
 	c.paused.Store(int64(t - running))
+	// The pair expires well within interval, so that a caller who reads once per interval reaches Advance every time.
 	c.validUntil.Store(int64(t + c.interval()/2))
 	return running
 }

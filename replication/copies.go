@@ -16,14 +16,18 @@ import (
 	"millrace/segment/batch"
 )
 
-// A connection with the purpose peer.Repair reads another broker's copy of a partition, whatever the role of that
-// replica. It carries one copyRequest at a time. Each is answered with a copyReply, and then a size(4) and that many
-// bytes: batches, or the text of an error. The fields are sent in the order of their declaration.
+// This file has both ends of a small protocol with which a broker reads another broker's copy of a partition, outside of
+// the replication stream. A repair uses it to fetch or verify batches, from a replica in any role. A follower uses it to ask
+// its leader for the producer state and the leader epochs.
+//
+// The connection has the purpose peer.Repair, and carries one copyRequest at a time. Each is answered with a copyReply, a
+// 4-byte size, and a body of that size: the content that was asked for, or the text of an error. The fields of the structs
+// are sent big-endian, in the order of their declaration.
 
 const (
 	// copyChunkBytes is roughly how much of a log one request reads.
 	copyChunkBytes = 1 << 20
-	// copyTimeout bounds one request, and the pause between two.
+	// copyTimeout bounds one request. The serving broker allows twice as much, for a request and the pause before it.
 	copyTimeout = 10 * time.Second
 )
 
@@ -46,12 +50,13 @@ const (
 )
 
 type copyReply struct {
-	Failed bool
-	// Next is the offset at which to go on. It is not above the request's Offset if the log ends there.
+	Failed bool // the body is the text of an error
+	// Next is the Offset of the next request. If it is not above this request's Offset, the replica has no more batches.
 	Next int64
 }
 
-// serveCopies answers requests until the connection ends.
+// serveCopies answers requests until the connection ends or the node is closed. Errors of the connection are left for the
+// requesting broker to report.
 func (n *Node) serveCopies(c *peer.Conn) {
 	defer c.Close()
 	defer context.AfterFunc(n.repairs.ctx, func() { c.Close() })()
@@ -66,7 +71,7 @@ func (n *Node) serveCopies(c *peer.Conn) {
 		} else if q.Want == wantNothing {
 			body = nil
 		}
-		head, _ := binary.Append(nil, binary.BigEndian, copyReply{err != nil, next}) // the type has a fixed size
+		head, _ := binary.Append(nil, binary.BigEndian, copyReply{Failed: err != nil, Next: next}) // a fixed size cannot fail
 		reply := net.Buffers{binary.BigEndian.AppendUint32(head, uint32(len(body))), body}
 		if _, err := reply.WriteTo(c); err != nil {
 			return
@@ -75,22 +80,25 @@ func (n *Node) serveCopies(c *peer.Conn) {
 }
 
 // readCopy returns the body of the reply to q, and the value of copyReply.Next.
-func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
+func (n *Node) readCopy(q copyRequest) (body []byte, next int64, err error) {
 	p := n.lookup(election.PartitionID{Topic: q.Topic, Index: q.Partition})
 	if p == nil {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
 	log := p.Log()
+	// Only a leader's state counts. The role is checked after the state has been read, and an error replaces the body.
 	switch q.Want {
 	case wantProducers:
 		return log.ProducersBelow(q.Offset), q.Offset, p.checkReplicates()
 	case wantEpochs:
 		epochs := log.Epochs()
-		if q.Offset < log.LogStartOffset() {
+		if q.Offset < log.LogStartOffset() { // the epochs may no longer reach back to q.Offset
 			return nil, 0, segment.ErrOffsetOutOfRange
 		}
 		return epochs, q.Offset, p.checkReplicates()
 	}
+	// Read one chunk of the part of the range that this log has. Batches verifies the CRCs and leaves the batches at the
+	// start of buf, so the callback only has to measure them.
 	offset, end := max(q.Offset, log.LogStartOffset()), min(q.End, log.LogEndOffset())
 	if offset >= end {
 		return nil, end, nil
@@ -107,7 +115,8 @@ func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
 	return buf.Bytes[:size], next, err
 }
 
-// checkReplicates returns nil if the replica leads, even if it is suspended.
+// checkReplicates returns nil if the replica leads. That includes a suspended leader, which cannot prove that it still
+// leads: it refuses clients, but goes on serving its followers.
 func (p *Partition) checkReplicates() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,7 +135,9 @@ func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, w
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	state, _, err := requestCopy(c, copyRequest{p.ID().Topic, p.ID().Index, offset, offset, want})
+	state, _, err := requestCopy(c, copyRequest{
+		Topic: p.ID().Topic, Partition: p.ID().Index, Offset: offset, End: offset, Want: want,
+	})
 	return state, err
 }
 
@@ -145,11 +156,13 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 		want = wantBatches
 	}
 	for offset < end {
-		batches, next, err := requestCopy(c, copyRequest{p.ID().Topic, p.ID().Index, offset, end, want})
+		batches, next, err := requestCopy(c, copyRequest{
+			Topic: p.ID().Topic, Partition: p.ID().Index, Offset: offset, End: end, Want: want,
+		})
 		if err == nil && each != nil {
 			err = each(batches)
 		}
-		if err != nil || next <= offset {
+		if err != nil || next <= offset { // without an error, the other log ends here
 			return offset, err
 		}
 		offset = next
@@ -157,7 +170,9 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 	return offset, nil
 }
 
-func requestCopy(c *peer.Conn, q copyRequest) (batches []byte, next int64, err error) {
+// requestCopy sends q, and returns the body of the reply and copyReply.Next. A failure that the other broker reports is an
+// error.
+func requestCopy(c *peer.Conn, q copyRequest) (body []byte, next int64, err error) {
 	_ = c.SetDeadline(time.Now().Add(copyTimeout)) // fails only if c is closed, and then so does the write
 	if err := binary.Write(c, binary.BigEndian, q); err != nil {
 		return nil, 0, err
@@ -166,7 +181,7 @@ func requestCopy(c *peer.Conn, q copyRequest) (batches []byte, next int64, err e
 	if err := binary.Read(c, binary.BigEndian, &reply); err != nil {
 		return nil, 0, err
 	}
-	body, err := peer.ReadFrame(c, nil, math.MaxInt32)
+	body, err = peer.ReadFrame(c, nil, math.MaxInt32)
 	if err == nil && reply.Failed {
 		err = fmt.Errorf("read at offset %d: %.500s", q.Offset, body)
 	}

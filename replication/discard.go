@@ -11,9 +11,16 @@ import (
 	"millrace/replication/isr"
 )
 
-// startDiscard starts the action DiscardDamaged, DiscardCorrupt or DiscardCopy, with which a follower removes records
-// in order to copy them from the leader again. These actions first wait for other brokers, so they take a worker only
-// for the truncation itself. p.mu must be held.
+// A follower discards records in order to copy them from the leader again. Its replica asks for that with one of three
+// actions. DiscardDamaged is for a log that recovery has found damaged, which means that it may lack records.
+// DiscardCorrupt is for a log with an unreadable range that no patch can repair. DiscardCopy is for a compacted log that
+// would end up with other keys than the leader's if it were continued.
+//
+// The follower may have the last good copy of the records, so it discards nothing until the leader has verified its own.
+
+// startDiscard starts one of the three actions, and reports its end to the replica with logOperationDone. After an error
+// the replica asks again. The action first waits for other brokers, on a goroutine of its own, and takes a worker only for
+// the truncation itself. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
 	c := cut{kind: kind, leader: s.Leader}
@@ -22,11 +29,12 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 		ctx, cancel := p.whileStatus(following)
 		defer cancel()
 		var err error
+		// The verification counts only if the replica still follows in the same leader epoch afterwards.
 		if c.offset, err = p.prepareDiscard(ctx, kind, s.Leader); err == nil && p.loadStatus() != following {
 			err = isr.ErrFencedLeaderEpoch
 		}
 		if err != nil {
-			if ctx.Err() == nil {
+			if ctx.Err() == nil { // a change of the role or a shutdown is not worth a warning
 				p.logFailure(slog.LevelWarn, "keeping a damaged log until the leader has verified its own; retrying", err)
 			}
 			p.logOperationDone(err)
@@ -34,7 +42,7 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 		}
 		p.node.workers.submit(p.Log().Dir(), func() {
 			err := p.cutLog(c)
-			if err == nil && kind != isr.DiscardCopy {
+			if err == nil && kind != isr.DiscardCopy { // the statistic counts only repairs
 				p.node.repairs.discarded.Add(1)
 			}
 			p.logOperationDone(err)
@@ -45,13 +53,14 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 // prepareDiscard returns the offset from which to discard the log, once that is safe.
 func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, leader int32) (int64, error) {
 	log := p.Log()
-	offset, _ := log.FirstDamagedOffset()
+	offset, _ := log.FirstDamagedOffset() // math.MaxInt64 if the log is not damaged
 	if kind == isr.DiscardCorrupt {
 		ranges := log.CorruptRanges()
 		if len(ranges) == 0 {
 			return 0, errors.New("the log has no corrupt range any more")
 		}
 		offset = ranges[0].FromOffset
+		// The replica is about to lack committed records, so the controller must first stop relying on it.
 		if err := p.giveUpEligibility(ctx); err != nil {
 			return 0, err
 		}
@@ -71,12 +80,13 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 	return offset, nil
 }
 
-// giveUpEligibility has the controller remove the replica from the ISR and the ELR, if another replica is in sync.
+// giveUpEligibility has the controller remove the replica from the ISR and from the eligible leader replicas (ELR), if
+// another replica is in sync. It returns when the metadata shows the controller's decision.
 func (p *Partition) giveUpEligibility(ctx context.Context) error {
 	return p.node.opts.ReportFaults(ctx, []election.ReplicaFault{{Partition: p.ID(), Damaged: true, Repairable: true}})
 }
 
-// whileStatus returns a context that ends when the replica's role or leader epoch differs from s.
+// whileStatus returns a context that ends when the replica's role or leader epoch differs from s, or the node is closed.
 func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(p.node.repairs.ctx)
 	changed := make(signal, 1)

@@ -11,12 +11,16 @@ import (
 	"millrace/segment"
 )
 
+// Every change to a partition's replication state takes the same steps, under p.mu: newEvent, one call of the isr.Replica,
+// which returns actions, and act, which carries them out. Callbacks and log messages must not run under the lock. They are
+// queued in p.waiters, for example by callLater, and p.unlock runs them after it has released p.mu.
+
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
 // partition would be most of the memory of an idle one.
 type event struct {
 	actions []isr.Action // an empty buffer, to which the replica appends its actions
 	now     time.Duration
-	cause   isr.MessageKind // the kind of the message that is passed to Step, if any
+	cause   isr.MessageKind // the kind of the message that is passed to Step, or 0; for the log message of a truncation
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
@@ -29,9 +33,10 @@ func (p *Partition) newEvent() *event {
 	return e
 }
 
-// act carries out the actions of an event, or starts them. It reports whether they include Append, which is left to the
-// caller. p.mu must be held.
+// act carries out the actions of an event, or starts them, and recycles e. It reports whether the actions include Append,
+// a follower's append of a frame. That is left to the caller, which has the batches. p.mu must be held.
 func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
+	// The loop can grow actions: BeginEpoch finishes at once, and the replica answers its result with further actions.
 	for i := 0; i < len(actions); i++ {
 		switch a := &actions[i]; a.Kind {
 		case isr.BeginEpoch:
@@ -47,20 +52,23 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	clear(actions)
 	e.actions = actions[:0]
 	eventPool.Put(e)
+	// Tell readers and the senders to the followers what the event has changed.
 	p.publishLogStart()
 	p.publishStatus()
 	p.notifySenders()
-	if p.waiters.awaitingFollowers > 0 {
+	if p.waiters.awaitingFollowers > 0 { // AwaitLowWatermark waits for reports of followers, which any event may bring
 		p.waiters.wakeWatchers()
 	}
 	return mustAppend
 }
 
-// carryOut carries out or starts one of the actions that act does not handle itself. p.mu must be held.
+// carryOut carries out or starts one of the actions that act does not handle itself. isr.ActionKind describes them. p.mu
+// must be held.
 func (p *Partition) carryOut(a *isr.Action, e *event) {
 	switch a.Kind {
 	case isr.AcknowledgeLocal:
 		p.waiters.acknowledge(isr.AcksLeader, a.Offset)
+		// Appends with acks=all go on waiting, but learn that only the followers are missing now.
 		if !p.replica.LeadsAlone() {
 			p.waiters.committed.reportStored(a.Offset)
 		}
@@ -96,8 +104,9 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 	}
 }
 
-// beginEpoch starts a leader epoch in the log. If the log already has a newer epoch, the replica refuses to lead,
-// unless it is the only replica: then it leads, so that the records can at least be read. p.mu must be held.
+// beginEpoch starts a leader epoch in the log. After an error the replica tries again. If the log already has records of a
+// newer epoch, the replica refuses to lead, unless it is the only replica: then it leads, so that the records can at least
+// be read. p.mu must be held.
 func (p *Partition) beginEpoch(epoch int32) error {
 	log := p.Log()
 	if epoch == log.LeaderEpoch() {
@@ -135,7 +144,8 @@ func (p *Partition) refuseToLead(err error) {
 }
 
 func (p *Partition) setHighWatermark(offset int64) {
-	// The log is told first. A fetch that has seen the new high watermark is not woken again, so the log must be ready.
+	// The log is told before the offset is published, because it derives the last stable offset from it. A fetch that has
+	// seen the new high watermark is not woken again, so that fetch must not find the log's old state.
 	p.Log().SetHighWatermark(offset)
 	p.highWatermark.Store(offset)
 	p.waiters.acknowledge(isr.AcksAll, offset)
@@ -148,11 +158,12 @@ func (p *Partition) propose(request *isr.AlterPartition) {
 	p.waiters.callLater(func() { p.node.opts.Propose(election.Proposal{Partition: p.ID(), AlterPartition: *request}) })
 }
 
-// logFailure logs a failure that many partitions may have, and have repeatedly. p.mu must not be held.
+// logFailure logs a failure with a rate limit, because many partitions may have it repeatedly. p.mu must not be held.
 func (p *Partition) logFailure(level slog.Level, msg string, err error) {
 	p.node.failureLog.log(p.node.opts.Logger, level, msg, "partition", p.String(), "err", err)
 }
 
+// logAdvanced tells the replica that the log's end, durable or start offset has risen.
 func (p *Partition) logAdvanced() {
 	p.mu.Lock()
 	defer p.unlock()
@@ -160,6 +171,7 @@ func (p *Partition) logAdvanced() {
 	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 }
 
+// logOperationDone tells the replica the result of the append, truncation, discard or restore that it has asked for.
 func (p *Partition) logOperationDone(err error) {
 	p.mu.Lock()
 	defer p.unlock()
@@ -167,6 +179,7 @@ func (p *Partition) logOperationDone(err error) {
 	p.act(e, p.replica.LogOperationDone(e.actions, e.now, err))
 }
 
+// tick tells the replica that its timer has fired, or that the broker has lost or regained its lease.
 func (p *Partition) tick() {
 	p.mu.Lock()
 	defer p.unlock()

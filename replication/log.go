@@ -8,10 +8,13 @@ import (
 	"millrace/segment"
 )
 
-// partitionLog is the partition's log in one log dir.
+// partitionLog is the partition's log in one log dir. During a Swap a partition has two, so onDurable, onFailed and
+// onCorrupt check that their log is the current one.
 type partitionLog struct {
-	Log      *segment.Log // not embedded: every importer would compile a wrapper for each of its methods
-	reported atomic.Int64 // the highest offset passed to OnDurable; a truncation lowers it
+	Log *segment.Log // not embedded: every importer would compile a wrapper for each of its methods
+	// reported is the highest offset that the log has passed to OnDurable, its report that records count as written. With
+	// durability=async, that can be ahead of what is on disk. A truncation lowers it.
+	reported atomic.Int64
 }
 
 // openLog opens the partition's log in dir, but does not make it the current one.
@@ -33,11 +36,12 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 	return l, nil
 }
 
-// appendState lets the log's OnDurable callback leave its work to an append in progress. With durability=async, the log
-// calls OnDurable from within the append, which already holds the partition's lock. Otherwise the log dir's writer
-// calls it, and should not wait for that lock.
+// appendState lets the log's OnDurable callback leave its work, which needs the partition's lock, to an append in
+// progress. With durability=async, the log calls OnDurable from within the append, which already holds that lock, so
+// taking it would deadlock. Otherwise the log dir's writer calls OnDurable, and should not have to wait for the lock.
 type appendState struct{ state atomic.Uint32 }
 
+// The values of appendState.state.
 const (
 	notAppending = iota
 	appending
@@ -46,10 +50,10 @@ const (
 
 func (s *appendState) begin() { s.state.Store(appending) }
 
-// end reports whether the appender must look at the log's offsets on behalf of OnDurable.
+// end ends an append. It reports whether OnDurable was called meanwhile, in which case the appender must tell the replica.
 func (s *appendState) end() bool { return s.state.Swap(notAppending) == reportDeferred }
 
-// deferReport reports whether an appender will look at the log's offsets after this call.
+// deferReport is called by OnDurable. It reports whether an append is in progress, which will then tell the replica.
 func (s *appendState) deferReport() bool {
 	// The log dir's writer and the appender can both be here at once. CompareAndSwap fails for the second of them,
 	// whose report is deferred too.
@@ -81,7 +85,7 @@ func (p *Partition) stopIfLogFailed() {
 	}
 }
 
-// currentLog is the isr.Log of a partition. It follows a Swap.
+// currentLog is the isr.Log of a partition: the replica's read-only view of whichever log is current, also after a Swap.
 type currentLog struct{ p *Partition }
 
 func (c currentLog) LogStartOffset() int64             { return c.p.Log().LogStartOffset() }
@@ -96,6 +100,8 @@ func (c currentLog) Disk() isr.Disk {
 	return isr.Disk{Slow: log.Dir().Slow(), NearlyFull: log.NeedsHeadroom()}
 }
 
+// DurableStartOffset returns a log start offset that a crash will not lower. It is behind LogStartOffset while a new
+// offset is being written (followLogStart). The replica calls it under p.mu, which guards unsyncedStart.
 func (c currentLog) DurableStartOffset() int64 {
 	if c.p.unsyncedStart != nil {
 		return min(c.p.unsyncedStart.durable, c.LogStartOffset())
@@ -103,6 +109,8 @@ func (c currentLog) DurableStartOffset() int64 {
 	return c.LogStartOffset()
 }
 
+// AsyncOffset returns the offset below which records count as stored with durability=async. It is limited to the log end
+// offset, because a late call of OnDurable can report records that a truncation has removed.
 func (c currentLog) AsyncOffset() int64 {
 	l := c.p.log.Load()
 	return min(max(l.reported.Load(), l.Log.DurableOffset()), l.Log.LogEndOffset())

@@ -8,6 +8,8 @@ import (
 	"millrace/net/fair"
 )
 
+// logRate allows 20 lines in 10 seconds. A logLimit does not tell subjects apart, so it has a single key, the empty
+// struct.
 var logRate = fair.LogRate{Interval: 10 * time.Second, Keys: 1, LinesPerKey: 20}
 
 // logLimit limits one kind of message that thousands of partitions may have to log at once. Messages above the limit

@@ -13,16 +13,17 @@ import (
 )
 
 // DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1. It stops at
-// the first record that a hold keeps (see segment.Log.Held). It returns the new log start offset once that is durable
-// on this broker. See AwaitLowWatermark for the followers.
+// the first record that a hold keeps. (A hold marks records that its owner still needs; see segment.Log.Held.) It returns
+// the new log start offset once that is durable on this broker. See AwaitLowWatermark for the followers.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset == -1 {
 		offset = p.HighWatermark()
 	}
 	if offset > p.HighWatermark() {
+		// Only a leader may call the offset out of range. The epoch -1 matches any epoch.
 		return -1, cmp.Or(p.CheckLeaderEpoch(-1), segment.ErrOffsetOutOfRange)
 	}
-	held, _ := p.Log().Held("")
+	held, _ := p.Log().Held("") // the empty name stands for all holds
 	offset = min(offset, held)
 	oldStart := p.LogStartOffset()
 	if err := p.AdvanceLogStart(offset, -1); err != nil {
@@ -34,17 +35,20 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	return p.LogStartOffset(), nil
 }
 
-// AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The
-// replica must lead in the given epoch, or in any epoch if that is -1.
+// AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The replica
+// must lead in the given epoch, or in any epoch if that is -1.
 //
-// It first waits until the records are flushed, because otherwise a crash could lose their producer state. A full disk
-// can block that flush, so after a second it deletes only the flushed records and returns a time-out.
+// It first waits until the records are flushed, because otherwise a crash could lose their producer state. A full disk can
+// block that flush, so after a second it deletes only the flushed records and returns context.DeadlineExceeded.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
+	// An offset that is out of range is refused further down, so it need not wait.
 	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
 	if !wait.ForTrue(time.Second, time.Millisecond, flushedOrOutOfRange) {
 		err := p.AdvanceLogStart(min(offset, p.Log().DurableOffset()), epoch)
 		return cmp.Or(err, fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded))
 	}
+	// With tiered storage, the log start offset is in the metadata, and must be raised there first. Without tiered
+	// storage, commitStart does nothing.
 	if err := p.commitStart(offset, epoch); err != nil {
 		return err
 	}
@@ -54,6 +58,7 @@ func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
 	return p.commitStart(offset, epoch) // tiered storage may have been turned on meanwhile
 }
 
+// advanceLocalStart durably raises the start offset of the local log, and tells the replica, which informs the followers.
 func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	p.changes.startMu.Lock()
 	defer p.changes.startMu.Unlock()
@@ -70,9 +75,9 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	return nil
 }
 
-// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64.
-// Automatic deletion (by retention, queues and mirrors) must stop there, but a user's request need not. The limit ends
-// if the follower lags by twice replica.lag.time.max.ms. KeptFrom takes no lock.
+// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64 if
+// there is no such follower. Automatic deletion (by retention, queues and mirrors) must stop there, but a user's request
+// need not. The limit ends if the follower lags by twice replica.lag.time.max.ms. KeptFrom takes no lock.
 func (p *Partition) KeptFrom() int64 { return p.keptFrom.Load() }
 
 // AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
@@ -84,7 +89,7 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low in
 	var followers []isr.FollowerStatus
 	err = p.awaitAsLeader(ctx, p.LeaderEpoch(), func() bool {
 		low = p.Log().LogStartOffset()
-		followers = p.replica.Followers(followers[:0], 0)
+		followers = p.replica.Followers(followers[:0], 0) // the time 0 affects only Lag, which is not used
 		for _, f := range followers {
 			if f.InSync {
 				low = min(low, f.LogStartOffset)
@@ -95,9 +100,12 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low in
 	if err != nil {
 		return -1, err
 	}
+	// With tiered storage, the partition can begin below all local logs.
 	return min(low, p.LogStartOffset()), nil
 }
 
+// addAwaitingFollowers counts the calls of AwaitLowWatermark. While there is one, every event wakes the partition's
+// watchers, because a follower's report of its log start offset would not wake them otherwise.
 func (p *Partition) addAwaitingFollowers(n int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,15 +120,16 @@ type startSync struct {
 	durable int64 // the offset that is on disk so far
 }
 
-// followLogStart raises a follower's log start offset, and writes it in the background. The leader learns of it only
-// afterwards, so that no crash undoes an acknowledged DeleteRecords. p.mu must be held.
+// followLogStart raises the log start offset in memory, and writes it in the background. It is mainly for a follower that
+// adopts its leader's offset. The follower reports the new offset to the leader only after the write, so that no crash
+// undoes an acknowledged DeleteRecords. p.mu must be held.
 func (p *Partition) followLogStart(offset int64) {
 	before := p.Log().LogStartOffset()
 	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {
 		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to adopt the leader's log start offset", err) })
 		return
 	}
-	if p.unsyncedStart == nil {
+	if p.unsyncedStart == nil { // otherwise a write is under way, and syncLogStart will notice the higher offset
 		p.unsyncedStart = &startSync{durable: before}
 		p.queueStartSync()
 	}
@@ -137,7 +146,7 @@ func (p *Partition) syncLogStart() {
 	switch {
 	case p.life != running:
 		p.unsyncedStart = nil
-	case err != nil: // the log dir reports why
+	case err != nil: // the log dir reports the error itself
 		time.AfterFunc(startSyncRetry, p.queueStartSync)
 	case durable < p.Log().LogStartOffset():
 		p.unsyncedStart.durable = durable
@@ -145,6 +154,7 @@ func (p *Partition) syncLogStart() {
 	default:
 		p.unsyncedStart = nil
 	}
+	// Let a follower report the offset that is durable now.
 	e := p.newEvent()
 	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 }

@@ -28,7 +28,8 @@ type Memory struct {
 // partitions that have more than one replica.
 type NodeOptions struct {
 	ID int32
-	// Cluster is called under the lock of a partition, so it must not take a lock whose holder may call a partition.
+	// Cluster tells the replicas which brokers are registered, and the state of this broker's lease from the controller.
+	// It is called under the lock of a partition, so it must not take a lock whose holder may call a partition.
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
@@ -48,18 +49,19 @@ type NodeOptions struct {
 	// MaxBatchBytes returns the size of the largest batch that every broker can replicate. The restore of a backup from
 	// tiered storage refuses larger batches.
 	MaxBatchBytes func() int64
-	// Tier and CommitStart are required if a partition uses tiered storage. CommitStart has the controller raise
-	// isr.Tier.Start to offset, unless the leader epoch has ended. It returns when Update has been called with the
-	// result.
+	// Tier and CommitStart are required if a partition uses tiered storage. Tier reads from the remote store. CommitStart
+	// has the controller raise the log start offset in the metadata (isr.Tier.Start) to offset, unless the leader epoch
+	// has ended. It returns when Update has been called with the result.
 	Tier        TierReader
 	CommitStart func(p *Partition, epoch int32, offset int64) error
-	// Compression is what this broker asks its leaders for; see stream.Options.
+	// Compression is the codec that this broker asks its leaders to use for the replication stream; see stream.Options.
 	Compression string
 	// Memory bounds the node's buffers.
 	Memory Memory
 	// Timeouts defaults to isr.DefaultTimeouts.
 	Timeouts isr.Timeouts
-	// SilenceTimeout is as in stream.Options.
+	// SilenceTimeout is how long a connection to another broker may be silent before it counts as lost; see
+	// stream.Options.
 	SilenceTimeout time.Duration
 	Logger         *slog.Logger
 }
@@ -77,12 +79,14 @@ type Node struct {
 	workers   workers
 	repairs   *repairs
 
-	isrShrinks, isrExpands                 atomic.Int64
-	failureLog, corruptionLog, conflictLog logLimit
+	isrShrinks, isrExpands                 atomic.Int64 // for Stats
+	failureLog, corruptionLog, conflictLog logLimit     // rate limits for three kinds of log message
 
 	mu         sync.RWMutex
 	partitions map[election.PartitionID]*Partition // nil after Close
-	// subscriptions is the highest subscription number that a removed partition has used.
+	// subscriptions is the highest subscription number that a removed partition has used. A follower numbers the
+	// subscriptions that it sends to its leader, and a number must not repeat within a broker epoch. So a partition that
+	// is opened, perhaps for the second time, continues above this number.
 	subscriptions uint64
 }
 
@@ -93,7 +97,8 @@ func NewNode(o NodeOptions) *Node {
 	n := &Node{
 		opts:   o,
 		config: isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},
-		// A pause of the leader must not make a follower look slow, even by the stricter limit of SlowFollower/2.
+		// The clock counts a pause of the process as at most SlowFollower/4. A pause of the leader thus cannot make a
+		// follower look slow, even where package isr applies the stricter limit of SlowFollower/2.
 		clock:      newClock(o.Timeouts.SlowFollower / 4),
 		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
 		repairs:    newRepairs(o.Memory.Repairs),
@@ -117,7 +122,8 @@ func (n *Node) SetBrokerEpoch(epoch isr.BrokerEpoch) {
 	n.registered.Store(true)
 }
 
-// StandingChanged must be called after each change of NodeOptions.Cluster's Standing. It does no I/O.
+// StandingChanged must be called after each change of NodeOptions.Cluster's Standing, which is the state of the broker's
+// lease. Leaders then suspend or resume their service. It does no I/O.
 func (n *Node) StandingChanged() {
 	for _, p := range n.allPartitions() {
 		p.tick()
@@ -126,7 +132,7 @@ func (n *Node) StandingChanged() {
 
 // Accept takes over a connection that another broker has opened for replication. It does not block.
 func (n *Node) Accept(c *peer.Conn) {
-	if c.Purpose == peer.Repair {
+	if c.Purpose == peer.Repair { // single requests (copies.go), not the replication stream
 		go n.serveCopies(c)
 	} else {
 		n.transport.Accept(c)
@@ -144,6 +150,7 @@ func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cf
 	if earlier := n.lookup(p.ID()); earlier != nil {
 		earlier.Stop()
 	}
+	// Stop has added the earlier partition's subscriptions to n.subscriptions, so that is read only now.
 	n.mu.RLock()
 	subscriptions := n.subscriptions
 	n.mu.RUnlock()
@@ -151,7 +158,7 @@ func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cf
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.partitions == nil {
+	if n.partitions == nil { // the node is closed
 		return nil, fmt.Errorf("open partition %s: %w", p, segment.ErrClosed)
 	}
 	n.partitions[p.ID()] = p
@@ -176,7 +183,7 @@ func (n *Node) remove(p *Partition, subscriptions uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.subscriptions = max(n.subscriptions, subscriptions)
-	if n.partitions[p.ID()] == p {
+	if n.partitions[p.ID()] == p { // otherwise a newer partition has the ID, or p is already removed
 		delete(n.partitions, p.ID())
 	}
 }

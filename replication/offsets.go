@@ -16,7 +16,8 @@ func (p *Partition) Offsets() Offsets {
 	highWatermark := p.highWatermark.Load()
 	end := p.LogEndOffset()
 
-	// Clamp the offsets, so that they are in order even after a truncation.
+	// Clamp the offsets, so that they are in order even after a truncation. Only committed records are deleted from the
+	// local log, so its start is a lower bound for the high watermark and the last stable offset.
 	localStart = min(max(start, localStart), end)
 	start = min(start, end)
 	highWatermark = min(max(highWatermark, localStart), end)
@@ -33,14 +34,16 @@ func (p *Partition) LastStableOffset() int64 { return p.Offsets().LastStable }
 
 // HighWatermark returns the offset after the last record that a consumer may see.
 func (p *Partition) HighWatermark() int64 {
+	// The stored value can be behind the log start offset for a moment, as when a follower has just restarted its log.
 	return max(p.Log().LogStartOffset(), p.highWatermark.Load())
 }
 
 // LogEndOffset returns the offset after the last appended record.
 func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
 
-// LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeaderEpoch. It returns
-// isr.ErrOffsetNotAvailable as long as an earlier leader may have announced a higher one (KIP-207).
+// LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeaderEpoch. known is the leader epoch that
+// the client knows, or negative. LatestOffset returns isr.ErrOffsetNotAvailable as long as an earlier leader may have
+// announced a higher high watermark (KIP-207).
 func (p *Partition) LatestOffset(known int32) (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,17 +24,19 @@ type Partition struct {
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap
 	offlineErr    atomic.Pointer[error]        // the reason, once life is offline
-	status        atomic.Uint64                // see type status
+	status        atomic.Uint64                // the role and the leader epoch; see type status
 	highWatermark atomic.Int64
-	corrupt       atomic.Bool // the goroutine of repair.go is running
+	corrupt       atomic.Bool // the log is corrupt, and the goroutine of repair.go is running
 
-	tier     atomic.Pointer[isr.Tier] // tiered storage; see Tier
-	lostFrom atomic.Pointer[int64]    // see LostFrom
-	purged   atomic.Int64             // queues; see NotePurge
-	keptFrom atomic.Int64             // see KeptFrom
+	tier     atomic.Pointer[isr.Tier] // what the remote store has; nil without tiered storage
+	lostFrom atomic.Pointer[int64]    // where records may have been lost, or nil; see LostFrom
+	purged   atomic.Int64             // the offset below which a queue was purged; see NotePurge
+	keptFrom atomic.Int64             // the first offset that a lagging follower needs; see KeptFrom
 
+	// appending tells the log's OnDurable callback that an append holds mu.
 	appending appendState
 
+	// changes has the locks for the changes to the log that wait for the disk.
 	changes logChanges
 
 	// mu guards the fields below. It is never held across I/O. A goroutine that passes an event to the replica must
@@ -45,15 +47,15 @@ type Partition struct {
 	swapping bool // a Swap is in progress, so appends must wait
 	waiters  waiters
 	senders  []sender // one for each subscribed follower
-	// servedAsFollower is isr.Replica.ServesAsFollower at the end of the last event.
+	// servedAsFollower is whether consumers could read from this replica as a follower at the end of the last event.
 	servedAsFollower bool
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
 	unsyncedStart *startSync
-	followerReads bool // see ExpectFollowerReads
+	followerReads bool // this leader has referred a consumer to a follower; see ExpectFollowerReads
 
 	// For tiered storage. These two need no lock.
-	storeIntact    atomic.Bool           // see SetStoreIntact
-	restoreFailure atomic.Pointer[error] // see RestoreFailure
+	storeIntact    atomic.Bool           // the remote store is known to have all uploads; see SetStoreIntact
+	restoreFailure atomic.Pointer[error] // the result of the last restore; see RestoreFailure
 }
 
 // lifecycle says whether the replica is stopped, and why.
@@ -66,13 +68,15 @@ const (
 	closed              // Stop was called
 )
 
+// lifecycleTransitions lists the states that may follow each state.
 var lifecycleTransitions = invariant.Transitions[lifecycle]{
 	running:   {logFailed, offline, closed},
 	logFailed: {running, offline, closed},
 	offline:   {closed},
 }
 
-// start gives a new partition its log and its replica.
+// start gives a new partition its log and its replica. The replica numbers its subscriptions to leaders above
+// subscriptions, so that it reuses no number of an earlier Partition with the same ID.
 func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.mu.Lock()
 	defer p.unlock()
@@ -80,11 +84,12 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.keptFrom.Store(isr.KeepNothing)
 	p.replica = isr.New(&p.node.config, currentLog{p}, l.Log.CheckpointedHighWatermark())
 	p.replica.NumberSubscriptionsAfter(subscriptions)
-	if l.Log.Damaged() {
+	if l.Log.Damaged() { // recovery has found that records may be missing
 		p.replica.MarkDamaged()
 	}
 	p.setHighWatermark(p.replica.HighWatermark())
 	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
+	// The log's callbacks are ignored until it is the current log, so look for a failure or corruption that came earlier.
 	p.stopIfLogFailed()
 	p.startRepair()
 }
@@ -109,8 +114,8 @@ func (p *Partition) Err() error {
 	return p.Log().Err()
 }
 
-// LogReport answers the controller's question about this replica's log. It reports false if the replica is stopped or
-// the broker is not registered.
+// LogReport tells the controller where this replica's log ends, for an election in a partition that has no ISR left. It
+// reports false if the replica is stopped or the broker is not registered.
 func (p *Partition) LogReport(q election.LogQuery) (election.LogReport, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,10 +135,12 @@ func Delete(ps []*Partition) []error {
 	for i, p := range ps {
 		logs[i] = p.finalLog()
 	}
-	// The logs are closed first, because a truncation or an append may be waiting for the space that the deletion frees.
+	// BeginDelete closes the logs, and finish deletes them. The wait for truncations and appends in progress comes in
+	// between, because one of them may be waiting for the space that the deletion frees, and only closing its log ends
+	// that wait.
 	finish := segment.BeginDelete(logs)
 	for _, p := range ps {
-		p.settledLog()
+		p.settledLog() // called only to wait
 	}
 	return finish()
 }
@@ -148,7 +155,8 @@ func (p *Partition) Stop() {
 	p.node.remove(p, subscriptions)
 }
 
-// stop stops the replica, and fails the waiting appends with err. p.mu must be held.
+// stop stops the replica, moves the partition to the state next, and fails the waiting appends with err. It does nothing
+// after Stop. p.mu must be held.
 func (p *Partition) stop(next lifecycle, err error) {
 	if p.life == closed {
 		return

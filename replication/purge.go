@@ -1,7 +1,8 @@
 package replication
 
-// Purge serves the purge of a queue. It is AdvanceLogStart for records that are dropped on purpose, even if a group has
-// not consumed them. Unlike DeleteRecords, it ignores the log's holds.
+// Purge drops the records below offset from a queue, which is a topic that share groups consume. It is AdvanceLogStart for
+// records that are dropped on purpose, even if a group has not consumed them. Unlike DeleteRecords, it therefore ignores
+// the log's holds, which mark records that are still needed.
 func (p *Partition) Purge(offset int64, epoch int32) error {
 	start := p.LogStartOffset()
 	p.NotePurge(offset) // first, so that a reader of the new log start offset also sees the purge
@@ -9,7 +10,7 @@ func (p *Partition) Purge(offset int64, epoch int32) error {
 		return err
 	}
 	p.node.opts.Logger.Info("records purged on request", "partition", p.String(), "from", start, "below", offset)
-	p.Wake()
+	p.Wake() // notifies the watchers
 	return nil
 }
 

@@ -29,24 +29,27 @@ func (p *Partition) readBound(iso Isolation) int64 {
 	return p.HighWatermark()
 }
 
-// ReadFor is segment.Log.Read for a consumer. The isolation level sets o.UpTo and o.Committed, and o.Mode defaults to
-// ForConsumer. An offset between that limit and the log end offset yields no ranges and no error. The caller must release
-// the returned ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
+// ReadFor reads for a consumer, like segment.Log.Read: it appends the locations of batches to dst. The isolation level
+// sets o.Committed and o.UpTo, which becomes the high watermark or the last stable offset. o.Mode defaults to ForConsumer.
+// An offset between o.UpTo and the log end offset yields no ranges and no error. The caller must release the returned
+// ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
 //
-// With tiered storage, records from the remote store count against user u's share of the cache. ReadFor does not wait
-// for the remote store, even with o.Block: see ErrTierBusy.
+// With tiered storage, records from the remote store count against user u's share of the cache. ReadFor does not wait for
+// the remote store, even with o.Block: see ErrTierBusy.
 func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o segment.ReadOptions) ([]segment.Range, []segment.AbortedTxn, error) {
 	o.UpTo = p.readBound(iso)
 	o.Committed = iso == ReadCommitted
 	o.Mode = cmp.Or(o.Mode, segment.ForConsumer)
+	// The loop repeats only if the records have moved during the read: to another log, or to the remote store.
 	for {
 		log := p.Log()
+		// Offsets below the local log can only be in the remote store. readTier refuses them if there is no store.
 		if local := log.LogStartOffset(); o.Offset < local {
 			out, aborted, next, err := p.readTier(u, dst, o, local)
-			if next < 0 {
+			if next < 0 { // readTier has the answer, which may be an error
 				return out, aborted, err
 			}
-			o.Offset = next
+			o.Offset = next // the store has nothing from o.Offset on, so continue in the local log
 		}
 		if o.Offset > log.LogEndOffset() {
 			return dst, nil, segment.ErrOffsetOutOfRange
@@ -63,7 +66,8 @@ func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o s
 			dst = out
 			continue
 		}
-		if errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset() { // the remote store may have the records
+		// If the records were deleted locally during the read, the remote store may have them.
+		if errors.Is(err, segment.ErrOffsetOutOfRange) && o.Offset < log.LogStartOffset() {
 			dst = out
 			continue
 		}
@@ -80,8 +84,8 @@ func (p *Partition) ReadError(err error) error {
 	return err
 }
 
-// Batches is segment.Log.Batches on the current log. Unlike ReadFor, it does not stop at the high watermark, and waits
-// a few seconds for records in the remote store.
+// Batches calls f with each batch that o selects, like segment.Log.Batches. Unlike ReadFor, it does not stop at the high
+// watermark, and waits a few seconds for records in the remote store. With o.SkipCorrupt it reads only the local log.
 func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) error {
 	if p.Tier() == nil || o.SkipCorrupt {
 		return p.Log().Batches(o, f)
@@ -92,10 +96,10 @@ func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) e
 // Aborted returns the aborted transactions that overlap the offsets [from, upTo). With tiered storage it waits like
 // Batches, and may return a transaction twice: once from the remote store and once from the local log.
 func (p *Partition) Aborted(from, upTo int64) ([]segment.AbortedTxn, error) {
-	found, err := p.Log().Aborted(nil, from, upTo, true)
+	found, err := p.Log().Aborted(nil, from, upTo, true) // true: wait for the disk
 	local := p.Log().LogStartOffset()
 	t := p.Tier()
-	beginsInStore := from < local && t != nil && t.Serves
+	beginsInStore := from < local && t != nil && t.Serves // without Serves, the store is only a backup
 	if err == nil && beginsInStore {
 		tiered, err := p.tierAborted(t, max(from, t.Start), min(upTo, local))
 		return append(tiered, found...), err

@@ -18,17 +18,22 @@ import (
 	"millrace/segment"
 )
 
+// A corrupt log is repaired by patches: a goroutine fetches the batches of each unreadable range from another replica, and
+// overwrites the range with them. After each attempt it tells the replica one of three states. isr.Intact ends the repair.
+// isr.Patching means that it will try again. isr.Unpatchable means that no patch can succeed, and makes a follower discard
+// its records and copy them from the leader again (discard.go).
+
 const (
-	// A patch overwrites a corrupt range of a log with the batches of another replica. maxPatchBytes and maxPatches
-	// bound the memory that a node uses for patches. A larger range is discarded and copied again.
+	// maxPatchBytes and maxPatches bound the memory that a node uses for patches: the size of one, and how many run at a
+	// time. A larger range is discarded and copied again.
 	maxPatchBytes = 32 << 20
 	maxPatches    = 2
 )
 
-// The pause between two attempts to repair a log grows from the first limit to the second.
+// repairBackoff is the growing pause between two attempts to repair a log.
 var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// repairs is what the repairs of a node share.
+// repairs is what the repairs of a node share, and its other background work that fetches from elsewhere.
 type repairs struct {
 	restores         *semaphore.Weighted // admits maxRestores restores from tiered storage at a time
 	producerRequests *semaphore.Weighted // admits maxProducerRequests requests for producer state at a time
@@ -41,6 +46,8 @@ type repairs struct {
 	patched, discarded atomic.Int64 // for Stats
 }
 
+// newRepairs returns repairs whose patches take at most memory bytes together. If memory is 0, only maxPatchBytes limits
+// them.
 func newRepairs(memory int64) *repairs {
 	r := &repairs{slots: semaphore.NewWeighted(maxPatches), restores: semaphore.NewWeighted(maxRestores)}
 	r.producerRequests = semaphore.NewWeighted(maxProducerRequests)
@@ -52,6 +59,7 @@ func newRepairs(memory int64) *repairs {
 // Corrupt reports whether the log has records that it cannot read, and is not repaired yet. It takes no lock.
 func (p *Partition) Corrupt() bool { return p.corrupt.Load() }
 
+// onCorrupt is called by a log that has become corrupt. It ignores a log that is not the current one, as during a Swap.
 func (p *Partition) onCorrupt(l *partitionLog) {
 	p.mu.Lock()
 	defer p.unlock()
@@ -62,7 +70,7 @@ func (p *Partition) onCorrupt(l *partitionLog) {
 
 // startRepair starts the repair of a corrupt log, unless that is under way. p.mu must be held.
 func (p *Partition) startRepair() {
-	if p.Corrupt() || !p.Log().Corrupt() {
+	if underWay := p.Corrupt(); underWay || !p.Log().Corrupt() {
 		return
 	}
 	p.setCorruption(isr.Patching)
@@ -82,10 +90,11 @@ func (p *Partition) setCorruption(c isr.Corruption) {
 // repair runs until the log is intact, or the replica is closed. It polls, because many things can end the corruption
 // or make a patch possible: a scrub, a truncation, retention, or a broker that returns.
 func (p *Partition) repair() {
-	logged := ""
+	logged := "" // the last error that was logged
 	for n := 0; ; n++ {
 		pause := repairBackoff.Delay(n)
 		state, err := p.patchAll()
+		// Log an error only when the pauses have reached their maximum, and not twice in a row.
 		keepsFailing := err != nil && state == isr.Patching && pause == repairBackoff.Max
 		if keepsFailing && err.Error() != logged {
 			logged = err.Error()
@@ -108,26 +117,30 @@ func (p *Partition) endAttempt(state isr.Corruption) (over bool) {
 	return state == isr.Intact || p.life == closed
 }
 
-// patchAll tries to patch each corrupt range. It returns the first error, and the state in case the log is still corrupt.
+// patchAll tries to patch each corrupt range. state is what to tell the replica if the log is still corrupt afterwards.
+// first holds the errors of the first range that no replica could supply.
 func (p *Partition) patchAll() (state isr.Corruption, first error) {
 	state = isr.Patching
 	s := p.State()
 	log := p.Log()
-	if len(s.Replicas) < 2 {
+	if len(s.Replicas) < 2 { // there is no other replica to read from
 		return state, nil
 	}
 	follows := s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID
 	if log.Damaged() && follows {
-		// Recovery has derived the log's state without the corrupt batches, and a patch would not correct that state.
+		// The log was already corrupt when it was opened. Recovery has derived the log's state without the corrupt
+		// batches, and a patch would not correct that state.
 		return isr.Unpatchable, nil
 	}
-	// Replicas that are in sync are the most likely to answer.
+	// List the other replicas, each once. The leader and the ISR come first, because they are the most likely to answer.
 	var sources []int32
 	for _, id := range slices.Concat([]int32{s.Leader}, s.ISR, s.Replicas) {
 		if id != isr.NoLeader && id != p.node.opts.ID && !slices.Contains(sources, id) {
 			sources = append(sources, id)
 		}
 	}
+	// For each range, try the sources until one succeeds. If all fail, the leader's failure decides whether the range is
+	// unpatchable, because the leader is where a follower would copy the records from.
 	for _, r := range log.CorruptRanges() {
 		var failures []error
 		unpatchable := false
@@ -159,10 +172,11 @@ func cannotPatch(err error) bool {
 	return errors.Is(err, segment.ErrPatchMismatch) || errors.Is(err, syscall.EIO)
 }
 
-// patch overwrites one corrupt range with the batches of another broker.
+// patch overwrites one corrupt range with the batches of the broker source. The batches must fill the range exactly. If
+// they do not, or if the range is too large to hold in memory, the error is segment.ErrPatchMismatch.
 func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32) error {
 	repairs := p.node.repairs
-	size := r.To - r.From
+	size := r.To - r.From // in bytes; From and To are file positions
 	if size > repairs.patchBytes {
 		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
 	}

@@ -16,12 +16,16 @@ import (
 
 // This file belongs to tiered storage. Before an elected replica leads, a restore fills its log from the remote store.
 // That is needed in two cases: the partition is created from a backup (isr.Tier.Restoring), or the replica lacks tiered
-// records, for example after an unclean election.
+// records, for example after an unclean election. In this file, t.Restoring tells the first case from the second.
+//
+// A restore has three steps. It restarts the log at t.LocalFrom, the first offset that must be local. It downloads the
+// records from there to t.End, the end of the store. It then ends the transactions that are still open.
 
 // maxRestores bounds the logs of a node that are being filled from the remote store at the same time.
 const maxRestores = 16
 
-// startRestore carries out isr.Restore. p.mu must be held.
+// startRestore starts a restore on a goroutine of its own, and reports the result to the replica, which asks again after
+// an error. The restore is cancelled when the replica is no longer becoming the leader in this epoch. p.mu must be held.
 func (p *Partition) startRestore() {
 	s := p.replica.State()
 	go func() {
@@ -48,12 +52,15 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelWarn, "the elected replica lacks tiered records; its log continues after them",
 			"partition", p.String(), "old_log_start_offset", start, "old_log_end_offset", end, "tiered_end_offset", t.End)
 	}
+	// Discard the local records, unless they are what an earlier attempt has restored of the backup.
 	if !t.Restoring || end < t.LocalFrom {
 		if err := p.cutLog(cut{kind: isr.Restart, offset: t.LocalFrom, restores: true}); err != nil {
 			return err
 		}
 	}
 	err := p.download(ctx, t)
+	// A backup may have further records after t.End, the tail, which has a manifest of its own. It is read like a second
+	// store.
 	if err == nil && t.Tail != "" {
 		tail := &isr.Tier{
 			Manifest: t.Tail, Start: t.End, End: t.TailEnd, LastEpoch: isr.NoLeaderEpoch,
@@ -67,12 +74,14 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 	return p.endRestore(ctx, t, epoch)
 }
 
-// download appends the records that the store has beyond the end of the log.
+// download appends the records that the store has beyond the end of the log. If an object of the store is missing or
+// corrupt, the restore of a backup fails, unless t.SkipsLost is set. Any other restore leaves out the object's records.
 func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	var buffer segment.BatchBuffer
 	maySkipLost := t.SkipsLost || !t.Restoring
 	lostAt := int64(-1) // the offset at which the store last reported a missing or corrupt object
 	for offset := p.LogEndOffset(); offset < t.End; {
+		// Read the next batches into buffer. The callback only checks and measures them.
 		size := 0
 		next, err := p.tierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
 			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
@@ -88,11 +97,12 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 			wait.Sleep(ctx.Done(), time.Second)
 			continue
 		}
+		// Extend the log to next: past the lost records, or with the batches that were read.
 		if skip {
 			next = min(lost.Next, t.End)
 			err = p.skipLost(ctx, t, next, lost)
 		} else if err == nil && next == offset {
-			break
+			break // the store has no further batch
 		} else if err == nil {
 			err = p.appendRestored(ctx, buffer.Bytes[:size])
 		}
@@ -108,8 +118,8 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 // offsets.
 type restoredBatches struct {
 	data  []byte
-	next  int64
-	epoch int32
+	next  int64 // the base offset of the next batch
+	epoch int32 // the leader epoch of all batches
 }
 
 func (r *restoredBatches) add(b batch.Batch) {
@@ -119,6 +129,7 @@ func (r *restoredBatches) add(b batch.Batch) {
 	r.next = b.NextOffset()
 }
 
+// endTransaction adds a commit or abort marker for the open transaction of producer x.
 func (r *restoredBatches) endTransaction(x segment.ProducerInfo, commit bool) {
 	m := batch.Marker{ProducerID: x.ProducerID, ProducerEpoch: int16(x.ProducerEpoch), CoordinatorEpoch: max(x.CoordinatorEpoch, 0), Commit: commit}
 	r.add(m.Batch(time.Now().UnixMilli()))
@@ -130,8 +141,9 @@ func (r *restoredBatches) fillUpTo(end int64) {
 	r.add(batch.Filler(nil, r.next, r.next, r.epoch))
 }
 
-// skipLost makes the log end at next, so that one lost object does not keep the other records from being served. It aborts the open
-// transactions: their markers may be lost too, and the next marker of their producers must not commit them.
+// skipLost makes the log end at next, the offset after a lost object, so that the other records can still be served. It
+// aborts the open transactions: their markers may be lost too, and the next marker of their producers must not commit
+// them.
 func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause error) error {
 	from := p.LogEndOffset()
 	r := restoredBatches{next: from, epoch: max(p.Log().EpochForOffset(from-1), 0)}
@@ -140,6 +152,8 @@ func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause
 		r.epoch = max(r.epoch, int32(t.LastEpoch))
 	}
 	for _, x := range p.Log().Producers() {
+		// A start offset of -1 means no open transaction. Each marker takes one of the lost offsets, as long as any is
+		// left.
 		if x.CurrentTxnStartOffset >= 0 && r.next < next {
 			r.endTransaction(x, false)
 		}
@@ -154,7 +168,8 @@ func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause
 	return nil
 }
 
-// RestoreFailure returns why the last attempt to fill the log from the store has failed, or nil. It is retried.
+// RestoreFailure returns why the last attempt to fill the log from the store has failed. It returns nil unless the replica
+// is still waiting to lead, in which case the restore is being retried.
 func (p *Partition) RestoreFailure() error {
 	if err := p.restoreFailure.Load(); err != nil && p.Role() == isr.BecomingLeader {
 		return *err
@@ -164,7 +179,8 @@ func (p *Partition) RestoreFailure() error {
 
 // endRestore writes markers for the transactions that are still open at the end of the restored records. In a backup,
 // those transactions had not ended, so they are aborted. Otherwise the remote store knows their outcome. A log that is
-// restored from a backup also forgets its producers, because they go on writing to the original topic.
+// restored from a backup also gets a reset marker, at which it forgets its producers, because they go on writing to the
+// original topic.
 func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	end := max(t.End, t.TailEnd)
 	r := restoredBatches{next: max(p.LogEndOffset(), end), epoch: epoch}
@@ -186,6 +202,8 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 	if t.Restoring && slices.ContainsFunc(p.Log().LastRecords(nil), isRestoredProducer) {
 		r.add(batch.ResetMarker(time.Now().UnixMilli()))
 	}
+	// The log must reach the end of the store, or new records would take offsets that the store has used. A marker
+	// achieves that, because r.next is at least end. Without a marker, an empty batch does.
 	if len(r.data) == 0 && p.LogEndOffset() < end {
 		r.fillUpTo(end)
 	}
@@ -195,6 +213,7 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 	return p.appendRestored(ctx, r.data)
 }
 
+// appendRestored appends batches with the offsets and leader epochs that they have, unless the restore is cancelled.
 func (p *Partition) appendRestored(ctx context.Context, batches []byte) error {
 	p.changes.endMu.Lock()
 	defer p.changes.endMu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"millrace/replication/isr"
 )
 
-// status is the replica's role and leader epoch in one word, so that requests can check both without a lock.
+// status is the replica's role (high half) and leader epoch (low half) in one word, so that requests can check both
+// without a lock.
 type status uint64
 
 func newStatus(role isr.Role, epoch isr.LeaderEpoch) status {
@@ -16,7 +17,8 @@ func newStatus(role isr.Role, epoch isr.LeaderEpoch) status {
 func (s status) role() isr.Role { return isr.Role(s >> 32) }
 func (s status) epoch() int32   { return int32(uint32(s)) }
 
-// checkEpoch compares the leader epoch that a client knows with the current one (KIP-320).
+// checkEpoch compares the leader epoch that a client knows with the current one (KIP-320). A negative epoch means that the
+// client sent none, and passes.
 func (s status) checkEpoch(known int32) error {
 	switch {
 	case known < 0 || known == s.epoch():
@@ -30,8 +32,10 @@ func (s status) checkEpoch(known int32) error {
 
 func (p *Partition) loadStatus() status { return status(p.status.Load()) }
 
-// publishStatus makes a change of role or epoch known. p.mu must be held.
+// publishStatus runs at the end of each event. If the role or the leader epoch has changed, it stores the new status,
+// wakes the watchers and queues the calls of OnLeadership. p.mu must be held.
 func (p *Partition) publishStatus() {
+	// A follower can become unfit for consumers without a change of its status, for example by leaving the ISR.
 	serves := p.replica.ServesAsFollower()
 	if p.servedAsFollower && !serves {
 		p.waiters.wakeWatchers() // waiting fetches go back to the leader
@@ -47,6 +51,7 @@ func (p *Partition) publishStatus() {
 	}
 	p.status.Store(uint64(is))
 	p.waiters.wakeWatchers()
+	// A leader that leads on in a new epoch gets both calls.
 	notify := p.node.opts.OnLeadership
 	if notify != nil && was.role() == isr.Leader {
 		p.waiters.callLater(func() { notify(p, was.epoch(), false) })
@@ -63,14 +68,14 @@ func (p *Partition) publishStatus() {
 // Update does no I/O and does not block. An elected replica leads when Update returns, unless it is still appending or
 // truncating as a follower.
 func (p *Partition) Update(s isr.PartitionState) {
-	if !p.node.registered.Load() {
+	if !p.node.registered.Load() { // the caller updates all partitions again after Node.SetBrokerEpoch
 		return
 	}
 	p.mu.Lock()
 	defer p.unlock()
 	was := p.loadStatus()
 	old := p.replica.State()
-	p.Log().SetReplicated(len(s.Replicas) > 1) // before the role lets anybody read
+	p.Log().SetReplicated(len(s.Replicas) > 1) // a replicated log verifies its reads; set before the role allows any
 	p.setTier(s.Tier)
 	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))
@@ -87,11 +92,13 @@ func (p *Partition) Update(s isr.PartitionState) {
 	}
 }
 
+// containsAll reports whether each of members is in set.
 func containsAll(set, members []int32) bool {
 	return !slices.ContainsFunc(members, func(id int32) bool { return !slices.Contains(set, id) })
 }
 
-// Role returns the replica's role towards clients. A leader that is suspended (isr.Replica.Suspended) is inactive.
+// Role returns the replica's role towards clients. A leader that is suspended, because it cannot prove that it still
+// leads, is inactive.
 func (p *Partition) Role() isr.Role { return p.loadStatus().role() }
 
 // IsLeader reports whether the replica's role is that of the leader.
@@ -112,6 +119,7 @@ func (p *Partition) State() isr.PartitionState {
 // if the log has failed. It checks the broker's lease, so it can refuse before Role and OnLeadership show a suspension.
 func (p *Partition) CheckLeaderEpoch(known int32) error {
 	s := p.loadStatus()
+	// The common case needs no lock: the replica leads in the client's epoch, and the broker's lease is valid.
 	if s.role() == isr.Leader && s.checkEpoch(known) == nil && p.node.opts.Cluster.Standing() == isr.Current {
 		return nil
 	}
@@ -120,7 +128,9 @@ func (p *Partition) CheckLeaderEpoch(known int32) error {
 	return p.refusal(p.replica.CheckLeader(leaderEpoch(known)))
 }
 
-// CheckLogEnd is isr.Replica.CheckLogEnd. Call it before telling a client that an offset or an epoch is beyond the leader's log.
+// CheckLogEnd returns nil if the replica is certain that it still leads. Call it before telling a client that an offset or
+// an epoch is beyond the leader's log. A replaced leader can serve for a moment while its successor already appends, and
+// that answer would make a consumer reset its position. See isr.Replica.CheckLogEnd.
 func (p *Partition) CheckLogEnd() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,7 +163,9 @@ func (p *Partition) CheckInspection(known int32) error {
 // leaderEpoch converts an epoch from a request, in which any negative value means none.
 func leaderEpoch(known int32) isr.LeaderEpoch { return max(isr.LeaderEpoch(known), isr.NoLeaderEpoch) }
 
-// refusal returns err, or the storage error that has stopped the replica, which tells a client more. p.mu must be held.
+// refusal returns the error for a client's request, given the result err of a check. If a storage error has stopped the
+// replica, it returns that error, which tells the client more. Otherwise it returns err, which may be nil. p.mu must be
+// held.
 func (p *Partition) refusal(err error) error {
 	if p.life == logFailed || p.life == offline {
 		return p.Err()

@@ -16,8 +16,10 @@ type Stats struct {
 
 	ISRShrinks, ISRExpands int64 // since the start
 
-	Corrupt                      int   // replicas that are not repaired yet
-	PatchedRanges, DiscardedLogs int64 // repairs since the start
+	Corrupt int // corrupt replicas that are not repaired yet
+	// PatchedRanges and DiscardedLogs count the two kinds of repair since the start: overwriting a corrupt range with
+	// another replica's batches, and discarding records to copy them again.
+	PatchedRanges, DiscardedLogs int64
 
 	// MaxFollowerLag is the longest time for which a member of an ISR has been behind its leader.
 	MaxFollowerLag time.Duration
@@ -26,7 +28,8 @@ type Stats struct {
 
 	// MaxLastStableLag is the most offsets by which a leader's last stable offset is below its high watermark.
 	MaxLastStableLag int64
-	// IdleTxnSinceMs has the result of segment.Log.IdleTxnSinceMs for each leader that has an open transaction.
+	// IdleTxnSinceMs has one entry for each leader with an open transaction: the time of the last append to the
+	// transaction that has been idle longest.
 	IdleTxnSinceMs []int64
 	// Conflicting names the followers that keep committed records which their leaders lack.
 	Conflicting []string
@@ -73,7 +76,7 @@ func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStat
 		if f.InSync {
 			s.MaxFollowerLag = max(s.MaxFollowerLag, f.Lag)
 		}
-		if f.Offset >= 0 {
+		if f.Offset >= 0 { // -1 means unknown
 			s.MaxFollowerLagRecords = max(s.MaxFollowerLagRecords, logEnd-f.Offset)
 		}
 	}

@@ -15,12 +15,13 @@ var ErrLogTruncated = errors.New("the log was truncated while it was being copie
 
 // logChanges coordinates the changes to a partition's log that wait for the disk. Event loops never take its locks.
 type logChanges struct {
-	// startMu is held during DeleteRecords, and endMu while a follower appends. A truncation and a Swap
-	// hold both.
+	// startMu is held while a leader raises its log start offset, and endMu while a follower or a restore appends. A
+	// truncation and a Swap hold both.
 	startMu, endMu sync.Mutex
 	// truncations is incremented at the end of each truncation or restart, under both locks.
 	truncations atomic.Uint64
-	unblocked   unblockWait
+	// unblocked lets the callers of Partition.Await share one wait for the end of these changes.
+	unblocked unblockWait
 }
 
 func (c *logChanges) lock() {
@@ -40,7 +41,8 @@ func (p *Partition) settledLog() *segment.Log {
 	return p.Log()
 }
 
-// finalLog returns the log of a partition on which Stop has been called. It waits only for a Swap.
+// finalLog returns the log of a partition on which Stop has been called. No new Swap can begin then, so the log is never
+// replaced again. Unlike settledLog, it waits only if a Swap is in progress.
 func (p *Partition) finalLog() *segment.Log {
 	p.mu.Lock()
 	swapping := p.swapping
@@ -55,9 +57,11 @@ func (p *Partition) finalLog() *segment.Log {
 // only as long as the count has the value that it had before the copy began.
 func (p *Partition) Truncations() uint64 { return p.changes.truncations.Load() }
 
-// A Swap replaces a partition's log with a log in another log dir that has the same records. The log does not change
-// from BeginSwap until Finish, Abort or Fail, so a Swap must be short: a leader's appends wait, and a follower drops
-// its subscription if records arrive. Reads and changes of the role continue.
+// A Swap is the last step of moving a replica to another log dir. The caller has copied the log while it was in use. It
+// then calls BeginSwap, completes ("seals") the copy, and calls Finish to replace the log with the copy.
+//
+// The log does not change from BeginSwap until Finish, Abort or Fail, so a Swap must be short: a leader's appends wait,
+// and a follower drops its subscription if records arrive. Reads and changes of the role continue.
 type Swap struct{ p *Partition }
 
 // BeginSwap blocks changes to the log. truncations is the result of Truncations from before the copy began. The errors
@@ -77,7 +81,7 @@ func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
 		err = ErrLogTruncated
 	default:
 		p.swapping = true
-		return &Swap{p}, nil
+		return &Swap{p}, nil // p.changes stays locked until Swap.end
 	}
 	p.changes.unlock()
 	return nil, err
@@ -119,9 +123,10 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		s.Fail(err)
 		return nil, err
 	}
+	// Make the new log current, and give it the state that the old one had only in memory or has gained since the copy.
 	p.mu.Lock()
 	defer s.end()
-	next.Log.SetHighWatermark(p.highWatermark.Load()) // first, so that the last stable offset does not go back
+	next.Log.SetHighWatermark(p.highWatermark.Load()) // before readers see it, so that the last stable offset does not go back
 	p.log.Store(next)
 	p.limitRetention()
 	next.Log.SetReplicated(len(p.replica.State().Replicas) > 1)
@@ -132,6 +137,7 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.
 		_ = p.beginEpoch(p.LeaderEpoch())
 	}
+	// If the old log had failed, the new one lets the replica work again.
 	e := p.newEvent()
 	if p.life == logFailed {
 		lifecycleTransitions.Move(&p.life, running)
@@ -139,6 +145,6 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	} else {
 		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 	}
-	p.stopIfLogFailed()
+	p.stopIfLogFailed() // the new log may have failed before it was current, when its OnFailed was ignored
 	return old, nil
 }

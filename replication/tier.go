@@ -13,6 +13,13 @@ import (
 	"millrace/segment/batch"
 )
 
+// With tiered storage, a partition's older records are in a remote store, and its newer ones in the local log. The two
+// ranges usually overlap. This file makes them look like one log: offsets below the start of the local log are read from
+// the store.
+//
+// An isr.Tier, which comes from the metadata, says that the store has the offsets [Start, End). If its field Serves is
+// set, the store serves consumers, and Start is the partition's log start offset. Otherwise the store is only a backup.
+
 var (
 	// ErrTierBusy means that the records are being loaded from the remote store. The partition's watchers are notified afterwards.
 	ErrTierBusy = fmt.Errorf("the records are being loaded from remote storage: %w", segment.ErrWouldBlock)
@@ -43,9 +50,12 @@ type TierReader interface {
 	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch from o.Offset on.
 	Read(p *Partition, u fair.User, t *isr.Tier, dst []segment.Range, o segment.ReadOptions) (
 		_ []segment.Range, _ []segment.AbortedTxn, found bool, _ error)
-	// FindTime returns the first range from offset on that has a timestamp of at least the given one. It is empty if there is none.
+	// FindTime returns the offsets [from, upTo) of the first chunk, from offset on, that has a timestamp of at least the
+	// given one. A chunk is a run of batches that the store indexes as a unit. The range is empty if there is no such
+	// chunk.
 	FindTime(p *Partition, u fair.User, t *isr.Tier, offset, timestamp int64) (from, upTo int64, _ error)
-	// EndOfEpoch is epoch.Cache.EndOffsetFor, for a log that ends at t.End.
+	// EndOfEpoch returns the largest leader epoch in the store that is at most epoch, and the offset at which it ends. It
+	// is epoch.Cache.EndOffsetFor, for a log that ends at t.End.
 	EndOfEpoch(p *Partition, t *isr.Tier, epoch int32) (found int32, end int64, _ error)
 }
 
@@ -55,7 +65,7 @@ func (p *Partition) Tier() *isr.Tier { return p.tier.Load() }
 // setTier publishes the state of tiered storage, and limits local retention to the records that readers can find in the
 // remote store. It must be called before the replica's Update. p.mu must be held.
 func (p *Partition) setTier(t *isr.Tier) {
-	if old := p.tier.Swap(t); old != nil && t != nil && old.Start != t.Start {
+	if old := p.tier.Swap(t); old != nil && t != nil && old.Start != t.Start { // the log start offset has changed
 		p.waiters.wakeWatchers()
 	}
 	p.limitRetention()
@@ -64,9 +74,9 @@ func (p *Partition) setTier(t *isr.Tier) {
 // limitRetention tells the log the offset from which retention must keep records, for tiered storage and for followers
 // that are catching up. p.mu must be held.
 func (p *Partition) limitRetention() {
-	limit := int64(math.MaxInt64)
+	limit := int64(math.MaxInt64) // no limit
 	if t := p.Tier(); t != nil && t.Serves && !p.storeIntact.Load() {
-		limit = 0
+		limit = 0 // keep everything; see SetStoreIntact
 	} else if t != nil {
 		limit = t.KeepFrom
 	}
@@ -84,17 +94,17 @@ func (p *Partition) SetStoreIntact(intact bool) {
 	}
 }
 
-// logStart returns the partition's log start offset, which tiered storage can make differ from local, the start of the
-// local log. The caller reads local before logStart reads the Tier, so that records which move to the remote store in
-// between are not missed.
-func (p *Partition) logStart(local int64) int64 {
+// logStart returns the partition's log start offset, given the start of the local log. The two differ only with tiered
+// storage. The caller passes localStart in, so that it is read before the Tier. In the other order, records that move to
+// the remote store in between would seem to be in neither place.
+func (p *Partition) logStart(localStart int64) int64 {
 	switch t := p.Tier(); {
 	case t == nil || !t.Serves:
-		return local
+		return localStart
 	case t.Start < t.End: // the store has records
 		return t.Start
 	default:
-		return max(local, t.Start)
+		return max(localStart, t.Start)
 	}
 }
 
@@ -105,9 +115,9 @@ func (p *Partition) Wake() {
 	p.waiters.wakeWatchers()
 }
 
-// readTier reads from the remote store, at an offset below local, the start of the local log. The third result is -1 if
-// the other results are the answer. If the store has nothing from o.Offset on, it is the offset at which the caller
-// must read the local log instead.
+// readTier reads from the remote store, at an offset below local, the start of the local log. The third result is usually
+// -1, which means that the other results are the answer to the read. If the store has nothing from o.Offset on, the third
+// result is instead the offset at which the caller must read the local log.
 func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOptions, local int64) ([]segment.Range, []segment.AbortedTxn, int64, error) {
 	t := p.Tier()
 	if t == nil || o.Offset < p.logStart(local) {
@@ -118,7 +128,9 @@ func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOpt
 			return out, aborted, -1, err
 		}
 	}
-	if !p.IsLeader() { // a follower may delete its local records before its metadata shows their upload
+	// The records are in neither place. A follower cannot conclude that they are gone, because it may delete its local
+	// records before its metadata shows their upload.
+	if !p.IsLeader() {
 		return dst, nil, -1, isr.ErrOffsetNotAvailable
 	}
 	// The offsets from o.Offset to local are a gap: retention deleted them before they were uploaded.
@@ -129,8 +141,9 @@ func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOpt
 // need.
 const tierTimeout = 5 * time.Second
 
-// NonBlocking is the batch.Slot of a request for many partitions. A read with it fails with ErrTierBusy instead of waiting for the
-// store, so that the request can start the loads of all partitions before it waits.
+// NonBlocking wraps the batch.Slot of a request for many partitions. (A slot bounds the memory of a request's reads.) A
+// read with it fails with ErrTierBusy instead of waiting for the store, so that the request can start the loads of all
+// partitions before it waits.
 type NonBlocking struct{ batch.Slot }
 
 // awaitTier calls try until it returns something other than ErrTierBusy, for at most tierTimeout. Between two calls it
@@ -145,12 +158,13 @@ func (p *Partition) awaitTier(slot batch.Slot, try func() error) error {
 	expired := time.After(tierTimeout)
 	p.Watch(woken)
 	defer p.Unwatch(woken)
+	// The loop begins with another try, because the records may have arrived before Watch.
 	for err = try(); err == ErrTierBusy; err = try() {
 		select {
 		case <-woken:
 		case <-expired:
 			return err
-		case <-p.node.repairs.ctx.Done():
+		case <-p.node.repairs.ctx.Done(): // the node is closed
 			return segment.ErrClosed
 		}
 	}
@@ -169,8 +183,8 @@ func userOf(slot batch.Slot) fair.User {
 	return fair.Node
 }
 
-// tierBatches reads once from the remote store, and passes each batch to f. It returns the offset after the last batch,
-// or o.Offset if there is none. o.Buffer must not be nil.
+// tierBatches reads once from the remote store, 1 MiB unless o.MaxBytes is set, and passes each batch to f. It returns the
+// offset after the last batch, or o.Offset if there is none. The batches are copied into o.Buffer, which must not be nil.
 func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	var ranges []segment.Range
 	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: cmp.Or(o.MaxBytes, 1<<20), MinOne: true}
@@ -178,7 +192,7 @@ func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batc
 		ranges, _, _, err = p.node.opts.Tier.Read(p, userOf(o.Slot), t, nil, read)
 		return err
 	})
-	defer segment.Trim(ranges, 0, 0)
+	defer segment.Trim(ranges, 0, 0) // releases all ranges
 	next = o.Offset
 	if err != nil || len(ranges) == 0 {
 		return next, err
@@ -186,6 +200,7 @@ func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batc
 	if o.Slot == nil {
 		o.Slot = batch.Unlimited{}
 	}
+	// Reserve memory for the copy. The first batch may be larger than MaxBytes.
 	err = o.Slot.Hold(max(ranges[0].Len, read.MaxBytes), func() (err error) {
 		o.Buffer.Bytes, err = segment.EachBatch(o.Buffer.Bytes, ranges, o.Offset, func(b batch.Batch) error {
 			next = b.NextOffset()
@@ -206,6 +221,7 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 		log := p.Log()
 		local := log.LogStartOffset()
 		t := p.Tier()
+		// Read the local log, if it has the offset.
 		if o.Offset >= local {
 			from := o.Offset
 			err := log.Batches(o, func(b batch.Batch) error {
@@ -219,6 +235,7 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 			}
 			return err
 		}
+		// Otherwise read once from the store, and decide where to continue.
 		if t == nil || o.Offset < p.logStart(local) {
 			return segment.ErrOffsetOutOfRange
 		}
@@ -230,9 +247,9 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 			return err
 		case foundBatches:
 			o.Offset = next
-		case o.UpTo <= t.End:
+		case o.UpTo <= t.End: // the store covers the rest of the range, and has no batch in it
 			return nil
-		case !p.IsLeader(): // as in readTier
+		case !p.IsLeader(): // a follower's metadata may not show the upload yet, as in readTier
 			return isr.ErrOffsetNotAvailable
 		default: // skip the gap between the remote store and the local log
 			o.Offset = local
@@ -257,7 +274,7 @@ func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.Ab
 			from = h.NextOffset()
 			return true
 		})
-		segment.Trim(ranges, 0, 0)
+		segment.Trim(ranges, 0, 0) // releases all ranges
 	}
 	return all, err
 }
@@ -275,6 +292,7 @@ func (p *Partition) findEpochEnd(epoch int32) (found int32, end int64, err error
 	found, end = p.Log().EndOffsetForEpoch(epoch)
 	t := p.Tier()
 	storeHasRecords := t != nil && t.Serves && t.Start < t.End
+	// The local answer stands if the log knows no epoch at all (found < 0), or if the epoch ends within the local log.
 	if !storeHasRecords || found < 0 || end > p.Log().LogStartOffset() {
 		return found, end, nil
 	}
@@ -305,15 +323,17 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	if err := p.node.opts.CommitStart(p, current, offset); err != nil {
 		return err
 	}
+	// CommitStart has no effect if the leader epoch has ended.
 	if t = p.Tier(); t != nil && t.Start < offset {
 		return isr.ErrNotLeader
 	}
 	return nil
 }
 
-// DropTiered deletes this replica's local records below offset, for tiered storage. It deletes only records that the
-// remote store has and that no hold keeps, or that are below the partition's log start offset. It works on leaders and
-// followers, and does not block.
+// DropTiered deletes this replica's local records below offset, for tiered storage. It deletes only committed and flushed
+// records that the remote store has. It also stops at a hold, which marks records that its owner still needs
+// (segment.Log.Held), except that records below the partition's log start offset are deleted despite a hold. It works on
+// leaders and followers, and does not block.
 func (p *Partition) DropTiered(offset int64) {
 	p.mu.Lock()
 	defer p.unlock()
@@ -324,10 +344,10 @@ func (p *Partition) DropTiered(offset int64) {
 		return
 	}
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())
-	if held, _ := p.Log().Held(""); offset > held {
+	if held, _ := p.Log().Held(""); offset > held { // the empty name stands for all holds
 		offset = max(p.Log().LimitToHolds(offset), min(offset, t.Start))
 	}
 	if offset > p.Log().LogStartOffset() {
-		p.followLogStart(offset)
+		p.followLogStart(offset) // raises the start of the local log, and writes it in the background
 	}
 }

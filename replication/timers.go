@@ -7,7 +7,8 @@ import (
 	"millrace/net/wait"
 )
 
-// timers runs the timers of all partitions on one goroutine, which sleeps while no timer is set.
+// timers runs the timers of all partitions on one goroutine, which sleeps while no timer is set. A partition has at most
+// one timer. Times are the running time of the clock, which leaves out the pauses of the process.
 type timers struct {
 	clock *clock
 	wake  chan struct{} // the earliest timer has changed
@@ -45,6 +46,7 @@ func (t *timers) cancel(p *Partition) {
 	t.heap.Remove(&p.timer)
 }
 
+// run calls tick on each partition whose timer is due, until close.
 func (t *timers) run() {
 	defer close(t.done)
 	sleep := time.NewTimer(0)
@@ -55,8 +57,10 @@ func (t *timers) run() {
 			p.tick()
 			continue
 		case left > 0:
+			// Wake up at least once in each interval of the clock, which would take a longer sleep for a pause of the
+			// process.
 			sleep.Reset(min(left, wait.UntilTick(t.clock.interval())))
-		default:
+		default: // no timer is set
 			sleep.Stop()
 		}
 		select {

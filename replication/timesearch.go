@@ -8,8 +8,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// TimeSearch is segment.TimeSearch for a partition, including its records in tiered storage. It waits for the disk and
-// for the remote store.
+// TimeSearch finds offsets by timestamp, for ListOffsets. It is segment.TimeSearch for a whole partition, including its
+// records in tiered storage. It waits for the disk and for the remote store. A result with the offset -1 means that no
+// record was found.
+//
+// An isr.Tier describes the store: it has the offsets [Start, End), and none of their timestamps exceeds MaxTimestamp. The
+// store is searched only if Serves is set, because otherwise it is only a backup.
 type TimeSearch struct {
 	p    *Partition
 	slot batch.Slot
@@ -31,12 +35,14 @@ func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 	return s.combine(func(l segment.TimeSearch) (segment.TimestampOffset, int64, error) {
 		found, err := l.MaxTimestamp()
 		t := s.p.Tier()
+		// Find the largest timestamp of both places. combine then looks for its first record in the store. The local
+		// result has the timestamp -1 if no record has one, so 0 is the lower bound.
 		if err != nil || t == nil || !t.Serves || t.MaxTimestamp <= found.Timestamp {
 			return found, max(found.Timestamp, 0), err
 		}
 		timestamp, err := s.maxTiered(l, t, max(found.Timestamp, 0))
 		if errors.Is(err, segment.ErrOffsetOutOfRange) { // the tiered records were deleted during the search
-			err = ErrTierBusy
+			err = ErrTierBusy // makes the caller try again
 		}
 		return found, timestamp, err
 	})
@@ -47,6 +53,7 @@ func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 // remaining one.
 func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) (int64, error) {
 	atMost := t.MaxTimestamp
+	// The result is between atLeast and atMost. The middle is rounded up, so that each probe narrows the range.
 	for probe := atMost; atLeast < atMost; probe = atMost - (atMost-atLeast)/2 {
 		found, err := s.findTiered(l, t, t.End, probe, false)
 		switch {
@@ -61,9 +68,9 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 	return atLeast, nil
 }
 
-// combine first searches the local log with the function local, which returns its result and a timestamp. It then
-// searches the remote store for an earlier record with at least that timestamp. In this order, no record is missed that
-// moves from the log to the store meanwhile.
+// combine searches both places. It first calls local, which searches the local log, and returns its result and the
+// timestamp to look for in the remote store. A record in the store with at least that timestamp comes earlier in the log,
+// and so replaces the local result. In this order, no record is missed that moves from the log to the store meanwhile.
 func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
 	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
 	found, timestamp, err := local(search)
@@ -75,30 +82,34 @@ func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOff
 	earlier, err := s.findTiered(search, t, min(t.End, logStart), timestamp, true)
 	switch {
 	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > t.Start:
-		return s.combine(local) // records were deleted during the search
+		return s.combine(local) // records were deleted during the search, so start again
 	case err != nil || earlier.Offset < 0:
 		return found, err
 	}
 	return earlier, nil
 }
 
-// findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there
-// is none. The store is searched in chunks, and only the chunks that begin below end count. If exact is false, the
-// result may only show that such a record exists, which needs fewer reads.
+// findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there is
+// none. The store is searched in chunks, the runs of batches that it indexes, and only the chunks that begin below end
+// count. If exact is false, the caller only asks whether such a record exists, and the offset may be that of its chunk,
+// which saves reading the chunk.
 func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp int64, exact bool) (segment.TimestampOffset, error) {
 	found := segment.TimestampOffset{Offset: -1}
 	for offset := t.Start; offset < end; {
+		// Ask the store's index for the next chunk, [from, upTo), that has such a timestamp.
 		var from, upTo int64
 		err := s.p.awaitTier(s.slot, func() (err error) {
 			from, upTo, err = s.p.node.opts.Tier.FindTime(s.p, userOf(s.slot), t, offset, timestamp)
 			return err
 		})
-		if err != nil || from >= min(upTo, end) {
+		if err != nil || from >= min(upTo, end) { // without an error, there is no such chunk below end
 			return found, err
 		}
 		if !exact && from >= t.Start { // no record of the chunk is deleted
 			return segment.TimestampOffset{Offset: from}, nil
 		}
+		// Find the record in the chunk. Records below t.Start are deleted and do not count, so the chunk may turn out to
+		// have none.
 		err = s.p.Batches(segment.BatchOptions{Offset: max(from, offset), UpTo: upTo, Slot: s.slot}, func(b batch.Batch) (err error) {
 			if found, err = l.FindInBatch(b, t.Start, timestamp); err == nil && found.Offset >= 0 {
 				return errFound

@@ -14,6 +14,11 @@ import (
 	epochcache "millrace/segment/epoch"
 )
 
+// This file connects the partitions to package stream, which carries the replication protocol between brokers. A follower
+// subscribes to its leader, and the leader then sends it frames: messages with batches and the leader's offsets.
+// streamBroker and streamReplica implement the interfaces through which the transport calls in. appendAsFollower is the
+// follower's end of a subscription, and sender is the leader's.
+
 // Throttle limits how fast a follower catches up.
 type Throttle = stream.Throttle
 
@@ -33,7 +38,8 @@ func (b streamBroker) Replica(id election.PartitionID) stream.Replica {
 func (b streamBroker) LeaderLost(leader isr.BrokerID)     { b.lost(leader, isr.Follower) }
 func (b streamBroker) FollowerLost(follower isr.BrokerID) { b.lost(follower, isr.Leader) }
 
-// lost reports the end of a stream to the replicas that have the given role.
+// lost reports the end of a stream with the broker peer to the replicas that have the given role. The stream in the
+// opposite direction, which the replicas in the other role use, is still intact.
 func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
 	for _, p := range b.n.allPartitions() {
 		p.mu.Lock()
@@ -48,12 +54,15 @@ func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
 // streamReplica is a Partition as the transport sees it.
 type streamReplica struct{ p *Partition }
 
+// Step passes a message to the replica, and appends its batches if the replica accepts them. It may wait for the disk.
 func (r streamReplica) Step(m isr.Message, batches []byte) {
 	if finish := r.TryStep(m, batches); finish != nil {
 		finish(batches)
 	}
 }
 
+// TryStep is Step that does not wait. If it would have to, it returns a function that does the rest, which the transport
+// must call with the same batches or a copy of them.
 func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func([]byte)) {
 	p := r.p
 	p.mu.Lock()
@@ -72,6 +81,7 @@ func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func([]byt
 	return func(b []byte) { p.logOperationDone(rest(b)) }
 }
 
+// Read returns the batches from offset on for a follower, and the offset after them.
 func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
 	for {
 		log := r.p.Log()
@@ -82,12 +92,14 @@ func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, blo
 	}
 }
 
+// Frame returns the header of a frame with the batches from offset to end; see isr.Replica.Frame.
 func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool) {
 	r.p.mu.Lock()
 	defer r.p.mu.Unlock()
 	return r.p.replica.Frame(to, s, offset, end)
 }
 
+// Throttle returns the limits for a follower that is catching up. A follower for which the high watermark waits has none.
 func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 	r.p.mu.Lock()
 	inSync := r.p.replica.WaitsFor(follower)
@@ -98,6 +110,7 @@ func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 	return Throttle{}, false
 }
 
+// LogDir returns a value that identifies the replica's log dir.
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 
 // appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest
@@ -111,25 +124,28 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	if lastEpoch > int32(frame.Subscription.LeaderEpoch) {
 		return nil, errStaleFrame
 	}
-	// Waiting for a Swap would hold up all the other partitions that this goroutine serves.
+	// A Swap or a truncation holds the lock. Waiting for it would hold up all the other partitions that this goroutine
+	// serves.
 	if !p.changes.endMu.TryLock() {
 		return nil, segment.ErrWouldBlock
 	}
 	end := frame.EndOffset
 	if hasGap && lastEpoch > p.Log().LeaderEpoch() {
-		// Compaction may have removed the first records of the new epoch.
+		// The frame begins a new leader epoch, and compaction may have removed the first records of that epoch. Only the
+		// leader knows where the epoch begins, and asking it has to wait.
 		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
 		return func(b []byte) error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b)) }, nil
 	}
 	left, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
+		// left is the end of the batches, which is not appended yet. b may be a copy, so only the length of left is used.
 		return func(b []byte) error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(b[len(b)-len(left):])) }, nil
 	}
 	return nil, p.endFollowerAppend(end, err)
 }
 
-// endFollowerAppend unlocks p.changes.endMu after the append of a frame that ends at the offset end. err is the log's
-// result, and the error for the replica is returned.
+// endFollowerAppend unlocks p.changes.endMu after the append of a frame that should end at the offset end. err is the
+// result of the append. endFollowerAppend logs a failure, and returns the error to report to the replica.
 func (p *Partition) endFollowerAppend(end int64, err error) error {
 	p.changes.endMu.Unlock()
 	switch {
@@ -139,7 +155,7 @@ func (p *Partition) endFollowerAppend(end int64, err error) error {
 	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "refused a corrupt batch from the leader",
 			"partition", p.String(), "leader", p.State().Leader, "err", err)
-		return errors.Join(isr.ErrCorruptFrame, err)
+		return errors.Join(isr.ErrCorruptFrame, err) // the replica then asks the leader to verify its log
 	default:
 		p.logFailure(slog.LevelWarn, "failed to append the leader's batches; retrying", err)
 	}
@@ -179,7 +195,7 @@ func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, 
 		return p.Log().AppendAsFollower(batches)
 	}
 	epochs, err := epochcache.Parse(text)
-	if err != nil || epochs.Latest() != int32(epoch) {
+	if err != nil || epochs.Latest() != int32(epoch) { // the answer must be from the frame's leader epoch
 		return cmp.Or(err, errStaleFrame)
 	}
 	return p.Log().AppendWithEpochs(batches, epochs.Entries())
@@ -203,6 +219,7 @@ func (p *Partition) ExpectFollowerReads() {
 
 // The following methods require p.mu.
 
+// startSending begins to send frames to the follower m.To, in place of its earlier subscription.
 func (p *Partition) startSending(m isr.Message) {
 	p.stopSending(m.To)
 	s := p.node.transport.StartSending(p.ID(), streamReplica{p}, m, p.streamOffsets())
@@ -216,6 +233,7 @@ func (p *Partition) stopSending(follower isr.BrokerID) {
 	}
 }
 
+// notifySenders gives the current offsets to each sender, which sends a frame if its follower needs one.
 func (p *Partition) notifySenders() {
 	if len(p.senders) == 0 {
 		return

@@ -3,12 +3,13 @@ package replication
 import "sync/atomic"
 
 // A Trigger reports the next change of a partition: a new high watermark, role, leader epoch or log start offset, or
-// anything else that a Watcher is notified of. It fires once and must then be armed again, so later appends do no work
-// for a reader that has gone away. The zero value is disarmed. Only one goroutine at a time may call its methods.
+// anything else that a Watcher is notified of. Unlike a Watcher, which is called at every change, it fires once and must
+// then be armed again. So later appends do no work for a reader that has gone away. The zero value is disarmed. Only one
+// goroutine at a time may call its methods.
 type Trigger struct {
 	partition atomic.Pointer[Partition] // nil while disarmed; written under that partition's lock
 	target    TriggerTarget
-	position  int // in triggers.armed
+	position  int // the trigger's index in triggers.armed
 }
 
 // A TriggerTarget records that a Trigger has fired. Triggered runs under the partition's lock, so the change is recorded
@@ -20,8 +21,8 @@ type TriggerTarget interface {
 // triggers holds the armed triggers of a partition. Guarded by Partition.mu.
 type triggers struct {
 	armed    []*Trigger
-	changes  atomic.Uint64 // may be read without the lock
-	logStart int64         // at the end of the last event
+	changes  atomic.Uint64 // see Partition.Changes; may be read without the lock
+	logStart int64         // the log start offset at the end of the last event
 }
 
 // Changes counts the changes that fire triggers. Call it before reading the partition, and pass the result to Trigger.Arm.
@@ -52,10 +53,11 @@ func (t *Trigger) Disarm() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t.partition.Swap(nil) == nil {
+	if t.partition.Swap(nil) == nil { // the trigger fired before the lock was taken
 		return
 	}
 	all := &p.waiters.triggers
+	// Move the last trigger into the place of t.
 	last := len(all.armed) - 1
 	all.armed[last].position = t.position
 	all.armed[t.position], all.armed[last] = all.armed[last], nil
@@ -68,7 +70,7 @@ func (w *waiters) fireTriggers() {
 	all.changes.Add(1)
 	for _, t := range all.armed {
 		if x := t.target.Triggered(); x != nil {
-			n := w.due()
+			n := w.due() // the notifications that Partition.unlock delivers
 			n.watchers = append(n.watchers, x)
 		}
 		t.partition.Store(nil) // last, because the owner may then reuse the trigger and its target

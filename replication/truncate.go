@@ -10,6 +10,9 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file removes records from a log at its replica's request, mostly on a follower whose log does not match the
+// leader's. It also has the methods that tell other packages about records that were, or may have been, lost.
+
 // maxProducerRequests bounds the connections on which a node asks leaders for their producer state.
 const maxProducerRequests = 16
 
@@ -18,10 +21,11 @@ const maxProducerRequests = 16
 type cut struct {
 	kind   isr.ActionKind // Truncate, Restart, or one of the discards
 	offset int64
-	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any
-	leader int32
-	lost   int64 // the number of committed offsets that an unclean election has given up
-	// ordered is set if the failback of a mirror has ordered the cut; see isr.PartitionState.CutTo.
+	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any; only for the log message
+	leader int32           // the broker that leads
+	lost   int64           // the number of committed offsets that an unclean election has given up
+	// ordered is set if an operator has given up the end of the log, committed or not, in the failback of a mirror; see
+	// isr.PartitionState.CutTo.
 	ordered bool
 
 	// Only for a Restart.
@@ -29,10 +33,12 @@ type cut struct {
 	restores  bool   // the restart is part of a restore from tiered storage, which writes its own log message
 }
 
-// startCut queues a truncation or restart. p.mu must be held.
+// startCut starts a truncation or restart in the background. Its end is reported to the replica with logOperationDone, and
+// after an error the replica asks again. p.mu must be held.
 func (p *Partition) startCut(a *isr.Action, e *event) {
 	s := p.replica.State()
 	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
+	// A log that begins above offset 0 needs the producer state of the records before it.
 	if a.Kind == isr.Restart && a.Offset > 0 {
 		go p.restartAsFollower(c, s.LeaderEpoch)
 		return
@@ -52,7 +58,7 @@ func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
 		p.node.repairs.producerRequests.Release(1)
 	}
 	if err != nil {
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // a change of the role or a shutdown is not worth a warning
 			p.logFailure(slog.LevelWarn, "failed to begin the log at the leader's log start offset; retrying", err)
 		}
 		p.logOperationDone(err)
@@ -67,8 +73,12 @@ func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
 	})
 }
 
-// makeRoomForProducers discards the old records if the leader's producer snapshot does not fit on the disk. The next attempt stores
-// the snapshot. The replica must not be elected in between, so a member of the ISR or ELR first only asks to be removed from them.
+// makeRoomForProducers is called when a restart has failed because the leader's producer state does not fit on the disk.
+// It frees space by restarting the log without that state, so that the replica's next attempt can store it.
+//
+// The replica must not be elected while it lacks the state. So if it is eligible, as a member of the ISR or the ELR, this
+// call only asks the controller to remove it, and a later call frees the space. Errors are ignored, because the restart is
+// retried anyway.
 func (p *Partition) makeRoomForProducers(c cut) {
 	p.mu.Lock()
 	eligible := p.replica.Eligible()
@@ -78,7 +88,7 @@ func (p *Partition) makeRoomForProducers(c cut) {
 		_ = p.cutLog(c)
 		return
 	}
-	ctx, cancel := context.WithTimeout(p.node.repairs.ctx, time.Second) // this occupies a worker
+	ctx, cancel := context.WithTimeout(p.node.repairs.ctx, time.Second) // short, because the wait occupies a worker
 	defer cancel()
 	_ = p.giveUpEligibility(ctx)
 }
@@ -106,18 +116,21 @@ func (p *Partition) cutLog(c cut) (err error) {
 	case isr.DiscardDamaged, isr.DiscardCorrupt:
 		log.MarkDamaged(c.offset)
 		err = log.DiscardDamaged()
-	default:
+	default: // Truncate and DiscardCopy
 		err = log.Truncate(c.offset)
 	}
-	if now := log.LogEndOffset(); current.reported.Load() > now {
-		current.reported.Store(now)
+	// Correct the state that refers to the removed records. That is done even after an error, which may have left a partial
+	// cut. reported is the offset up to which the log has reported records as written.
+	if newEnd := log.LogEndOffset(); current.reported.Load() > newEnd {
+		current.reported.Store(newEnd)
 	}
 	if c.kind == isr.Truncate && c.offset >= end && err == nil {
 		return nil // no record was removed
 	}
-	p.changes.truncations.Add(1)
-	if now := log.LogEndOffset(); p.purged.Load() > now { // new records will reuse these offsets, and are not purged
-		p.purged.Store(now)
+	p.changes.truncations.Add(1) // invalidates the copies of the log that are being made
+	// New records will reuse the removed offsets, and must not count as purged from a queue.
+	if newEnd := log.LogEndOffset(); p.purged.Load() > newEnd {
+		p.purged.Store(newEnd)
 	}
 	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
 	if err == nil && !c.restores && !onlyAdvancesEmptyLog {
@@ -128,7 +141,8 @@ func (p *Partition) cutLog(c cut) (err error) {
 	return err
 }
 
-// logCut logs the cut of a log that had the offsets from start to end.
+// logCut writes the log message for a cut. start and end are the log's offsets before the cut. The message is an error if
+// an unclean election has cost committed records.
 func (p *Partition) logCut(c cut, start, end int64) {
 	level := slog.LevelInfo
 	msg := "truncated the log"
@@ -158,7 +172,8 @@ func (p *Partition) logCut(c cut, start, end int64) {
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)
 }
 
-// logConflict carries out isr.KeepCommitted. p.mu must be held.
+// logConflict carries out isr.KeepCommitted: it logs that the leader lacks committed records, which this follower keeps
+// because no unclean election has given them up. p.mu must be held.
 func (p *Partition) logConflict(a *isr.Action) {
 	args := []any{"partition", p.String(), "leader", p.replica.State().Leader, "offset", a.Offset, "committed_offsets", a.Lost}
 	p.waiters.callLater(func() {
@@ -182,21 +197,23 @@ func (p *Partition) UncleanEpoch() int32 {
 	return int32(p.replica.State().UncleanEpoch)
 }
 
-// ReusedFrom returns the first offset that an unclean election may have given to another record since the epoch
-// earlier. Queues use it to rewind a group's progress. For example, if epoch 5 ends at offset 100 in this log, then
-// what a group consumed from offset 100 on in epoch 5 is not what the log holds there now.
+// ReusedFrom returns the first offset that an unclean election may have given to another record since earlierEpoch. Queues
+// use it to rewind a group's progress. For example, if epoch 5 ends at offset 100 in this log, then what a group consumed
+// from offset 100 on in epoch 5 is not what the log holds there now.
 //
 // The result is at least the log start offset. ReusedFrom may wait for the remote store, and fails unless the replica
-// leads in the epoch current.
-func (p *Partition) ReusedFrom(earlier, current int32) (int64, error) {
-	_, end, err := p.findEpochEnd(earlier)
-	return max(end, p.LogStartOffset()), cmp.Or(err, p.CheckLeaderEpoch(current))
+// leads in currentEpoch.
+func (p *Partition) ReusedFrom(earlierEpoch, currentEpoch int32) (int64, error) {
+	_, end, err := p.findEpochEnd(earlierEpoch)
+	return max(end, p.LogStartOffset()), cmp.Or(err, p.CheckLeaderEpoch(currentEpoch))
 }
 
-// acceptDamage clears the mark of a damaged log that has become the leader's. If that fails, the next start reports the
-// log as damaged again.
+// acceptDamage runs on a worker when a replica leads although its log is marked as damaged, which means that it may lack
+// records. No better log exists then, so acceptDamage clears the mark. If that fails, the next start reports the log as
+// damaged again.
 func (p *Partition) acceptDamage() {
 	offset, damaged := p.Log().FirstDamagedOffset()
+	// Corrupt records can still be repaired from another replica, so they are not reported as lost.
 	if damaged && !p.Log().Corrupt() {
 		p.lostFrom.Store(&offset)
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "leading with a log that may have lost acknowledged records",

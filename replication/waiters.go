@@ -11,25 +11,31 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file notifies those who wait for a partition: Ackers, which wait for the outcome of one append, and Watchers,
+// which wait for any change. Both may call the partition again, so they must not be called under Partition.mu. An event
+// therefore only collects the calls that are due, and Partition.unlock makes them after it has released the lock.
+
 // ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
 var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
 
 // Acker receives the outcome of an append. Appended is called exactly once for each append: with nil when the batch is
-// stored as its acks require, and otherwise with the reason why the wait has ended. It may be called on any goroutine,
-// even before the append returns, and must not block.
+// stored as its acks require, and otherwise with the reason why the wait has ended. token is the value that the caller
+// passed with the append, so that one Acker can serve many appends. Appended may be called on any goroutine, even before
+// the append returns, and must not block.
 type Acker interface {
 	Appended(token int, err error)
 }
 
-// A StoreObserver is an Acker that wants to tell the wait for the disk from the wait for the followers. Stored is called
-// when the leader's own log has stored an acks=all append that still has to be replicated. It is called before Appended,
-// at most once, under the partition's lock.
+// A StoreObserver is an Acker that measures the wait for the disk separately from the wait for the followers. Stored is
+// called when the leader's own log has stored an acks=all append that still has to be replicated. It is called before
+// Appended, at most once, under the partition's lock.
 type StoreObserver interface {
 	Stored(token int)
 }
 
-// A Watcher is notified when the high watermark, the role or the leader epoch of a partition has changed, after a purge,
-// and sometimes without a change. Advanced runs on the goroutine that caused the change, and must not block.
+// A Watcher is notified when the high watermark, the role or the leader epoch of a partition has changed, after
+// Partition.Purge has dropped records, and sometimes without a change. Advanced runs on the goroutine that caused the
+// change, and must not block.
 type Watcher interface {
 	Advanced(p *Partition)
 }
@@ -40,7 +46,7 @@ type waiters struct {
 	local     ackQueue // wait for the leader's own log
 	committed ackQueue // wait for the high watermark
 	watchers  []Watcher
-	triggers  triggers
+	triggers  triggers // like watchers, but each fires only once; see trigger.go
 	// awaitingFollowers counts the calls of AwaitLowWatermark in progress. They wait for the reports of followers, so
 	// the watchers must be notified after every event while there is one.
 	awaitingFollowers int32
@@ -59,6 +65,7 @@ type notifications struct {
 	watchers []Watcher // returned by triggers; if wake is set, waiters.watchers are added just before the delivery
 }
 
+// outcome holds the receiver and the arguments of one call to Acker.Appended.
 type outcome struct {
 	ack   Acker
 	token int
@@ -88,6 +95,7 @@ func (w *waiters) acknowledge(acks isr.Acks, offset int64) { w.finish(w.queue(ac
 // fail ends the wait of all appends with the given acks.
 func (w *waiters) fail(acks isr.Acks, err error) { w.finish(w.queue(acks), math.MaxInt64, err) }
 
+// finish removes the appends that end at or below offset from q, and arranges for their Ackers to receive err.
 func (w *waiters) finish(q *ackQueue, offset int64, err error) {
 	for a, ok := q.pop(offset); ok; a, ok = q.pop(offset) {
 		n := w.due()
@@ -95,6 +103,8 @@ func (w *waiters) finish(q *ackQueue, offset int64, err error) {
 	}
 }
 
+// wakeWatchers reports a change of the partition: it fires the triggers now, and has the watchers notified at the
+// unlock.
 func (w *waiters) wakeWatchers() {
 	w.fireTriggers()
 	if len(w.watchers) > 0 {
@@ -108,7 +118,8 @@ func (w *waiters) callLater(f func()) {
 	n.calls = append(n.calls, f)
 }
 
-// unlock releases p.mu and delivers the notifications that are due, unless another call is already doing so.
+// unlock releases p.mu and delivers the notifications that are due, unless another call is already doing so. Code that
+// may have added notifications must use it instead of p.mu.Unlock.
 func (p *Partition) unlock() {
 	w := &p.waiters
 	for w.pending != nil && !w.delivering {
@@ -128,8 +139,8 @@ func (p *Partition) unlock() {
 
 // deliver makes the calls and returns n to the pool.
 func (n *notifications) deliver(p *Partition) {
-	// Watchers come first, for queues: a share fetch that a client sends after its produce response must find the
-	// partition already marked as changed.
+	// Watchers come before Ackers. A client of a share group may send a share fetch as soon as it has its produce
+	// response, and that fetch must find the partition already marked as changed.
 	for _, x := range n.watchers {
 		x.Advanced(p)
 	}
@@ -190,8 +201,9 @@ type signal chan struct{}
 
 func (s signal) Advanced(*Partition) { wait.Wake(s) }
 
-// awaitAsLeader waits until done, which it calls under p.mu, returns true. It returns isr.ErrNotLeader unless the replica
-// leads in epoch for all that time, and the context's error if the context ends first.
+// awaitAsLeader waits until done returns true. It calls done under p.mu, at first and after each change of the
+// partition. It returns isr.ErrNotLeader unless the replica leads in epoch for all that time, and the context's error if
+// the context ends first.
 func (p *Partition) awaitAsLeader(ctx context.Context, epoch int32, done func() bool) error {
 	changed := make(signal, 1)
 	p.Watch(changed)

@@ -6,9 +6,9 @@ import (
 	"millrace/segment"
 )
 
-// maxWorkersPerDir bounds the log operations in progress in one log dir. It is large because truncations spend their
-// time waiting for a checkpoint, which all concurrent ones share. It is bounded because each may hold a thread and
-// a few file descriptors.
+// maxWorkersPerDir bounds the log operations in progress in one log dir. The bound is high because a truncation spends
+// most of its time waiting for the log dir's checkpoint, and concurrent truncations share one checkpoint. There is a
+// bound because each operation may hold a thread and a few file descriptors.
 const maxWorkersPerDir = 256
 
 // workers runs the log operations that wait for the disk. Each log dir has its own queue, so that a hung disk does not
@@ -18,12 +18,13 @@ type workers struct {
 	queues map[*segment.Dir]*workQueue
 }
 
+// workQueue is the work of one log dir. It is guarded by workers.mu, and exists only while it has a worker.
 type workQueue struct {
-	jobs    []func()
-	running int
+	jobs    []func() // the jobs that wait for a worker, oldest first
+	running int      // the number of worker goroutines
 }
 
-// submit queues a job. It does not block.
+// submit runs job on a new worker, or queues it if dir already has maxWorkersPerDir workers. It does not block.
 func (w *workers) submit(dir *segment.Dir, job func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

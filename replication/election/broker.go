@@ -7,6 +7,10 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file has the events of a broker's life cycle: registration, heartbeats and unregistration. Each event first
+// changes the broker in a draft of its Decision, and then reviews the partitions that have a replica on the broker
+// (draft.affected).
+
 // Reasons for the changes that a broker's life cycle causes.
 const (
 	reasonRegistered     = "broker registered"
@@ -40,9 +44,13 @@ type Registration struct {
 }
 
 // Register registers a broker as fenced and returns its new epoch. The broker leaves every ISR, and the ELR of each
-// partition of which it may have lost records. A repeated request returns the same epoch. After ErrStaleBrokerEpoch
-// the broker must catch up with the metadata log and try again. ErrDuplicateBrokerRegistration ends when the other
-// process is fenced, and ErrAwaitingBrokers within a session timeout. A single node stays active instead; see staysActive.
+// partition of which it may have lost records. A single node stays active instead; see staysActive. A repeated request
+// returns the same epoch. The errors are temporary:
+//
+//   - ErrStaleBrokerEpoch: the broker must catch up with the metadata log and try again.
+//   - ErrDuplicateBrokerRegistration: another process with this ID may be running. The error ends when that one is
+//     fenced.
+//   - ErrAwaitingBrokers: other brokers may have failed too. The error ends within a session timeout.
 func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.BrokerEpoch, Decision, error) {
 	old, known := st.Broker(r.ID)
 	switch {
@@ -53,11 +61,14 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	case old.Epoch != r.Replaces:
 		return isr.NoBrokerEpoch, Decision{}, ErrStaleBrokerEpoch
 	case old.Status.Running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
-		// A log dir in common would prove that the old process is dead, because the new one holds its lock.
+		// The old process may be alive, because the two have no log dir in common. A common one would prove that the old
+		// process is dead, because the new process holds the lock on that log dir.
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
 	d := c.draft(st, now)
 	if old.Status.Running() {
+		// The old process has died without being fenced. Brokers that fail together must leave the ISRs together, so
+		// wait until it is known who else has failed, and fence those too. This broker is changed below instead.
 		d.session(r.ID).presumeDead(now, reasonRestarted)
 		if d.awaitsOthers() {
 			return isr.NoBrokerEpoch, Decision{}, ErrAwaitingBrokers
@@ -69,31 +80,42 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		b.Status = Active
 	}
 	d.brokers = append(d.brokers, b)
+
+	// Decide for each partition what the restart means for this broker's replica.
 	damaged := make(map[PartitionID]bool, len(r.Damaged))
 	for _, id := range r.Damaged {
 		damaged[id] = true
 	}
-	clean := known && r.CleanShutdownEpoch == old.Epoch
+	cleanShutdown := known && r.CleanShutdownEpoch == old.Epoch
 	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)
-		mayLackUnflushed := !clean && !survivesCrash(&p)
+		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
 		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed {
+			// The replica may have lost records, so it must be in neither the ISR nor the ELR.
 			d.removeUnavailable(&e)
 			e.disqualify(r.ID)
-		} else if !clean && len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
+		} else if !cleanShutdown && len(p.Replicas) > 1 &&
+			slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
+			// The replica should have survived the crash, but a disk that was rolled back would look the same. It may
+			// stay eligible, but its log must be compared with others before it is elected.
 			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review keeps only the members of the ELR
 		}
 		d.review(&e)
 	}
+
+	// The broker epoch is the offset that the RegisterBroker record will have in the metadata log.
 	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)+len(d.brokerRecords)))
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
 	*d.session(r.ID) = session{lastHeartbeat: now, heard: true}
 	return b.Epoch, d.finish(), nil
 }
 
-// staysActive reports whether a registration replaces the only broker in the controller's own process, which has all the
-// metadata. No follower can have records that such a broker lost in a crash, so its intact partitions can continue in
-// their leader epochs. Fencing it would cost two records per partition at every start, which a full disk cannot take.
+// staysActive reports whether a broker is registered as active instead of fenced. That is so when a single node
+// restarts: the broker is the only one, no partition has a second replica, and the broker runs in the controller's own
+// process, so that it has all the metadata.
+//
+// No follower can have records that such a broker lost in a crash, so its intact partitions can continue in their leader
+// epochs. Fencing it would cost two records per partition at every start, for which a full disk has no room.
 func staysActive(st State, old Broker, r Registration) bool {
 	if !r.PredecessorExited || old.Status != Active {
 		return false
@@ -119,7 +141,7 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 		return Decision{}, ErrBrokerIDNotRegistered
 	}
 	d := c.draft(st, now)
-	d.brokers = append(d.brokers, Broker{ID: id})
+	d.brokers = append(d.brokers, Broker{ID: id}) // the zero Status means unregistered
 	for p := range d.affected() {
 		e := newEdit(p, reasonUnregistered)
 		e.disqualify(id)
@@ -131,13 +153,15 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 	return decision, nil
 }
 
-// survivesCrash reports whether the replicas of p count only records that are on disk.
+// survivesCrash reports whether a crash loses none of the records that a replica of p has counted as stored. That holds
+// with the durability flush, and with replicated if there is only one replica, because both count only records on disk.
 func survivesCrash(p *Partition) bool {
 	replicatedAlone := p.Durability == isr.Replicated && len(p.Replicas) == 1
 	return p.Durability == isr.Flush || replicatedAlone
 }
 
-// onLogDirs reports whether b's replica of p is certainly in one of dirs. An unassigned replica may be in any of b's.
+// onLogDirs reports whether b's replica of p is certainly in one of dirs. A replica that is not assigned to a log dir
+// yet may be in any log dir of b, so dirs must then include all of those.
 func onLogDirs(p *Partition, b *Broker, dirs []UUID) bool {
 	if dir := p.directory(b.ID); dir != (UUID{}) {
 		return slices.Contains(dirs, dir)
@@ -158,9 +182,9 @@ type Heartbeat struct {
 
 // Heartbeat renews a broker's session and returns its new status, or ErrStaleBrokerEpoch.
 //
-// A fenced broker becomes active once it has seen its own fencing in the metadata log, so a heartbeat that was in
-// flight when the process died has no effect. A broker that wants to shut down first gives up all its partitions, and
-// is Stopped once it has seen that.
+// A fenced broker becomes active once it has seen its own fencing in the metadata log, so a heartbeat that was in flight
+// when the process died has no effect. A broker that wants to shut down becomes Stopping, which takes it out of every
+// ISR. It becomes Stopped once it has seen that change in the metadata log.
 func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status, Decision, error) {
 	b, known := st.Broker(h.ID)
 	if !known || b.Epoch != h.Epoch {
@@ -168,6 +192,7 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	}
 	d := c.draft(st, now)
 	d.renew(now, h)
+	// The broker is caught up if it has applied the last Decision that changed its registration.
 	caughtUp := h.NextMetadataOffset >= d.session(h.ID).changedBefore
 	switch {
 	case h.failsLogDir(b):
@@ -178,6 +203,7 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	case h.WantShutdown && b.Status == Fenced, b.Status == Stopping && caughtUp:
 		d.changeBroker(b, Stopped, nil, reasonShutdown)
 	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
+		// The lag must be well below the limit at which Tick would fence the broker again.
 		d.changeBroker(b, Active, nil, reasonUnfenced)
 		d.reviewEach(d.affected(), reasonUnfenced)
 	}
@@ -192,11 +218,13 @@ func (h Heartbeat) ChangesNothing(b Broker) bool {
 	return h.Epoch == b.Epoch && !h.failsLogDir(b) && keepsStatus
 }
 
+// failsLogDir reports whether h names a failed log dir that b's registration still lists as working.
 func (h Heartbeat) failsLogDir(b Broker) bool {
 	return slices.ContainsFunc(h.FailedLogDirs, func(dir UUID) bool { return slices.Contains(b.LogDirs, dir) })
 }
 
-// failLogDirs takes the replicas that are not in the remaining log dirs out of their ISR and ELR.
+// failLogDirs records that only the log dirs in remaining still work. A replica of b that may be in another log dir
+// leaves its ISR and ELR.
 func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	d.changeBroker(b, b.Status, remaining, reasonLogDirFailed)
 	for p := range d.affected() {

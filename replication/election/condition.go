@@ -9,6 +9,10 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file interprets the faults that running brokers report in their heartbeats: unwritable log dirs, cut links
+// between brokers, and metadata that does not advance. The first two make a broker's replicas less fit to lead
+// (fitness.go). A broker whose metadata stands still for long is fenced.
+
 // Condition is what a running broker reports about itself in each heartbeat. The zero value is healthy.
 type Condition struct {
 	// UnwritableDirs lists the log dirs that are stalled, slow or full.
@@ -19,13 +23,14 @@ type Condition struct {
 	MetadataLag time.Duration
 }
 
-// HasFault reports whether the controller may soon have to act on the condition, with the given session timeout.
-func (c Condition) HasFault(session time.Duration) bool {
-	return len(c.UnwritableDirs) > 0 || len(c.Unreachable) > 0 || c.MetadataLag >= session
+// HasFault reports whether the controller may soon have to act on the condition. A metadata lag counts as a fault once
+// it has reached the session timeout.
+func (c Condition) HasFault(sessionTimeout time.Duration) bool {
+	return len(c.UnwritableDirs) > 0 || len(c.Unreachable) > 0 || c.MetadataLag >= sessionTimeout
 }
 
-// link is a pair of brokers, the lower ID first. Reports have a direction, but either one makes the link unusable:
-// followers connect to leaders, and leaders and coordinators connect to each other.
+// link is a pair of brokers, the lower ID first. It has no direction, because it is unusable as soon as either broker
+// cannot reach the other: followers connect to leaders, and leaders and coordinators connect to each other.
 type link [2]isr.BrokerID
 
 func linkBetween(a, b isr.BrokerID) link { return link{min(a, b), max(a, b)} }
@@ -41,22 +46,23 @@ func endsOf(links map[link]bool) (ends []isr.BrokerID) {
 
 // connectivity is what the controller knows about the links between the active brokers.
 type connectivity struct {
-	cut map[link]bool
+	cut map[link]bool // the links that count as cut; all values are true
 	// demoted has at least one end of each cut link. If these brokers lead nothing, all leaders and coordinators reach
 	// each other, which transactions and share groups need.
 	demoted []isr.BrokerID
-	// newSince is when a link was first reported that is not in cut yet. It is valid while collecting is set.
+	// collecting is set while a link is reported that does not count as cut yet. newSince is when that began.
 	newSince   time.Duration
 	collecting bool
 }
 
-// reportedLinks returns the links that active brokers report as cut. It leaves out a report that may be about the
-// time before the other broker became active.
+// reportedLinks returns the links between active brokers that one of their ends reports as cut.
 func (d *draft) reportedLinks() map[link]bool {
 	var reported map[link]bool
 	for b := range d.st.Brokers() {
 		s := d.session(b.ID)
 		for _, id := range s.condition.Unreachable {
+			// The last condition skips an outdated report: b had not applied the latest change to the other broker's
+			// registration, so the report may be about the time before that broker became active.
 			if b.Status != Active || id == b.ID || d.broker(id).Status != Active || s.nextOffset < d.session(id).changedBefore {
 				continue
 			}
@@ -69,23 +75,24 @@ func (d *draft) reportedLinks() map[link]bool {
 	return reported
 }
 
-// updateConnectivity takes over the reported links, and reports whether they have changed. The reports about one fault
-// come in several heartbeats, so new links count only after a third of the session timeout.
+// updateConnectivity brings the set of cut links up to date with the reports, and reports whether the set has changed. A
+// link that is no longer reported is restored at once. New links count only after a third of the session timeout,
+// because the reports about one fault come in the heartbeats of several brokers.
 func (d *draft) updateConnectivity() bool {
 	c := &d.links
 	reported := d.reportedLinks()
 	isNew := func(l link, _ bool) bool { return !c.cut[l] }
-	known := maps.Clone(reported)
+	known := maps.Clone(reported) // the reported links that already count as cut
 	maps.DeleteFunc(known, isNew)
 	switch {
-	case len(known) == len(reported):
+	case len(known) == len(reported): // no link is new
 		c.collecting = false
-	case !c.collecting:
+	case !c.collecting: // the first new link starts the wait
 		c.collecting, c.newSince = true, d.now
 		reported = known
-	case d.now-c.newSince < d.timeouts.Session/3:
+	case d.now-c.newSince < d.timeouts.Session/3: // still waiting
 		reported = known
-	default:
+	default: // the wait is over, so the new links count too
 		c.collecting = false
 	}
 	if maps.Equal(c.cut, reported) {
@@ -96,9 +103,10 @@ func (d *draft) updateConnectivity() bool {
 	return true
 }
 
-// coverLinks returns a small set of brokers that includes an end of each link. It repeatedly takes the broker with the
-// most remaining links, and among equals the one that leads the fewest partitions. So a later choice, also by another
-// controller, does not move the leaderships back.
+// coverLinks returns a small set of brokers that includes an end of each link: a greedy vertex cover. These brokers will
+// give up their leaderships. It repeatedly takes the broker with the most remaining links, and among equals the one that
+// leads the fewest partitions. A broker that has already given up its leaderships is therefore chosen again, also by a
+// later controller, and the leaderships do not move back.
 func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 	if len(links) == 0 {
 		return nil
@@ -122,14 +130,16 @@ func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 	return cover
 }
 
-// Unwritable reports whether all log dirs of a broker are stalled, slow or full.
+// Unwritable reports whether all log dirs of a broker are stalled, slow or full. The caller uses it to place new
+// partitions.
 func (c *Controller) Unwritable(b Broker) bool {
 	s := c.sessions[b.ID]
 	return s != nil && len(s.condition.UnwritableDirs) > 0 && len(without(b.LogDirs, s.condition.UnwritableDirs...)) == 0
 }
 
-// lagsAlone reports whether b's metadata has stood still for too long while at least half of the active brokers keep
-// up. If most of them lag, as after a very large change, fencing them would only add an outage.
+// lagsAlone reports whether b must be fenced because its metadata has stood still for too long while at least half of
+// the active brokers keep up. If most of them lag, as after a very large change, fencing them would only add an outage.
+// A broker keeps up if its lag is below half of the limit.
 func (d *draft) lagsAlone(b Broker) bool {
 	limit := d.timeouts.maxMetadataLag()
 	if b.Status != Active || d.session(b.ID).condition.MetadataLag < limit {

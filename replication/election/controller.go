@@ -32,14 +32,16 @@ var ErrAwaitingBrokers = errors.New("the controller is waiting to hear from othe
 type Timeouts struct {
 	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
 	Session time.Duration
-	// CandidateWait is how long an election without an ISR waits for further candidates once it has one. A third of
-	// that is enough if a safe leader is known and the others are down.
+	// CandidateWait is how long an election without an ISR waits for further candidates after the first one is
+	// available. It waits only a third of that if all running replicas have reported and one is proven to have every
+	// committed record.
 	CandidateWait time.Duration
 	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
 	QueryRetry time.Duration
 }
 
-// Lease returns the duration of a broker's isr.Lease. It outlasts the election of a controller.
+// Lease returns the duration of a broker's isr.Lease: how long the broker relies on its metadata after the controller
+// has last confirmed it. That is longer than it takes to elect a new controller.
 func (t Timeouts) Lease() time.Duration { return 2 * t.Session }
 
 // maxMetadataLag returns for how long a broker's metadata may stand still before the broker is fenced.
@@ -61,8 +63,8 @@ type Controller struct {
 	timeouts Timeouts
 	sessions map[isr.BrokerID]*session
 	lastTick time.Duration
-	links    connectivity
-	leaders  leaderReview
+	links    connectivity // which brokers cannot reach each other
+	leaders  leaderReview // the state of MoveLeaders
 
 	// pending holds the elections that wait for log reports. pendingOrder has the same elections and some that have
 	// ended, in the order in which the ticks will review them.
@@ -82,7 +84,7 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 	}
 	d := c.draft(st, now)
 	for b := range st.Brokers() {
-		d.session(b.ID)
+		d.session(b.ID) // creates the session, as if a heartbeat had just arrived
 	}
 	d.reviewEach(st.Partitions(), "controller changed")
 	return c, d.finish()
@@ -92,8 +94,9 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 // elections. It visits the partitions only if it fences a broker.
 func (c *Controller) Tick(st State, now time.Duration) Decision {
 	d := c.draft(st, now)
-	// A controller that was paused has not read the heartbeats that came meanwhile, so the delay of a tick does not count as silence.
-	// The silence before it still counts, or a controller whose commits are slow would never fence a broker.
+	// A controller that was paused has not read the heartbeats that came meanwhile. Ticks are due every quarter of the
+	// session timeout, so the time by which this tick is late is credited to every session. The sessions do not start
+	// anew, or a controller whose commits are slow would never fence a broker.
 	delay := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
 	timeout := c.timeouts.Session
@@ -107,7 +110,9 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
-	reason := d.fenceLost(isr.NoLeader)
+
+	// Fence the brokers that are presumed dead. If none is fenced, fence at most one whose metadata stands still.
+	reason := d.fenceLost(noBroker) // "" if no broker was fenced
 	for b := range st.Brokers() {
 		if reason == "" && d.lagsAlone(b) {
 			reason = reasonMetadataLag
@@ -122,8 +127,9 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	return d.finish()
 }
 
-// allSilentFactor extends the sessions while no broker is heard, not even the controller's own. The controller is then the likelier
-// cause: under load its timer may run while its handlers do not. And fencing every broker would give no partition a new leader.
+// allSilentFactor multiplies the session timeout while no broker is heard, not even the one in the controller's own
+// process. The fault is then more likely the controller's: under load its timer may run while its request handlers do
+// not. Fencing every broker would also give no partition a new leader.
 const allSilentFactor = 3
 
 // allSilentSince reports whether several brokers are running, and none has sent a heartbeat since the given time.
@@ -156,16 +162,17 @@ func (c *Controller) Steady(st State, now time.Duration) bool {
 	return len(c.pending) == 0 && len(c.links.cut) == 0 && !c.links.collecting
 }
 
-// draft is a Decision that is being made. It overlays the State with the changes to brokers. Each partition is visited
-// once, after all those changes, and gets at most one record.
+// draft is a Decision that is being made during one event. It overlays the State with the event's changes to brokers. An
+// event makes all of those changes first. It then visits each partition at most once, so a partition gets at most one
+// record.
 type draft struct {
 	*Controller
 	st  State
 	now time.Duration
 
 	brokers []Broker // the new state of the changed brokers
-	// brokerRecords go after the partitions' records, so that no prefix of the log has an inactive broker in an ISR.
-	// For the same reason, the record that unfences a broker is not among them, and goes first.
+	// brokerRecords go after the partitions' records, so that no prefix of the log has an inactive broker in an ISR. For
+	// the same reason, the record that unfences a broker must come first, so it goes directly into decision.
 	brokerRecords []Record
 	decision      Decision
 }
@@ -174,6 +181,7 @@ func (c *Controller) draft(st State, now time.Duration) *draft {
 	return &draft{Controller: c, st: st, now: now}
 }
 
+// broker returns a broker's registration with the draft's changes, or the zero Broker if it is not registered.
 func (d *draft) broker(id isr.BrokerID) Broker {
 	for _, b := range d.brokers {
 		if b.ID == id {
@@ -192,13 +200,15 @@ func (d *draft) changeBroker(b Broker, status Status, logDirs []UUID, reason str
 	}
 	d.brokers = append(d.brokers, b)
 	record := BrokerChange{ID: b.ID, Epoch: b.Epoch, Status: status, LogDirs: logDirs, Reason: reason}
-	if status == Active && logDirs == nil {
+	if status == Active && logDirs == nil { // the broker is unfenced; see brokerRecords
 		d.decision.Records = append(d.decision.Records, record)
 	} else {
 		d.brokerRecords = append(d.brokerRecords, record)
 	}
 }
 
+// finish completes the Decision. It notes in the session of each changed broker at which metadata offset the Decision
+// will end, so that a later heartbeat shows whether the broker has seen the change.
 func (d *draft) finish() Decision {
 	d.decision.Records = append(d.decision.Records, d.brokerRecords...)
 	for _, b := range d.brokers {

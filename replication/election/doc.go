@@ -6,6 +6,12 @@
 // passes a State that includes them to the next event. If the outcome of a commit is unknown, the caller must discard
 // the Controller. replicationtest.Image shows what the records mean.
 //
+// An event builds its Decision in a draft (controller.go), which reads the State through the event's own changes to
+// brokers. The event starts an edit (edit.go) for each partition that may be affected. To review a partition is to
+// complete that edit: unavailable replicas leave the ISR, a missing leader is elected, and a record is added if anything
+// has changed. A replica is available if its broker is active and its log dir has not failed. A term is the time for which
+// one node is the active controller, and each term has a new Controller.
+//
 // The caller creates partitions itself. A new partition's ISR must consist of active brokers, and include its leader.
 //
 // # Brokers
@@ -44,7 +50,7 @@
 // Each heartbeat has the broker's [Condition]: its unwritable log dirs, and the brokers that it cannot reach. From
 // those the controller ranks the replicas of a partition (fitness.go). Elections take the fittest, and
 // [Controller.MoveLeaders] replaces a leader by a fitter one. No election, not even that of the preferred leader, moves
-// a leadership to a less fit replica, so it does not move back while the fault lasts.
+// a leadership to a less fit replica, so a leadership does not move back while the fault lasts.
 //
 // # Reassignment
 //

@@ -8,14 +8,18 @@ import (
 	"millrace/segment/invariant"
 )
 
+// This file turns a change to a partition into a record. An event starts an edit, makes its own changes to it, and
+// passes it to draft.review, which restores the invariants of the package and compares the result with the old state.
+
 // edit is a change to one partition that is being made. Its slices are replaced, never modified.
 type edit struct {
 	Partition           // the new state
 	old       Partition // the state in the metadata
-	reason    string
+	reason    string    // becomes PartitionChange.Reason
 	kind      editKind
 }
 
+// editKind says whether an edit needs a record even if no field has changed.
 type editKind uint8
 
 const (
@@ -26,8 +30,9 @@ const (
 
 func newEdit(p Partition, reason string) edit { return edit{Partition: p, old: p, reason: reason} }
 
-// setISR replaces the ISR. The high watermark cannot advance while the ISR is below the minimum, so the members that
-// leave then keep every committed record, and become eligible leaders (KIP-966).
+// setISR replaces the ISR, updates the ELR, and leaves the partition without a leader if the leader is not among
+// members. The high watermark cannot advance while the ISR is below the minimum, so the replicas that leave then keep
+// every committed record, and become eligible leaders (KIP-966). An ISR that reaches the minimum clears the ELR.
 func (e *edit) setISR(members []isr.BrokerID) {
 	former := e.ISR
 	e.ISR = members
@@ -78,6 +83,7 @@ func (d *draft) affected() iter.Seq[Partition] {
 	return d.st.PartitionsWhere(onBrokers(ids...))
 }
 
+// reviewEach reviews partitions to which the event makes no change of its own.
 func (d *draft) reviewEach(partitions iter.Seq[Partition], reason string) {
 	for p := range partitions {
 		e := newEdit(p, reason)
@@ -85,7 +91,9 @@ func (d *draft) reviewEach(partitions iter.Seq[Partition], reason string) {
 	}
 }
 
-// removeUnavailable takes the unavailable replicas out of the ISR in one step, and clears an ELR that is no longer valid.
+// removeUnavailable takes the unavailable replicas out of the ISR. They leave in one step, so that all of them become
+// eligible leaders if the ISR falls below the minimum. It also clears the ELR if the ISR has reached the minimum without
+// changing, as after min.insync.replicas was lowered.
 func (d *draft) removeUnavailable(e *edit) {
 	unavailable := func(id isr.BrokerID) bool { return !d.available(&e.Partition, id) }
 	obsoleteELR := len(e.ELR) > 0 && !e.UnderMinISR()
@@ -105,9 +113,10 @@ func (d *draft) review(e *edit) {
 		d.completeReassignment(e)
 	}
 	if e.Leader != isr.NoLeader {
-		delete(d.pending, e.ID)
+		delete(d.pending, e.ID) // ends an election that was waiting for log reports
 	}
 	if len(e.Unverified) > 0 {
+		// Only members of the ELR can be unverified.
 		notInELR := without(e.Unverified, e.ELR...)
 		e.Unverified = without(e.Unverified, notInELR...)
 	}
@@ -115,6 +124,8 @@ func (d *draft) review(e *edit) {
 		invariant.Check(e.Leader == isr.NoLeader || slices.Contains(e.ISR, e.Leader), "leader %d is not in ISR %v", e.Leader, e.ISR)
 		invariant.Check(len(without(e.ELR, e.ISR...)) == len(e.ELR), "ELR %v overlaps ISR %v", e.ELR, e.ISR)
 	}
+
+	// Build the record from the fields that have changed, and add it unless it would have no effect.
 	c := PartitionChange{
 		ID:          e.ID,
 		Leader:      LeaderUnchanged,
@@ -129,8 +140,9 @@ func (d *draft) review(e *edit) {
 		Unclean:     e.kind == unclean,
 	}
 	if c.Replicas != nil {
-		c.Directories = e.Directories
+		c.Directories = e.Directories // the two lists are parallel, so a record with replicas needs both
 	}
+	// The removal of a replica starts a new leader epoch, so that the leader forgets that replica's progress.
 	removesReplica := c.Replicas != nil && e.removesReplica()
 	if e.Leader != e.old.Leader || c.Unclean || removesReplica {
 		c.Leader = e.Leader // starts a new leader epoch, even with the same leader

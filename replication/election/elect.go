@@ -8,6 +8,10 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file elects leaders. An election from the ISR is immediate. Without an ISR, the controller must first ask the
+// replicas where their logs end (draft.gather), so the election stays pending over several events. Each report and each
+// tick reviews the partition again, which calls draft.elect again, until a leader is chosen.
+
 // Reasons for elections.
 const (
 	reasonEligible  = "elected from the eligible leader replicas"
@@ -22,12 +26,12 @@ type pendingElection struct {
 	id PartitionID
 	// leaderEpoch is the epoch in which the partition has no leader. Reports from other epochs are stale.
 	leaderEpoch      isr.LeaderEpoch
-	uncleanRequested bool
-	blocked          bool          // Decision.Blocked has named the partition
-	deadline         time.Duration // when to stop waiting for further candidates
-	queryAt          time.Duration // when to repeat the queries
-	queried          []isr.BrokerID
-	reports          []LogReport
+	uncleanRequested bool           // ElectUnclean was called
+	blocked          bool           // Decision.Blocked has already named the partition
+	deadline         time.Duration  // when to stop waiting for further candidates
+	queryAt          time.Duration  // when to repeat the queries
+	queried          []isr.BrokerID // the brokers that were asked since the queries were last repeated
+	reports          []LogReport    // the latest from each broker
 }
 
 // elect chooses a leader from the ISR, or else from the ELR, or else, if that is allowed, from all replicas. It leaves
@@ -45,20 +49,22 @@ func (d *draft) elect(e *edit) {
 	case slices.ContainsFunc(e.ELR, available):
 		d.electEligible(e, mayLose)
 	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]):
-		// No other complete copy exists, so waiting cannot bring back what this one lost. A replica that is being added
-		// may still have more of it.
+		// The partition's only replica is back, but may have lost records. No other complete copy exists, so waiting
+		// cannot bring them back. The logs are still compared, because a replica that a reassignment is adding may have
+		// copied more than the original has left.
 		d.electLongest(e, reasonSole)
 	case mayLose && slices.ContainsFunc(e.Replicas, available):
 		d.electLongest(e, reasonUnclean)
 	default:
+		// There is no candidate. A later event, such as the return of a broker, starts a new election.
 		delete(d.pending, e.ID)
 	}
 }
 
 // electEligible elects a replica that has every committed record. If the reports show no such replica, the election
-// stays pending, unless mayLose allows an unclean one.
+// stays pending, unless mayLose allows an unclean one, which may lose committed records.
 func (d *draft) electEligible(e *edit, mayLose bool) {
-	leader := e.ELR[0]
+	leader := e.ELR[0] // a partition's only replica needs no comparison
 	if len(e.Replicas) > 1 {
 		reports, complete := d.gather(e, e.ELR)
 		if !complete {
@@ -79,7 +85,7 @@ func (d *draft) electEligible(e *edit, mayLose bool) {
 // lackSafeLeader handles an election in which no replica is proven to have every committed record. It holds an unclean
 // election if mayLose is set, and otherwise reports the partition as blocked, once.
 func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
-	p := d.pendingFor(e)
+	p := d.pendingFor(e) // not nil, because the caller has gathered reports
 	if mayLose {
 		d.electLongest(e, reasonUnclean)
 	} else if !p.blocked {
@@ -88,7 +94,8 @@ func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
 	}
 }
 
-// electLongest holds an unclean election among all replicas.
+// electLongest holds an unclean election among all replicas. Once the reports are complete, it takes the log with the
+// highest last epoch and end offset among those that reach every high watermark that still counts (evidence.unrefuted).
 func (d *draft) electLongest(e *edit, reason string) {
 	if len(e.Replicas) == 1 {
 		e.electUnclean(e.Replicas[0], reason)
@@ -105,7 +112,8 @@ func (e *edit) electUnclean(id isr.BrokerID, reason string) {
 	e.kind, e.reason = unclean, reason
 }
 
-// leaderlessEpoch returns the leader epoch that the partition will have if this edit leaves it without a leader.
+// leaderlessEpoch returns the leader epoch that the partition will have if this edit leaves it without a leader. Losing
+// the leader starts a new epoch, and so does the removal of a replica.
 func (e *edit) leaderlessEpoch() isr.LeaderEpoch {
 	if e.old.Leader != isr.NoLeader || e.removesReplica() {
 		return e.old.LeaderEpoch + 1
@@ -113,6 +121,7 @@ func (e *edit) leaderlessEpoch() isr.LeaderEpoch {
 	return e.old.LeaderEpoch
 }
 
+// pendingFor returns the pending election of the edit's partition, or nil if there is none in the current leader epoch.
 func (d *draft) pendingFor(e *edit) *pendingElection {
 	if p := d.pending[e.ID]; p != nil && p.leaderEpoch == e.leaderlessEpoch() {
 		return p
@@ -120,6 +129,7 @@ func (d *draft) pendingFor(e *edit) *pendingElection {
 	return nil
 }
 
+// startElection returns the pending election of the edit's partition, and starts one if there is none.
 func (d *draft) startElection(e *edit) *pendingElection {
 	p := d.pendingFor(e)
 	if p == nil {
@@ -144,14 +154,15 @@ func (p *pendingElection) report(b Broker) *LogReport {
 // that reviewed them all would leave no time for the reports that end them.
 const maxPendingPerTick = 2500
 
-// reviewPending reviews the pending elections in turn, which repeats their queries and applies their deadlines.
+// reviewPending reviews the pending elections in turn, which repeats their queries and applies their deadlines. A
+// reviewed election goes to the back of the queue, so the next tick continues with the others.
 func (d *draft) reviewPending() {
 	for left, reviewed := len(d.pendingOrder), 0; left > 0 && reviewed < maxPendingPerTick; left-- {
 		pending := d.pendingOrder[0]
 		d.pendingOrder[0] = nil
 		d.pendingOrder = d.pendingOrder[1:]
 		if d.pending[pending.id] != pending {
-			continue
+			continue // the election has ended or was replaced
 		}
 		p, exists := d.st.Partition(pending.id)
 		if !exists {
@@ -178,6 +189,7 @@ func (c *Controller) LogReported(st State, now time.Duration, r LogReport) Decis
 	return c.reviewOne(st, now, newEdit(p, reasonWaiting))
 }
 
+// reviewOne returns the Decision of an event that consists of one edit.
 func (c *Controller) reviewOne(st State, now time.Duration, e edit) Decision {
 	d := c.draft(st, now)
 	d.review(&e)
@@ -204,7 +216,9 @@ func (c *Controller) ElectUnclean(st State, now time.Duration, id PartitionID) (
 	return d.finish(), nil
 }
 
-// ElectPreferred makes the first replica of a partition its leader.
+// ElectPreferred makes the first replica of a partition its leader. It returns ErrPreferredLeaderNotAvailable if that
+// replica is not an available member of the ISR, its broker avoids leadership, or it is less fit than the present
+// leader.
 func (c *Controller) ElectPreferred(st State, now time.Duration, id PartitionID) (Decision, error) {
 	p, ok := st.Partition(id)
 	if !ok {
@@ -219,7 +233,8 @@ func (c *Controller) ElectPreferred(st State, now time.Duration, id PartitionID)
 // leader.imbalance.check.interval.seconds if auto.leader.rebalance.enable is set.
 func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit int) Decision {
 	d := c.draft(st, now)
-	// A link counts as cut only some time after it is reported, and its ends could then lose the leaderships again.
+	// A link counts as cut only some time after it is first reported. Give no leadership to the ends of a link that is
+	// reported but does not count yet, because they might lose it again at once.
 	newlyCut := d.reportedLinks()
 	maps.DeleteFunc(newlyCut, func(l link, _ bool) bool { return d.links.cut[l] })
 	suspects := endsOf(newlyCut)

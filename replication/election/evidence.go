@@ -8,14 +8,23 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file compares the logs of the replicas in an election without an ISR. The aim is a safe leader: one that has
+// every committed record. Membership in the ELR alone does not prove that, because a replica may have lost records
+// without knowing it, as when its disk was rolled back. Each replica therefore reports its log (isr.Summary), and the
+// reports are checked against each other. The rule is in safeLeaders.
+//
+// A report has two ends. EndOffset is the log end offset. StoredOffset is the end of the records that count as stored
+// under the topic's durability, and is 0 if the log is damaged.
+
 // evidence holds the reports of a partition's available replicas, in the order of the replicas.
 type evidence []*LogReport
 
-// gather asks every available replica for its log, and returns the answers so far. It reports false while the election
-// should wait for more. It waits for the available replicas and for those in awaited, at most for Timeouts.CandidateWait.
+// gather asks every available replica for its log, and returns the answers so far. complete is false while the election
+// should wait for more: for the answer of an available replica, or for the return of a replica in awaited that is down.
+// The wait lasts at most Timeouts.CandidateWait.
 func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, complete bool) {
 	p := d.startElection(e)
-	if d.now >= p.queryAt {
+	if d.now >= p.queryAt { // time to repeat the unanswered queries
 		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
 	}
 	complete = true
@@ -37,7 +46,8 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 	}
 	deadline := p.deadline
 	if answered && len(reports.safeLeaders(&e.Partition)) > 0 {
-		// A safe leader is known. Another log would matter only if more replicas had lost records than the ELR tolerates.
+		// A safe leader is known, and only replicas that are down are missing. Their logs would matter only if more
+		// replicas had lost records than the ELR tolerates, so wait for a third of the usual time.
 		deadline -= d.timeouts.CandidateWait * 2 / 3
 	}
 	return reports, complete || d.now >= deadline
@@ -55,8 +65,9 @@ func compareLogs(a, b *LogReport) int {
 	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.EndOffset, b.EndOffset))
 }
 
-// afterUncleanElections reports whether r's log cannot hold records that an unclean election has given up. An empty log
-// has no epoch that shows it, but a member of the ELR has been in sync since then.
+// afterUncleanElections reports whether r's log is known to be free of records that an unclean election has given up.
+// That is so if there was no such election, or if the log's last record is from that election's epoch or a later one. An
+// empty log has no last epoch. It qualifies if its replica is in the ELR, and so has been in sync since the election.
 func afterUncleanElections(p *Partition, r *LogReport) bool {
 	if p.UncleanEpoch == 0 || r.LastEpoch >= p.UncleanEpoch {
 		return true
@@ -64,7 +75,9 @@ func afterUncleanElections(p *Partition, r *LogReport) bool {
 	return r.LastEpoch == isr.NoLeaderEpoch && slices.Contains(p.ELR, r.Broker)
 }
 
-// unrefuted returns the reports of the logs that reach the highest high watermark. The others lack committed records.
+// unrefuted returns the reports of the logs that reach the highest reported high watermark. The others lack committed
+// records. A high watermark from before an unclean election does not count, because it may cover records that were given
+// up.
 func (v evidence) unrefuted(p *Partition) evidence {
 	var committed int64
 	for _, r := range v {
@@ -75,8 +88,9 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
-// comparableWith removes the reports that may have diverged from a trusted log that retention has emptied. Such a log
-// has no last epoch, so any log with a record would count as more recent.
+// comparableWith handles a trusted log that retention has emptied. Such a log has no last epoch, so any log with a
+// record would count as more recent, even one that has diverged. An untrusted report is therefore removed unless its
+// high watermark has reached the end of the emptied log. comparableWith modifies v.
 func (v evidence) comparableWith(trusted evidence) evidence {
 	var emptiedAt int64
 	for _, r := range trusted {
@@ -88,13 +102,19 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 }
 
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
-// knowing it, as when its disk was rolled back. The result is empty if the reports prove this for no replica.
-// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR.
+// knowing it. The result is empty if the reports prove this for no replica.
+//
+// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR. The
+// longest log in the ELR has every committed record if one of the reports is trusted, or if so many members of the ELR
+// have reported that one of them must be intact. Other replicas are safe if they are trusted or contain that log.
 func (v evidence) safeLeaders(p *Partition) evidence {
+	// Drop the logs that lack committed records or may have diverged.
 	remaining := v.unrefuted(p)
 	trusted := remaining.from(without(p.ELR, p.Unverified...))
 	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
+
+	// Check that the ELR has given enough evidence.
 	neededWithoutTrusted := min(len(p.ELR), max(2, p.EffectiveMinISR())) // reports from members of the ELR
 	if len(trusted) == 0 && len(v.from(p.ELR)) < neededWithoutTrusted {
 		return nil
@@ -102,20 +122,25 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 	if len(eligible) == 0 {
 		return nil
 	}
+
+	// The longest eligible log is the reference. It fails to contain itself if its records are not all stored yet.
 	best := eligible.longest()
-	complete := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
-	if proven := slices.Contains(trusted, best) || slices.Contains(complete, best); !proven && len(complete) > 0 {
-		return complete // the longest log may not be flushed yet, and these replicas have stored the same records
+	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
+	if proven := slices.Contains(trusted, best) || slices.Contains(containBest, best); !proven && len(containBest) > 0 {
+		return containBest // best may not be flushed yet, so prefer the replicas that have stored the same records
 	}
+	// Keep best, the trusted replicas, and the replicas that contain best.
 	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return r != best && !slices.Contains(trusted, r) && !contains(p, r, best) })
 }
 
 // contains reports whether r has stored every committed record that best has.
 func contains(p *Partition, r, best *LogReport) bool {
+	// Any record of best may be committed, unless best was the last leader and knows where the committed records end.
 	needed := isr.Position{Epoch: best.LastEpoch, End: best.EndOffset}
 	if best.Committed != nil {
 		needed = *best.Committed
 	}
+	// A log with records of which none is stored may be damaged, so it is refused even if nothing is needed.
 	onlyUnstoredRecords := r.StoredOffset == 0 && r.EndOffset > 0
 	if r.StoredOffset < needed.End || onlyUnstoredRecords {
 		return false
@@ -123,16 +148,18 @@ func contains(p *Partition, r, best *LogReport) bool {
 	if r.EndOffset == 0 {
 		return true // nothing is needed
 	}
+	// r is long enough. It must also have the same records, which a common last epoch or r's own high watermark shows.
 	epochMatches := r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch
 	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && epochMatches
-	if !afterUncleanElections(p, r) { // a longer log would bring back records that were given up, and that the ELR lacks
+	if !afterUncleanElections(p, r) {
+		// Beyond the needed records, r may have some that an unclean election gave up. Electing r would bring them back.
 		return sameHistory && r.EndOffset == needed.End
 	}
 	return sameHistory || r.HighWatermark >= needed.End
 }
 
-// safestLeader returns the fittest of the safe leaders, and among equals the one with the longest log. Records that
-// only a longer log has are probably not committed, but keeping them costs nothing.
+// safestLeader returns the fittest of the safe leaders. Among equals it prefers the longest log, and then a member of
+// the ELR. Records that only a longer log has are probably not committed, but keeping them costs nothing.
 func (d *draft) safestLeader(p *Partition, safe evidence) isr.BrokerID {
 	eligible := func(r *LogReport) int { return min(0, slices.Index(p.ELR, r.Broker)) } // 0 in the ELR, else -1
 	return slices.MaxFunc(safe, func(a, b *LogReport) int {
@@ -142,7 +169,7 @@ func (d *draft) safestLeader(p *Partition, safe evidence) isr.BrokerID {
 
 // WhyLeaderless says what a partition without a leader waits for, and what an operator can do about it.
 func WhyLeaderless(st State, p Partition) string {
-	d := draft{st: st}
+	d := draft{st: st} // enough for available, which only reads the State
 	down := slices.DeleteFunc(slices.Clone(p.ELR), func(id isr.BrokerID) bool { return d.available(&p, id) })
 	running := without(p.ELR, down...)
 	const unclean = "an unclean election with `millrace cluster elect --unclean`, which may lose records"

@@ -8,19 +8,24 @@ import (
 	"millrace/replication/isr"
 )
 
-// fitness says how well an available replica would serve as the leader. Every choice of a leader prefers the highest.
+// This file moves leaderships away from brokers that are alive but serve badly, and which a missed heartbeat would
+// therefore never replace. It ranks replicas by what their brokers report (condition.go). A link is cut if one of its
+// two brokers cannot reach the other.
+
+// fitness says how well an available replica would serve as the leader. The values go from worst to best, and every
+// choice of a leader prefers the highest.
 type fitness uint8
 
 const (
 	unwritable fitness = iota // its log dir is stalled, slow or full
 	lagging                   // it may not learn of its election, because its metadata does not advance
 	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
-	demoted                   // it can commit records, but some other leader cannot reach it
+	demoted                   // it can commit records, but its broker is the end of a cut link that was chosen to lead nothing
 	avoiding                  // its broker is in maintenance or draining
 	fit
 )
 
-// reasonsToMove holds the reason for moving a leadership away from a replica.
+// reasonsToMove holds the reason for moving a leadership away from a replica. A leader never ranks as lagging.
 var reasonsToMove = [fit]string{
 	unwritable: "log dir stalled, slow or full",
 	cutOff:     "leader cannot reach its followers",
@@ -28,8 +33,8 @@ var reasonsToMove = [fit]string{
 	avoiding:   "broker is in maintenance or draining",
 }
 
-// fitness ranks the replica of p on a broker. Lag does not count against the present leader: it is often brief, and
-// if it lasts, the broker is fenced.
+// fitness ranks the replica of p on a broker. Metadata lag does not count against the present leader: it is often
+// brief, and if it lasts, the broker is fenced.
 func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
 	switch {
 	case !d.writable(p, id):
@@ -46,6 +51,8 @@ func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
 	return fit
 }
 
+// writable reports whether the replica of p on a broker is certainly outside the log dirs that are stalled, slow or
+// full.
 func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
 	s := d.sessions[id]
 	if s == nil || len(s.condition.UnwritableDirs) == 0 {
@@ -55,7 +62,8 @@ func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
 	return onLogDirs(p, &b, without(b.LogDirs, s.condition.UnwritableDirs...))
 }
 
-// lacksFollowers reports whether cut links are a reason why a leader could not keep the minimum ISR.
+// lacksFollowers reports whether cut links would keep a leader below the minimum ISR. If fewer replicas than the minimum
+// are usable at all, it only asks whether the leader reaches all of those. Both counts include the leader.
 func (d *draft) lacksFollowers(p *Partition, leader isr.BrokerID) bool {
 	usable, reached := 0, 0
 	for _, id := range p.Replicas {
@@ -90,7 +98,8 @@ func (d *draft) fittest(p *Partition, candidates []isr.BrokerID) (best isr.Broke
 type leaderReview struct {
 	nextOffset int64         // State.NextOffset at the last visit; 0 forces a visit
 	repeatAt   time.Duration // when to look again even if nothing has changed
-	// deposed holds when each partition's leader may next be deposed in favor of a replica outside the ISR.
+	// deposed holds, for each partition whose leader was recently deposed, the earliest time of the next attempt. To
+	// depose a leader is to empty the ISR, so that an election can choose a replica outside it; see moveLeader.
 	deposed map[PartitionID]time.Duration
 }
 
@@ -101,6 +110,7 @@ type leaderReview struct {
 func (c *Controller) MoveLeaders(st State, now time.Duration, limit int) Decision {
 	d, review := c.draft(st, now), &c.leaders
 	changed := d.updateConnectivity()
+	// Skip the visit if neither the links nor the metadata have changed since the last one, and that one is recent.
 	if !changed && review.nextOffset == st.NextOffset() && now < review.repeatAt {
 		return Decision{}
 	}
@@ -135,6 +145,8 @@ func (d *draft) hasUnwritableDir(b Broker) bool {
 	return b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0
 }
 
+// moveLeader replaces the leader of p by a fitter member of the ISR. If there is none and the leader cannot commit
+// records, it may start an election among the other replicas instead.
 func (d *draft) moveLeader(p Partition) {
 	current := d.fitness(&p, p.Leader)
 	if current == fit {
@@ -142,12 +154,13 @@ func (d *draft) moveLeader(p Partition) {
 	}
 	e := newEdit(p, reasonsToMove[current])
 	if successor, f := d.fittest(&p, p.ISR); f > current {
-		// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would remove
-		// them too, but only after a time-out. They have lost no records. A member that is merely cut off stays if the
-		// successor would otherwise be the only replica that can be elected.
+		// An unwritable leader leaves the ISR now, and so do the members that the successor cannot reach. The successor
+		// would remove them too, but only after a time-out. They have lost no records, so they may enter the ELR.
 		if current == unwritable {
 			e.setISR(without(e.ISR, p.Leader))
 		}
+		// The unreachable members stay if the successor would be alone in the ISR with a minimum of 1. There would be no
+		// ELR then, and no other replica could be elected if the successor failed.
 		reached := slices.DeleteFunc(slices.Clone(e.ISR), func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] })
 		if len(reached) > 1 || p.EffectiveMinISR() > 1 {
 			e.setISR(reached)
@@ -156,14 +169,15 @@ func (d *draft) moveLeader(p Partition) {
 		d.review(&e)
 		return
 	}
-	// Below the minimum ISR nothing is committed, so a replica outside the ISR may have every committed record. Only an
-	// election can tell. If it returns the same leader, the next attempt waits.
+	// No member of the ISR is fitter. Below the minimum ISR nothing is committed, so a replica outside the ISR may have
+	// every committed record, but only an election can tell. Hold one if the leader is unwritable or cut off, and some
+	// replica is neither. The election may return the same leader, so the attempts are spaced out.
 	if current > cutOff || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
 		return
 	}
 	if _, f := d.fittest(&p, p.Replicas); f > cutOff && len(p.ELR) > 0 {
 		d.leaders.deposed[p.ID] = d.now + deposalInterval*d.timeouts.Session
-		e.setISR(nil)
+		e.setISR(nil) // moves the members to the ELR, so that review starts an election
 		d.review(&e)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // AlterPartition replaces the ISR if the request has the partition's current epochs.
 //
 // If it has them but is refused, the Decision still raises the partition epoch. That is how the leader learns of the
-// refusal, and it keeps a delayed copy of the request from succeeding later. The error is only for the log.
+// refusal, and it keeps a delayed copy of the request from succeeding later. The caller only logs the error.
 func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID, r isr.AlterPartition) (Decision, error) {
 	d := c.draft(st, now)
 	p, ok := st.Partition(id)
@@ -25,7 +25,7 @@ func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID,
 		return Decision{}, ErrInvalidUpdateVersion
 	}
 	e := newEdit(p, r.Reason)
-	e.kind = always
+	e.kind = always // raises the partition epoch even if the ISR stays the same
 	members, err := d.checkMembers(&p, r.ISR)
 	if err == nil {
 		e.setISR(members)
@@ -36,7 +36,7 @@ func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID,
 	return d.finish(), err
 }
 
-// checkMembers returns the proposed ISR in the order of the replicas.
+// checkMembers validates a proposed ISR, and returns it in the order of the replicas.
 func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerID, error) {
 	var members []isr.BrokerID
 	for _, id := range p.Replicas {
@@ -44,8 +44,8 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 		if i < 0 {
 			continue
 		}
-		// A present member needs no check: its fencing or restart would have changed the partition epoch. A new one
-		// may have lost its disk since the leader saw it catch up (KIP-841, KIP-903).
+		// A member of the current ISR needs no check: its fencing or restart would have changed the partition epoch. A
+		// new member may have restarted and lost its disk since the leader saw it catch up (KIP-841, KIP-903).
 		if !slices.Contains(p.ISR, id) {
 			eligible := d.available(p, id) && d.broker(id).Epoch == proposed[i].Epoch
 			if !eligible {
@@ -54,6 +54,7 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 		}
 		members = append(members, id)
 	}
+	// The lengths differ if the proposal names a broker twice, or one that has no replica.
 	if len(members) != len(proposed) || !slices.Contains(members, p.Leader) {
 		return nil, ErrInvalidRequest
 	}
@@ -63,7 +64,7 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 // AssignDirectory records which log dir holds a broker's replica (KIP-858). A replica that was on a lost disk can join
 // the ISR only after this call. A replica that is in the ISR or ELR stays there, so the new dir must have all its records.
 func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID, broker isr.Member, dir UUID) (Decision, error) {
-	p, _ := st.Partition(id)
+	p, _ := st.Partition(id) // an unknown partition has no replicas, so i is negative
 	b, known := st.Broker(broker.ID)
 	i := slices.Index(p.Replicas, broker.ID)
 	switch {
@@ -81,9 +82,9 @@ func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID
 	return c.reviewOne(st, now, e), nil
 }
 
-// ConfigChanged must be called for each partition whose MinISR or UncleanElection changes, with a State that has the
-// new values. The records must be committed atomically with the config: a lower minimum lets the high watermark advance
-// without the eligible leaders.
+// ConfigChanged must be called for each partition whose MinISR or UncleanElection changes, with a State that has the new
+// values. The records must be committed atomically with the config. A lower minimum may let the high watermark advance,
+// and the members of the ELR would then lack committed records, so the ELR must be cleared at the same moment.
 func (c *Controller) ConfigChanged(st State, now time.Duration, id PartitionID) Decision {
 	p, ok := st.Partition(id)
 	if !ok {

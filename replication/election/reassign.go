@@ -7,6 +7,10 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file moves a partition to other brokers. During a reassignment, Replicas lists both the original replicas and the
+// target. Adding lists those that are not original, and Removing those that are not in the target. Every review of the
+// partition checks targetInSync, and then calls completeReassignment.
+
 // Reasons for the changes of a reassignment.
 const (
 	reasonReassigned = "reassignment requested"
@@ -55,9 +59,12 @@ func (c *Controller) CancelReassignment(st State, now time.Duration, id Partitio
 // original returns the replicas from before the reassignment. Replacing a reassignment does not change them.
 func (p *Partition) original() []isr.BrokerID { return without(p.Replicas, p.Adding...) }
 
-// setTarget lists the target replicas first, followed by those to be removed. A replica that a replaced reassignment has
-// added goes at once, unless it is in the ISR or ELR. Then the partition may depend on it, so it stays as both adding
-// and removing.
+// setTarget makes target the goal of the reassignment. Replicas then lists the target first, followed by the replicas to
+// be removed.
+//
+// If this replaces a reassignment in progress, a replica that the earlier one added may not be in the new target. Such a
+// replica is dropped at once, unless it is in the ISR or ELR. The partition may then depend on it, so it stays, and is
+// listed in both Adding and Removing.
 func (d *draft) setTarget(e *edit, target []isr.BrokerID) {
 	original := e.original()
 	removing := slices.DeleteFunc(without(e.Replicas, target...), func(id isr.BrokerID) bool {
@@ -69,7 +76,8 @@ func (d *draft) setTarget(e *edit, target []isr.BrokerID) {
 	slices.Sort(e.Adding)
 }
 
-// setReplicas replaces the replicas and keeps their log dirs. A broker with several log dirs chooses one itself.
+// setReplicas replaces the replicas. Those that stay keep their log dirs. A new replica is assigned to its broker's log
+// dir if there is only one. Otherwise it stays unassigned until the broker has chosen (AssignDirectory).
 func (d *draft) setReplicas(e *edit, replicas []isr.BrokerID) {
 	if slices.Equal(replicas, e.Replicas) {
 		return
@@ -85,8 +93,9 @@ func (d *draft) setReplicas(e *edit, replicas []isr.BrokerID) {
 	e.Replicas, e.Directories = replicas, dirs
 }
 
-// targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. The remaining ISR
-// must reach the minimum, and must be no smaller than it would be without the reassignment, unless it is the whole target.
+// targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. The ISR that remains
+// after the removals must then either be the whole target, or be at least as large as both min.insync.replicas and the
+// number of original replicas that are in sync now.
 func (e *edit) targetInSync() bool {
 	remainingISR := without(e.ISR, e.Removing...)
 	newReplicas := without(e.Adding, e.Removing...)
@@ -114,8 +123,8 @@ func (d *draft) completeReassignment(e *edit) {
 }
 
 // removesReplica reports whether the edit takes a replica away. That starts a new leader epoch, even with the same
-// leader. Otherwise a leader that sees the replica removed and added again in one step would count on the progress of a
-// log that has been deleted.
+// leader. A leader may skip versions of the metadata, and so miss that a replica was removed and added again. Without a
+// new epoch, it would count on the progress of a log that has been deleted.
 func (e *edit) removesReplica() bool {
 	return slices.ContainsFunc(e.old.Replicas, func(id isr.BrokerID) bool { return !slices.Contains(e.Replicas, id) })
 }

@@ -8,8 +8,8 @@ type Decision struct {
 	Records []Record
 	// Queries must be sent to their brokers. Answers go to Controller.LogReported. A lost query is repeated.
 	Queries []LogQuery
-	// Blocked lists the partitions whose elections have found no safe leader, once for each election. The caller logs
-	// them; see WhyLeaderless.
+	// Blocked lists the partitions whose elections have found no replica that is proven to have every committed record.
+	// A partition is listed once for each election. The caller logs them; see WhyLeaderless.
 	Blocked []PartitionID
 }
 
@@ -32,7 +32,7 @@ type BrokerChange struct {
 	Epoch   isr.BrokerEpoch
 	Status  Status
 	LogDirs []UUID // nil: unchanged
-	Reason  string // for the log
+	Reason  string // for log messages
 }
 
 // LeaderUnchanged, as the Leader of a PartitionChange, keeps the leader and the leader epoch.
@@ -45,14 +45,15 @@ type PartitionChange struct {
 	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
 	ISR         []isr.BrokerID
 	ELR         []isr.BrokerID
-	Unverified  []isr.BrokerID
-	Directories []UUID // never nil if Replicas is set
+	Unverified  []isr.BrokerID // the members of the ELR whose brokers have crashed
+	Directories []UUID         // the log dir of each replica; never nil if Replicas is set
 	Replicas    []isr.BrokerID
 	Adding      []isr.BrokerID
 	Removing    []isr.BrokerID
 
-	Reason string // for the log
-	// Unclean says that the new leader may lack committed records. Its epoch becomes the UncleanEpoch.
+	Reason string // for log messages
+	// Unclean says that the new leader may lack committed records. Its leader epoch becomes the partition's
+	// UncleanEpoch.
 	Unclean bool
 	// Reassigned says that a reassignment ends with this change, whether it is completed or cancelled.
 	Reassigned bool
@@ -63,7 +64,7 @@ func (UnregisterBroker) record() {}
 func (BrokerChange) record()     {}
 func (PartitionChange) record()  {}
 
-// LogQuery asks a broker where its replica's log ends.
+// LogQuery asks a broker where its replica's log ends, for an election without an ISR.
 type LogQuery struct {
 	Broker      isr.BrokerID
 	Partition   PartitionID

@@ -7,19 +7,27 @@ import (
 	"millrace/replication/isr"
 )
 
+// This file detects dead brokers and fences them, in two steps. A broker is first presumed dead, or "lost": its
+// heartbeats have stopped, its port is closed, or a new process has registered in its place. It is fenced once no other
+// broker is in doubt, so that brokers that fail together are fenced together; see awaitsOthers.
+
 // refusalsToFence is the number of refused connections in a row after which a broker is presumed dead.
 const refusalsToFence = 2
+
+// noBroker is the argument of fenceLost that exempts no broker.
+const noBroker = isr.NoLeader
 
 // session is what the active controller knows about a broker, apart from the metadata.
 type session struct {
 	lastHeartbeat time.Duration
 	heard         bool // a heartbeat has arrived in this term
 	refusals      int  // refused connections since the last heartbeat
-	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration.
+	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration. A
+	// broker that has applied the log up to this offset has seen that change.
 	changedBefore int64
 
 	// From the latest heartbeat.
-	nextOffset int64
+	nextOffset int64 // Heartbeat.NextMetadataOffset
 	condition  Condition
 
 	// lostBecause says why the broker has been presumed dead since lostAt. It is empty while the broker is presumed alive.
@@ -27,6 +35,7 @@ type session struct {
 	lostAt      time.Duration
 }
 
+// session returns a broker's session. If there is none, it starts one with a full session timeout.
 func (d *draft) session(id isr.BrokerID) *session {
 	s := d.sessions[id]
 	if s == nil {
@@ -50,16 +59,18 @@ func (d *draft) renew(at time.Duration, h Heartbeat) {
 	s.condition = h.Condition
 }
 
-// Renew records a heartbeat that changes nothing. It arrived at the given time, which may be before that of earlier events.
+// Renew records a heartbeat that the caller has already answered, because Heartbeat.ChangesNothing held. The heartbeat
+// arrived at the given time, which may be before that of earlier events.
 func (c *Controller) Renew(st State, at time.Duration, h Heartbeat) {
 	if b, known := st.Broker(h.ID); known && b.Epoch == h.Epoch {
 		c.draft(st, at).renew(at, h)
 	}
 }
 
-// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That is
-// usually the previous controller, whose partitions would otherwise wait for the quorum's election and then for a whole
-// session timeout. The broker keeps a third of the timeout, in which it can find the new controller.
+// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That node
+// is usually the previous controller, whose partitions would otherwise wait for the election of the new controller and
+// then for a whole session timeout. The broker keeps at least a third of the timeout, in which it can find the new
+// controller.
 func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
 	if s := c.sessions[broker]; s != nil {
 		s.lastHeartbeat = now - min(silent, c.timeouts.Session*2/3)
@@ -67,10 +78,10 @@ func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
 }
 
 // ConnectionRefused reports that a connection to a broker was refused; epoch is the broker's epoch when the dial began.
-// The second refusal in a row has the broker fenced. Dial each running broker at the start of a term and whenever the
-// connection to it ends, and go on until a dial succeeds or the broker is fenced.
+// The second refusal in a row has the broker fenced. The caller must dial each running broker at the start of a term
+// and whenever the connection to it ends, and go on until a dial succeeds or the broker is fenced.
 func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.BrokerID, epoch isr.BrokerEpoch) Decision {
-	b, _ := st.Broker(id)
+	b, _ := st.Broker(id) // an unknown broker is not running
 	if b.Epoch != epoch || !b.Status.Running() {
 		return Decision{}
 	}
@@ -80,7 +91,7 @@ func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.Broke
 	if s.refusals >= refusalsToFence {
 		s.presumeDead(now, reasonPortClosed)
 	}
-	if reason := d.fenceLost(isr.NoLeader); reason != "" {
+	if reason := d.fenceLost(noBroker); reason != "" {
 		d.reviewEach(d.affected(), reason)
 	}
 	return d.finish()
@@ -92,12 +103,12 @@ func (s *session) presumeDead(now time.Duration, reason string) {
 	}
 }
 
-// awaitsOthers reports whether the brokers that are presumed dead must wait to be fenced, because others may have failed
-// with them. That takes at most a session timeout.
+// awaitsOthers reports whether the brokers that are presumed dead must wait to be fenced, because another broker is in
+// doubt: it is still presumed alive, but may have failed with them. The wait takes at most a session timeout.
 //
-// Brokers that leave an ISR together all become eligible leaders. If they left one by one, the first would not, because
-// the others might have committed records without it. After a power loss, the partition could then have to wait for a
-// particular node instead of any two.
+// Brokers that leave an ISR together all become eligible leaders. If they left one by one, the first would not become
+// eligible, because the others might have committed records without it. After a power loss, the partition could then
+// have to wait for a particular node instead of any two.
 func (d *draft) awaitsOthers() bool {
 	inDoubt := false
 	for b := range d.st.Brokers() {
@@ -106,7 +117,7 @@ func (d *draft) awaitsOthers() bool {
 		switch {
 		case !b.Status.Running():
 		case s.lostBecause != "" && d.now-s.lostAt >= d.timeouts.Session:
-			return false
+			return false // this broker has waited long enough
 		case s.lostBecause == "" && mayHaveFailed:
 			inDoubt = true
 		}
@@ -114,14 +125,15 @@ func (d *draft) awaitsOthers() bool {
 	return inDoubt
 }
 
-// fenceLost fences the brokers that are presumed dead, unless awaitsOthers holds. It skips the broker except;
-// isr.NoLeader skips none. It returns the reason for one of the fenced brokers, or "" if it has fenced none.
-func (d *draft) fenceLost(except isr.BrokerID) (reason string) {
+// fenceLost fences the brokers that are presumed dead, unless they must wait for others. It leaves out the broker with
+// the ID exempt, which may be noBroker. It returns the reason for one of the fenced brokers, or "" if it has fenced
+// none. The caller must review the affected partitions.
+func (d *draft) fenceLost(exempt isr.BrokerID) (reason string) {
 	if d.awaitsOthers() {
 		return ""
 	}
 	for b := range d.st.Brokers() {
-		if s := d.session(b.ID); b.Status.Running() && s.lostBecause != "" && b.ID != except {
+		if s := d.session(b.ID); b.Status.Running() && s.lostBecause != "" && b.ID != exempt {
 			reason = s.lostBecause
 			d.fence(b, reason)
 		}
@@ -129,6 +141,8 @@ func (d *draft) fenceLost(except isr.BrokerID) (reason string) {
 	return reason
 }
 
+// fence fences a running broker. A broker that was shutting down becomes Stopped, so that no heartbeat makes it active
+// again.
 func (d *draft) fence(b Broker, reason string) {
 	status := Fenced
 	if b.Status == Stopping {

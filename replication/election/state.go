@@ -26,7 +26,8 @@ func (p PartitionID) Compare(q PartitionID) int {
 // Status is the state of a broker's registration.
 type Status uint8
 
-// The states of a registration. The comments give the fields of Kafka's registration that are set.
+// The states of a registration. Kafka stores them as two flags, Fenced and InControlledShutdown, and each comment begins
+// with the flags that are set. The zero Status means that the broker is not registered.
 const (
 	Fenced   Status = iota + 1 // Fenced: the broker has just registered, or is presumed dead
 	Active                     // neither: only an active broker can be a leader or be in an ISR
@@ -45,7 +46,7 @@ func (s Status) Running() bool { return s == Active || s == Stopping }
 type Broker struct {
 	ID          isr.BrokerID
 	Epoch       isr.BrokerEpoch
-	Incarnation UUID
+	Incarnation UUID // random for each process
 	Status      Status
 	LogDirs     []UUID // the log dirs that have not failed
 	// AvoidsLeadership says that the broker should lead only the partitions that no other member of the ISR can. It
@@ -84,7 +85,8 @@ type State interface {
 	// The iterators must use an order that depends only on the metadata.
 	Brokers() iter.Seq[Broker]
 	Partitions() iter.Seq[Partition]
-	// PartitionsWhere is Partitions for those that pass a filter. The others must cost much less.
+	// PartitionsWhere iterates over the partitions that pass a filter. Skipping a partition must cost much less than
+	// yielding it, because events use the filter to avoid a visit to every partition.
 	PartitionsWhere(Filter) iter.Seq[Partition]
 }
 

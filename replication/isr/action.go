@@ -22,8 +22,8 @@ var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. The first eight are log operations: the caller may run them in the background,
-// and must call Replica.LogOperationDone afterwards. At most one is in progress.
+// The actions. Those from BeginEpoch to Restore are log operations: the caller may run them in the background, and must
+// call Replica.LogOperationDone afterwards. At most one is in progress. Names such as Offset refer to fields of the Action.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
 	BeginEpoch ActionKind = iota + 1
@@ -36,19 +36,23 @@ const (
 	// must not leave a log that ends below both Offset and the old log end offset. A follower takes the producer state of the
 	// records below Offset from its leader.
 	Restart
-	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged. It fails
-	// unless the leader can read its own copy of those records, because that copy may have become corrupt unnoticed.
+	// DiscardDamaged durably removes the records from the first damaged one on, so that the follower copies them again.
+	// See Replica.MarkDamaged. The caller must first have the leader read its own copy of those records, which may have
+	// become corrupt unnoticed. If the leader cannot, the operation fails.
 	DiscardDamaged
-	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the metadata has the decision. If
-	// the replica then still follows in the same leader epoch, it goes on as DiscardDamaged, from the first corrupt record.
+	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the controller's decision is in
+	// the metadata. If the replica then still follows in the same leader epoch, the operation continues like
+	// DiscardDamaged, from the first corrupt record.
 	DiscardCorrupt
-	// DiscardCopy is like DiscardDamaged, but removes all records of a compacted log that must not be continued.
+	// DiscardCopy is like DiscardDamaged, but removes all records. It is for a compacted log that could end up with
+	// other keys than the leader's if it were continued; see Replica.mustCopyAgain.
 	DiscardCopy
-	// Restore serves tiered storage. It fills the log of an elected replica from the remote store
-	// (PartitionState.Tier). Afterwards the log agrees with the store below Tier.End, and ends at or above that offset.
+	// Restore fills the log of an elected replica from the remote store of tiered storage (PartitionState.Tier).
+	// Afterwards the log agrees with the store below Tier.End, and ends at or above that offset.
 	Restore
 
-	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
+	// AcceptDamage clears the log's mark of damage. The replica has become the leader, so its log is now the reference,
+	// whatever it has lost.
 	AcceptDamage
 	// KeepCommitted asks the caller to log an error: the leader lacks committed records from Offset on, although no
 	// unclean election has given them up. Lost is their number. The follower keeps them, and so stays out of the ISR.
@@ -57,8 +61,8 @@ const (
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller calls Replica.LogAdvanced when that is durable.
 	AdvanceLogStart
-	// KeepFrom asks a leader to delete no record from Offset on unless a user demands it, because a follower is about to copy
-	// them. It replaces the earlier request. KeepNothing ends it.
+	// KeepFrom asks a leader to keep the records from Offset on, because a follower is about to copy them. Only a user's
+	// explicit request may delete them. Each KeepFrom replaces the one before, and the offset KeepNothing ends it.
 	KeepFrom
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that
 	// end at or below it. The high watermark falls only on a follower, after an unclean election.
@@ -90,7 +94,7 @@ type Action struct {
 	Acks        Acks
 	LeaderEpoch LeaderEpoch
 	Offset      int64
-	Lost        int64 // for Truncate and Restart, the number of committed offsets that an unclean election has given up
+	Lost        int64 // the number of committed offsets that a Truncate or Restart gives up; see also KeepCommitted
 	At          time.Duration
 	Err         error
 	Proposal    *AlterPartition

@@ -15,7 +15,8 @@ type Clock struct {
 	// MaxStep is the longest interval between two calls to Advance that counts in full.
 	MaxStep time.Duration
 
-	monotonic, running time.Duration
+	monotonic time.Duration // the latest reading that was passed to Advance
+	running   time.Duration // the sum of the intervals so far, each limited to MaxStep
 }
 
 // Advance takes a reading of a monotonic clock and returns the running time. It must be called more often than MaxStep.
@@ -33,6 +34,7 @@ type backoff struct {
 	pause time.Duration
 }
 
+// postpone doubles the pause, within the bounds in t, and makes the next retry due after it.
 func (b *backoff) postpone(now time.Duration, t *Timeouts) {
 	b.pause = min(max(2*b.pause, t.MinBackoff), t.MaxBackoff)
 	b.due = now + b.pause

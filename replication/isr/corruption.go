@@ -19,23 +19,25 @@ func (r *Replica) SetCorruption(dst []Action, now time.Duration, c Corruption) [
 	r.begin(dst, now)
 	becomesCorrupt := r.corruption == Intact && c != Intact
 	if becomesCorrupt && r.role == Follower && r.follow.phase != unsubscribed {
-		r.dropSubscription() // a new subscription makes the leader forget the progress that was reported so far
+		// The progress that was reported so far could still get the replica into the ISR. A new subscription makes the
+		// leader forget it.
+		r.dropSubscription()
 	}
 	r.corruption = c
 	return r.finish()
 }
 
-// advanceRepair starts DiscardCorrupt if the log cannot be patched. It runs on a corrupt follower whose subscription
-// was accepted.
+// advanceRepair starts DiscardCorrupt if the log cannot be patched. It runs on a corrupt follower whose subscription was
+// accepted.
 //
-// Records may be removed only when the replica cannot enter the ISR. It has reported no progress in this subscription,
-// so the leader makes no new proposal to add it. DiscardCorrupt begins with a report to the controller, which raises
-// the partition epoch and so invalidates any older proposal.
+// The replica must not enter the ISR while it removes records, and two things ensure that. It has reported no progress
+// in this subscription, so the leader makes no new proposal to add it. And DiscardCorrupt begins with a report to the
+// controller, which raises the partition epoch and so invalidates any older proposal.
 func (r *Replica) advanceRepair() {
 	if r.corruption == Unpatchable && r.operation == noOperation {
 		r.sendToLeader(Message{Kind: Unsubscribe})
 		r.follow.phase = unsubscribed
-		r.retry.due = r.now
+		r.retry.due = r.now // subscribe again as soon as the operation is done
 		r.startOperation(discardingCorrupt, Action{Kind: DiscardCorrupt})
 	}
 }

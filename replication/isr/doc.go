@@ -18,6 +18,9 @@
 // Client requests use CheckLeader, CheckAppend, HighWatermark and LatestOffset. The caller keeps the queues of waiting
 // appends and their time-outs. The file replica.go in package replicationtest is a complete caller.
 //
+// Inside the package, an event only records facts. It ends with Replica.finish, which derives the actions that are due
+// from the whole state. Deadlines are tested with Replica.reached, which also sets the timer if the time has not come yet.
+//
 // # The protocol
 //
 //	follower                                           leader
@@ -38,6 +41,10 @@
 // stream is lost, and after Timeouts.SlowFollower if it is slow. Otherwise it leaves after Timeouts.MaxLag, or after
 // Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is
 // behind, and stays out, as long as enough members without a slow disk keep up.
+//
+// A stream is the flow of frames for one subscription. It is lost when the connection ends or the follower unsubscribes.
+// The ELR are the eligible leader replicas (KIP-966): former members of the ISR that still have every committed record.
+// A log is damaged if it may have lost records. It is corrupt if it has records that it cannot read (corruption.go).
 //
 // A partition that is idle and fully replicated sends nothing and has no timer, except on a slow or nearly full disk.
 //
@@ -66,7 +73,7 @@
 //     since crashed or lost its disk. The high watermark therefore stands still while the ISR is below the minimum.
 //   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
 //   - A follower appends, reports and takes over the leader's offsets only after the leader has accepted its log. It takes
-//     them over even if it cannot append.
+//     over those offsets even if it cannot append.
 //   - A follower joins the ISR with an empty log only if this leader has given it its first offset and its producer state.
 //   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
 //     The exceptions are a damaged log and a compacted one that cannot be continued, which are copied again.

@@ -2,6 +2,13 @@ package isr
 
 import "slices"
 
+// This file is the follower's half of the protocol. A follower subscribes with the end of its log. If the leader
+// refuses, the follower truncates its log or restarts it, which means that it discards all records and begins at a new
+// offset, and then subscribes again. Once accepted, it appends the leader's frames and reports its progress.
+//
+// Replica.matchedIn is the last leader epoch in which the log was known to be a prefix of the leader's. If it equals the
+// current epoch, the checks that precede a first subscription (mustCopyAgain, mustRestart) are skipped.
+
 // phase is the state of a subscription on the follower.
 type phase uint8
 
@@ -21,7 +28,7 @@ type following struct {
 	leaderHighWatermark, leaderLogStart int64
 	// requestedLogStart is the offset of the last AdvanceLogStart action.
 	requestedLogStart int64
-	// The contents of the last Progress message.
+	// The contents of the last Progress message. reportedOffset begins as unknownOffset, so a first one is always sent.
 	reportedOffset, reportedLogStart int64
 	reportedDisk                     Disk
 }
@@ -39,11 +46,14 @@ func (r *Replica) advanceFollower() {
 		r.report()
 	case r.operation != noOperation || !r.reached(r.retry.due): // wait for the log operation, or for the next retry
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
+		// The log may have lost records. It is cut only while the replica is outside the ISR, where nothing counts on
+		// it.
 		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
 	case r.mustCopyAgain():
 		r.startOperation(truncating, Action{Kind: DiscardCopy})
 	case r.log.LeaderEpoch() != r.log.EpochForOffset(r.log.LogEndOffset()-1):
-		// A leader that wrote nothing has left its epoch in the log, which would refuse records of older epochs.
+		// The log's latest epoch has no record: this replica began it as the leader, and wrote nothing. The log would
+		// refuse records of older epochs. A truncation at the log end offset removes only that epoch.
 		r.startOperation(truncating, Action{Kind: Truncate, Offset: r.log.LogEndOffset()})
 	default:
 		r.subscribe()
@@ -59,14 +69,15 @@ func (r *Replica) Eligible() bool {
 
 func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEndOffset() }
 
-// mustCopyAgain reports whether continuing a compacted log could give it other keys than the leader has. Compaction keeps
-// tombstones and abort markers for a replica that is out of sync, which is not enough in three cases:
+// mustCopyAgain reports whether a compacted log must be discarded, because continuing it could give it other keys than
+// the leader has. An eligible replica never discards its log. Normally a log can be continued, because compaction keeps
+// tombstones and abort markers for a replica that is out of sync. That is not enough in three cases:
 //
-//   - The log began empty and has not caught up. Such a copy needs all of its records from one leader, because each replica
-//     compacts at its own pace.
+//   - The log began empty and has not caught up. Such a copy needs all of its records from one leader, because each
+//     replica compacts at its own pace.
 //   - A reassignment is adding the replica again. Nothing was kept for it after its removal.
-//   - The log is older than an unclean election. Either log may have removed a key's older record in favor of a newer one
-//     that the election has given up.
+//   - The log is older than an unclean election. Either log may have removed a key's older record in favor of a newer
+//     one that the election has given up.
 func (r *Replica) mustCopyAgain() bool {
 	s := &r.state
 	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.Eligible() {
@@ -112,7 +123,7 @@ func (r *Replica) subscribe() {
 	}
 	m := Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)}
 	if r.mustRestart() {
-		m.Offset = beyondEveryLog
+		m.Offset = beyondEveryLog // makes the leader answer OutOfRange, with the offset at which to begin
 	}
 	r.sendToLeader(m)
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
@@ -123,7 +134,7 @@ func (r *Replica) subscribe() {
 func (r *Replica) dropSubscription() {
 	r.follow.phase = unsubscribed
 	if r.operation != noOperation {
-		r.operation = superseded
+		r.operation = superseded // LogOperationDone will ignore its outcome
 	}
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
 }
@@ -151,6 +162,7 @@ func (r *Replica) sendToLeader(m Message) {
 	r.emit(Action{Kind: Send, Message: m})
 }
 
+// stepFollower handles a message of the current leader epoch on a follower.
 func (r *Replica) stepFollower(m *Message) {
 	stale := r.follow.phase == unsubscribed || m.From != r.state.Leader || m.Subscription != r.follow.subscription
 	switch {
@@ -170,8 +182,11 @@ func (r *Replica) stepFollower(m *Message) {
 	}
 }
 
+// acceptFrame handles a Frame of the current subscription, and has its batches appended. Any frame shows that the leader
+// has accepted the log.
 func (r *Replica) acceptFrame(m *Message) {
 	if m.Offset != r.log.LogEndOffset() {
+		// The frame does not continue the log, so a message was lost, repeated or reordered.
 		r.dropSubscription()
 		return
 	}
@@ -184,12 +199,13 @@ func (r *Replica) acceptFrame(m *Message) {
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
 	} else {
-		r.retry = backoff{}
+		r.retry = backoff{} // the subscription works; for a frame with batches, LogOperationDone does this
 	}
 }
 
-// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches. It deletes
-// only records that are on disk, because a crash would lose the producer state of unflushed ones.
+// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches. Raising the
+// log start offset deletes records. It rises only over records that are on disk, because a crash would otherwise lose
+// the producer state of the unflushed ones.
 func (r *Replica) adoptLeaderOffsets() {
 	f := &r.follow
 	end := r.log.LogEndOffset()
@@ -208,16 +224,20 @@ func (r *Replica) adoptLeaderOffsets() {
 // truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
 // the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
 func (r *Replica) truncateDiverged(m *Message) {
-	// lost is the number of committed offsets that the truncation would remove. It is measured from the leader's end of
-	// the epoch, not the follower's, because compaction may have removed later epochs from the leader.
+	// lost is the number of committed offsets that the truncation would remove, without those below either log start
+	// offset. It is measured from where the named epoch ends on the leader (m.EndOffset), not on the follower, because
+	// compaction may have removed later epochs from the leader.
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
-	// Only an unclean election may give up committed records: one that the topic allows, or one that came after them.
+	// Committed records may be given up only if the topic allows unclean elections, or if the last of those records is
+	// older than the latest unclean election. Otherwise the follower keeps them, and refuses to follow this leader.
 	r.follow.conflicts = lost > 0 && !r.state.UncleanElection && r.positionAt(r.highWatermark).Epoch >= r.state.UncleanEpoch
 	if r.follow.conflicts {
 		r.dropSubscription()
 		r.emit(Action{Kind: KeepCommitted, Offset: m.EndOffset, Lost: lost})
 		return
 	}
+	// Truncate to where the epoch ends in the shorter of the two logs. If that is below the log start offset, no record
+	// can be kept.
 	_, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
 	if offset := min(end, m.EndOffset); offset >= r.log.LogStartOffset() {
 		r.cutLog(truncating, Action{Kind: Truncate, Offset: offset, Lost: lost})
@@ -226,7 +246,9 @@ func (r *Replica) truncateDiverged(m *Message) {
 	}
 }
 
-// restart discards the log, and begins it at the leader's log start offset or after the tiered records.
+// restart discards the log, and begins it at the leader's log start offset. With tiered storage it may begin later,
+// after the records that the remote store has, but not while the failback of a mirror is cutting the partition (CutTo).
+// lost is the number of committed offsets that are given up.
 func (r *Replica) restart(leaderLogStart, lost int64) {
 	if r.state.CutTo == nil {
 		leaderLogStart = max(leaderLogStart, r.state.Tier.skipTo())

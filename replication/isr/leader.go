@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// This file is the leader's half of the protocol: it answers subscriptions, records the followers' progress, and
+// advances the high watermark. The type follower and the decisions about the ISR are in membership.go.
+
 // leadership is the state of one leader epoch on the leader.
 type leadership struct {
 	// epochStart is the log end offset at the election. Everything that an earlier leader committed is below it.
@@ -12,7 +15,7 @@ type leadership struct {
 	// acknowledged is the offset up to which appends with AcksLeader are acknowledged.
 	acknowledged int64
 	followers    []follower // in the order of the replicas
-	suspended    bool       // see Replica.Suspended
+	suspended    bool       // the leader cannot prove that it still leads, and refuses clients
 	keptFrom     int64      // the offset of the last KeepFrom action
 
 	proposal *AlterPartition // the request whose outcome is not in the metadata yet, or nil
@@ -20,6 +23,7 @@ type leadership struct {
 	joinAt   time.Duration   // no follower is proposed before this time
 }
 
+// follower returns the follower on a broker, or nil if there is none.
 func (l *leadership) follower(id BrokerID) *follower {
 	for i := range l.followers {
 		if l.followers[i].id == id {
@@ -29,11 +33,13 @@ func (l *leadership) follower(id BrokerID) *follower {
 	return nil
 }
 
+// beginLeadership makes an elected replica the leader, once its log has the new epoch.
 func (r *Replica) beginLeadership() {
 	roleTransitions.Move(&r.role, Leader)
 	r.lead = leadership{epochStart: r.log.LogEndOffset(), keptFrom: KeepNothing}
 	r.assignFollowers()
 	if r.damaged {
+		// The controller has elected this log although it may have lost records, so no better log exists.
 		r.damaged = false
 		r.emit(Action{Kind: AcceptDamage})
 	}
@@ -53,7 +59,8 @@ func (r *Replica) updateLeadership(s PartitionState) {
 	}
 }
 
-// assignFollowers makes the followers and their membership match the metadata.
+// assignFollowers makes the followers and their membership match the metadata. A follower that stays keeps its
+// subscription and progress. No proposal may be under way.
 func (r *Replica) assignFollowers() {
 	for i := range r.lead.followers {
 		if f := &r.lead.followers[i]; !slices.Contains(r.state.Replicas, f.id) {
@@ -85,6 +92,8 @@ func (r *Replica) assignFollowers() {
 	r.lead.followers = followers
 }
 
+// stepLeader handles a message of the current leader epoch on the leader. It drops the messages of brokers that have no
+// replica, and of subscriptions that have been replaced.
 func (r *Replica) stepLeader(m *Message) {
 	f := r.lead.follower(m.From)
 	if f == nil {
@@ -93,6 +102,8 @@ func (r *Replica) stepLeader(m *Message) {
 	current := f.stream == streamOpen && m.Subscription == f.subscription
 	switch {
 	case m.Kind == Subscribe && !current && !m.Subscription.before(f.subscription):
+		// The subscription is new, or repeats the newest one, whose stream is not open. If the stream is open, a
+		// repetition needs no answer, because the first frame is already on its way.
 		r.answerSubscription(f, m)
 	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
 		f.offset = max(f.offset, m.Offset)
@@ -101,6 +112,7 @@ func (r *Replica) stepLeader(m *Message) {
 	case m.Kind == Unsubscribe && current:
 		r.closeStream(f, streamLost)
 	case m.Kind == Corrupt && current:
+		// The follower has received a corrupt batch, so the leader's own copy may be corrupt.
 		r.emit(Action{Kind: Scrub, Offset: m.Offset})
 	}
 }
@@ -113,12 +125,15 @@ func (s Subscription) before(t Subscription) bool {
 	return s.Number < t.Number
 }
 
-// answerSubscription accepts a subscription if the follower's log is a prefix of the leader's.
+// answerSubscription accepts a subscription if the follower's log is a prefix of the leader's. Otherwise it answers
+// OutOfRange if the follower must discard its whole log, or Diverged if the follower must truncate it.
 func (r *Replica) answerSubscription(f *follower, m *Message) {
 	r.closeStream(f, streamAwaited)
 	f.subscription = m.Subscription
 	answer := Message{From: r.cfg.Broker, To: f.id, Subscription: m.Subscription, LogStartOffset: r.log.LogStartOffset()}
 	if r.outOfRange(m, answer.LogStartOffset) {
+		// Keep the records from the log start offset on while the follower restarts; see isCatchingUp. The time limit
+		// begins anew only for a new offset, so a follower that fails to restart cannot hold the same records for ever.
 		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
 			f.restartAt = answer.LogStartOffset
 			f.behindSince = never // its lag counts from now
@@ -128,6 +143,7 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 		return
 	}
 	if m.LastEpoch != NoLeaderEpoch {
+		// The follower has diverged if the leader lacks its last epoch, or has fewer records of that epoch (KIP-101).
 		epoch, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
 		if LeaderEpoch(epoch) != m.LastEpoch || end < m.Offset {
 			answer.Kind = Diverged
@@ -148,16 +164,19 @@ func (r *Replica) outOfRange(m *Message, logStart int64) bool {
 	switch {
 	case m.Offset < logStart:
 		return true
-	case m.LastEpoch == NoLeaderEpoch:
+	case m.LastEpoch == NoLeaderEpoch: // the follower's log is empty
 		return m.Offset > r.log.LogEndOffset()
 	default:
-		// The leader has forgotten the epochs below its log start offset, so it cannot tell whether the follower's
-		// records there were ever committed. The follower would serve them if it were elected.
+		// A log that ends exactly at the leader's log start offset has no record in common with the leader. It is kept
+		// only if its last epoch is the leader's epoch at that offset. The leader has forgotten the earlier epochs, so
+		// it cannot tell whether their records were ever committed, and the follower would serve them if it were
+		// elected.
 		return m.Offset == logStart && LeaderEpoch(r.log.EpochForOffset(logStart)) != m.LastEpoch
 	}
 }
 
-// closeStream ends the follower's subscription, if there is one, and forgets its progress.
+// closeStream ends the follower's subscription, if there is one, and forgets its progress. next is the new state of the
+// stream: streamLost, or streamAwaited if the follower is subscribing again.
 func (r *Replica) closeStream(f *follower, next streamState) {
 	if f.stream == streamOpen {
 		r.emit(Action{Kind: StopSending, Message: Message{To: f.id, Subscription: f.subscription}})
@@ -185,7 +204,8 @@ func (r *Replica) Frame(to BrokerID, s Subscription, offset, end int64) (Message
 	return m, true
 }
 
-// advanceLeader acknowledges what is stored, and then reviews the ISR.
+// advanceLeader ends every event on a leader. It acknowledges the appends that the leader's own log has stored, advances
+// the high watermark, and then checks whether the ISR must change and whether the leader may still serve clients.
 func (r *Replica) advanceLeader() {
 	stored := r.storedOffset()
 	if stored > r.lead.acknowledged {
@@ -198,7 +218,7 @@ func (r *Replica) advanceLeader() {
 		f := &r.lead.followers[i]
 		f.trackLag(r.now, stored)
 		if f.membership != outOfSync {
-			least = min(least, f.offset)
+			least = min(least, f.offset) // an unknown offset is -1, which holds the high watermark back
 		} else if r.isCatchingUp(f) {
 			needed = min(needed, max(f.restartAt, f.offset))
 		}
@@ -213,9 +233,9 @@ func (r *Replica) advanceLeader() {
 	r.reviewSuspension()
 }
 
-// isCatchingUp reports whether f was told to restart its log, and has not lagged for twice MaxLag since. The leader
-// keeps its records for such a follower. That matters for a queue, whose log start offset can move faster than a slow
-// follower restarts, so that the follower would be out of range again each time.
+// isCatchingUp reports whether the leader must keep its records for f: f was told to restart its log, and has lagged for
+// less than twice MaxLag. That matters for a topic that is used as a queue. Its log start offset can move faster than a
+// slow follower restarts, so the follower would be out of range again each time.
 func (r *Replica) isCatchingUp(f *follower) bool {
 	if f.restartAt == unknownOffset {
 		return false

@@ -2,7 +2,9 @@ package isr
 
 import "time"
 
-// Standing says how far a broker can rely on its copy of the metadata.
+// Standing says how far a broker can rely on its copy of the metadata. A leader whose broker is Current may serve
+// clients. With Fenced it must not, and with any other Standing it needs its followers as proof that it has no
+// successor.
 type Standing uint8
 
 // The standings, from best to worst.
@@ -14,8 +16,8 @@ const (
 	Unconfirmed
 	// Isolated is Unconfirmed while most brokers are out of reach. They may have gone on without this one, or be down.
 	Isolated
-	// Outdated is Unconfirmed while another node has a newer version, or more brokers are out of reach than are likely
-	// to be down.
+	// Outdated is Unconfirmed while another node has a newer version, or while so many brokers are out of reach that
+	// this one is probably cut off from the network (see maxLikelyDown).
 	Outdated
 	// Paused is Unconfirmed just after the process has not run for a session timeout. Its followers may have left
 	// meanwhile, although their streams still seem open. A Lease never returns it, because only its caller sees pauses.
@@ -36,8 +38,8 @@ func (s Standing) String() string {
 // Versions are offsets in the metadata log, and times come from a monotonic clock.
 type Lease struct {
 	duration time.Duration
-	renewed  time.Duration // when the newest confirmed heartbeat was sent
-	pending  []answer      // oldest first, with rising versions above applied
+	renewed  time.Duration // when the newest heartbeat was sent whose answer's version is applied
+	pending  []answer      // the answers that wait for their versions to be applied; oldest first, with rising versions
 
 	applied  int64 // the version that the broker's replicas act on
 	newest   int64 // the highest version that any node is known to have
@@ -53,7 +55,7 @@ type answer struct {
 	version        int64
 }
 
-// maxPendingAnswers bounds Lease.pending. Further answers replace the newest one.
+// maxPendingAnswers bounds Lease.pending. Further answers are merged into the newest one.
 const maxPendingAnswers = 64
 
 // NewLease returns the lease of a broker that has just registered. Each renewal lasts for duration.
@@ -61,7 +63,9 @@ func NewLease(now, duration time.Duration) *Lease {
 	return &Lease{duration: duration, renewed: now}
 }
 
-// Answered takes the answer to a heartbeat that was sent at the given time. The controller had the given version.
+// Answered takes the answer to a heartbeat that was sent at the time sent. version is the controller's version of the
+// metadata, and fenced says whether that version shows this broker as fenced. The lease is renewed from sent, but only
+// once the broker has applied that version.
 func (l *Lease) Answered(now, sent time.Duration, version int64, fenced bool) {
 	l.Heard(version, fenced)
 	last := len(l.pending) - 1
@@ -71,10 +75,12 @@ func (l *Lease) Answered(now, sent time.Duration, version int64, fenced bool) {
 	case version <= l.applied:
 		l.renewed = max(l.renewed, sent)
 	case alreadyPending || pendingIsFull:
+		// Merge the answer into the newest pending one. That keeps its time of receipt, from which MetadataLag is
+		// measured.
 		l.pending[last].sent = sent
 		l.pending[last].version = max(version, l.pending[last].version)
 	default:
-		l.pending = append(l.pending, answer{sent, now, version})
+		l.pending = append(l.pending, answer{sent: sent, received: now, version: version})
 	}
 }
 
@@ -120,7 +126,7 @@ func (l *Lease) MetadataLag(now time.Duration) time.Duration {
 
 // Standing returns the broker's standing at the given time.
 func (l *Lease) Standing(now time.Duration) Standing {
-	inMinority := 2*l.unreachable > l.others
+	inMinority := 2*l.unreachable > l.others // more than half of the other brokers are out of reach
 	likelyCutOff := inMinority && l.unreachable > maxLikelyDown
 	switch {
 	case l.fencedIn > l.applied:

@@ -12,7 +12,8 @@ const (
 	intervalsToRestore = 6
 )
 
-// Link decides from the answers to probes whether a broker reaches another. It counts intervals, not time, so that a
+// Link decides from the answers to probes whether a broker reaches another. The broker reports cut links in its
+// heartbeats, and the controller moves leaderships away from them. A Link counts probe intervals, not time, so that a
 // pause of this process is not blamed on the other broker. The zero value is a link that works.
 type Link struct {
 	misses    int // intervals in a row without an answer
@@ -32,5 +33,6 @@ func (l *Link) Tick(answered bool) {
 	}
 }
 
-// Cut reports whether the other broker has not answered for MissesToCut intervals, now or lately.
+// Cut reports whether the other broker has missed MissesToCut intervals in a row, and fewer than intervalsToRestore
+// intervals have passed since the last such miss.
 func (l *Link) Cut() bool { return l.restoreIn > 0 }

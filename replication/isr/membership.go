@@ -2,6 +2,11 @@ package isr
 
 import "time"
 
+// This file decides, on the leader, which followers belong in the ISR. A follower joins when it has caught up. A
+// follower that falls behind holds back the high watermark and every acks=all append, so it leaves quickly while enough
+// other members keep up, and only after a long time-out otherwise. The rules are in reasonToChange. The leader only
+// proposes a change; the controller makes it.
+
 // unknownOffset is the progress of a follower that has not reported in its current subscription.
 const unknownOffset = -1
 
@@ -10,8 +15,8 @@ type streamState uint8
 
 const (
 	streamAwaited streamState = iota // the follower has not subscribed yet, or is truncating
-	streamOpen
-	streamLost
+	streamOpen                       // the subscription was accepted, and frames are being sent
+	streamLost                       // the connection has ended, or the follower has unsubscribed
 )
 
 // membership is a follower's relation to the ISR. The maximal ISR consists of the leader and of the followers that are
@@ -30,15 +35,15 @@ type follower struct {
 	membership   membership
 	stream       streamState
 	subscription Subscription // the newest that was seen
-	offset       int64        // as last reported
-	logStart     int64        // as last reported
+	offset       int64        // the stored offset as last reported, or unknownOffset
+	logStart     int64        // the log start offset as last reported, or unknownOffset
 	disk         Disk         // as last reported
 	// restartAt is the offset at which a follower that is out of sync was told to begin, or unknownOffset.
 	restartAt int64
 
-	// The leader had stored the records below target at time behindSince, and the follower still lacks some of them.
-	// Under steady load a follower is always a little behind, but it keeps reaching its target and getting a new one.
-	// behindSince is never if the follower has caught up.
+	// target and behindSince measure the lag. At the time behindSince the leader had stored the records below target,
+	// and the follower still lacks some of them. Under steady load a follower is always a little behind, but it keeps
+	// reaching its target and getting a new one. If the follower has caught up, behindSince is the constant never.
 	target      int64
 	behindSince time.Duration
 }
@@ -54,7 +59,8 @@ func newFollower(id BrokerID) follower {
 	}
 }
 
-// trackLag measures against what the leader has stored, so that a slow disk on the leader is not blamed on a follower.
+// trackLag updates target and behindSince. stored is the leader's stored offset. The lag is measured against that and
+// not against the log end offset, so that a slow disk on the leader is not blamed on a follower.
 func (f *follower) trackLag(now time.Duration, stored int64) {
 	switch {
 	case f.offset >= stored:
@@ -64,6 +70,7 @@ func (f *follower) trackLag(now time.Duration, stored int64) {
 	}
 }
 
+// lag returns for how long f has been behind its target. It is 0 if f has caught up, because never is the largest time.
 func (f *follower) lag(now time.Duration) time.Duration { return max(0, now-f.behindSince) }
 
 // Reasons for an AlterPartition request.
@@ -96,13 +103,14 @@ func (r *Replica) reviewISR() {
 type redundancy uint8
 
 const (
-	notRedundant         redundancy = iota
-	redundant                       // min.insync.replicas members, and at least two, keep up
-	redundantOnFastDisks            // enough members keep up even without the followers that report a slow disk
+	notRedundant         redundancy = iota // too few members keep up for a follower to be removed early
+	redundant                              // min.insync.replicas members, and at least two, keep up
+	redundantOnFastDisks                   // enough members keep up even without the followers that report a slow disk
 )
 
-// redundancy counts the members of the ISR that keep up, the leader included. The limit is half of SlowFollower, so that
-// followers that stalled at about the same time do not count as evidence against each other.
+// redundancy returns the level that the members of the ISR that keep up provide, the leader included. A follower keeps
+// up if its lag is below half of SlowFollower. With the full limit, two followers that stalled at about the same time
+// could each count as the healthy member that allows the removal of the other.
 func (r *Replica) redundancy() redundancy {
 	keepingUp := 1 // the leader
 	slowDisks := 0
@@ -124,9 +132,11 @@ func (r *Replica) redundancy() redundancy {
 	return notRedundant
 }
 
-// reasonToChange returns why f should leave or join the ISR, or "".
+// reasonToChange returns why f should leave or join the ISR, or "" if nothing should change yet. Its calls to reached
+// set the timer for the deadlines that have not passed.
 func (r *Replica) reasonToChange(f *follower, level redundancy) string {
-	// A disk whose pauses are each shorter than SlowFollower never lags, but every acks=all append would wait for it.
+	// A follower with a slow disk is kept out of the ISR if enough others keep up. The time-outs would not catch it: if
+	// each pause of its disk is shorter than SlowFollower it never lags, but every acks=all append would wait for it.
 	avoided := f.disk.Slow && level == redundantOnFastDisks
 	switch {
 	case f.membership != inSync:
@@ -141,6 +151,7 @@ func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 	case r.reached(f.behindSince+r.cfg.SlowFollower) && level >= redundant:
 		return reasonSlow
 	case r.state.EffectiveMinISR() == 1 && r.reached(f.behindSince+r.cfg.LastFollower):
+		// The leader can commit alone, so even its last follower may leave, after a longer wait.
 		return reasonSlow
 	case r.reached(f.behindSince + r.cfg.MaxLag):
 		return reasonMaxLag
@@ -150,6 +161,8 @@ func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 
 // mayJoin reports whether f has every record that may have been committed, and would be accepted by the controller.
 func (r *Replica) mayJoin(f *follower) bool {
+	// A new leader's high watermark may be behind that of its predecessor, which may have committed anything below
+	// epochStart.
 	if f.offset < max(r.highWatermark, r.lead.epochStart) {
 		return false
 	}
@@ -157,11 +170,14 @@ func (r *Replica) mayJoin(f *follower) bool {
 	if f.lag(r.now) >= r.cfg.SlowFollower {
 		return false
 	}
+	// The progress counts only if it comes from the broker's current process (KIP-903).
 	epoch, active := r.cfg.Cluster.Broker(f.id)
 	return active && epoch == f.subscription.BrokerEpoch
 }
 
-// propose asks for all the changes that are due. reason is that of the first one.
+// propose asks the controller for an ISR with all the changes that are due. reason is that of the first one. A follower
+// that is to join counts towards the high watermark from now on, and one that is to leave counts until the metadata says
+// so.
 func (r *Replica) propose(reason string, level redundancy) {
 	self := Member{r.cfg.Broker, r.cfg.BrokerEpoch}
 	members := []Member{self}
@@ -227,7 +243,9 @@ type FollowerStatus struct {
 func (r *Replica) Followers(dst []FollowerStatus, now time.Duration) []FollowerStatus {
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
-		dst = append(dst, FollowerStatus{f.id, f.membership == inSync, f.offset, f.logStart, f.lag(now)})
+		dst = append(dst, FollowerStatus{
+			ID: f.id, InSync: f.membership == inSync, Offset: f.offset, LogStartOffset: f.logStart, Lag: f.lag(now),
+		})
 	}
 	return dst
 }

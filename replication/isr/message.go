@@ -13,8 +13,9 @@ const (
 	// Subscribe asks for the records from Offset on, which is the follower's log end offset. LastEpoch is the epoch of
 	// the record before Offset, or NoLeaderEpoch if the follower's log is empty. See also beyondEveryLog.
 	Subscribe MessageKind = iota + 1
-	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
-	// its log starts at LogStartOffset, also after a crash. Disk is set too.
+	// Progress reports that the follower has stored the records below Offset, as the durability policy defines it.
+	// LogStartOffset is a log start offset of the follower that a crash will not lower. Disk is the condition of its
+	// disk.
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe
@@ -32,7 +33,8 @@ const (
 	OutOfRange
 )
 
-// beyondEveryLog is the offset of a subscription that only asks where to begin. The answer is OutOfRange.
+// beyondEveryLog is the Offset of a Subscribe with which an empty follower only asks where to begin its log. The leader
+// answers OutOfRange, with its log start offset.
 const beyondEveryLog = math.MaxInt64
 
 var messageNames = [...]string{"", "Subscribe", "Progress", "Unsubscribe", "Corrupt", "Frame", "Diverged", "OutOfRange"}
@@ -72,7 +74,7 @@ type AlterPartition struct {
 	LeaderEpoch    LeaderEpoch
 	PartitionEpoch PartitionEpoch
 	ISR            []Member // includes the leader
-	Reason         string   // for the log
+	Reason         string   // for log messages
 }
 
 // Member is a member of a proposed ISR, with the broker epoch that the leader saw in its subscription (KIP-903). The

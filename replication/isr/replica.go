@@ -24,6 +24,8 @@ func (r Role) String() string {
 	return [...]string{"inactive", "becoming leader", "leader", "follower", "stopped"}[r]
 }
 
+// roleTransitions lists the roles that may follow each role. A replica resigns, and so becomes Inactive, before it takes
+// a role in a new leader epoch.
 var roleTransitions = invariant.Transitions[Role]{
 	Inactive:       {Inactive, BecomingLeader, Follower, Stopped},
 	BecomingLeader: {Inactive, Leader},
@@ -64,7 +66,7 @@ type Replica struct {
 	damaged    bool // see MarkDamaged
 	corruption Corruption
 	operation  operation
-	retry      backoff       // of BeginEpoch or Subscribe
+	retry      backoff       // when to subscribe again, or to repeat a failed log operation
 	timer      time.Duration // when the caller will call Tick, or never
 
 	lead   leadership      // valid in role Leader
@@ -101,8 +103,9 @@ func New(cfg *Config, log Log, highWatermark int64) *Replica {
 // Subscriptions returns the number of the replica's newest subscription.
 func (r *Replica) Subscriptions() uint64 { return r.subscriptions }
 
-// NumberSubscriptionsAfter makes the replica use numbers above n. Subscriptions are numbered within a broker epoch, so
-// n must be at least the Subscriptions of every earlier Replica of the partition in this process.
+// NumberSubscriptionsAfter makes the replica number its subscriptions above n. A leader ignores a subscription with a
+// lower number than one that it has seen in the same broker epoch. n must therefore be at least the Subscriptions of
+// every earlier Replica of the partition in this process.
 func (r *Replica) NumberSubscriptionsAfter(n uint64) { r.subscriptions = max(r.subscriptions, n) }
 
 // MarkDamaged tells a new replica that its log may lack records that it once had. The controller must be told
@@ -117,8 +120,8 @@ func (r *Replica) Role() Role { return r.role }
 // only when its stored offset has risen.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
-// CountsUnflushed reports whether records count as stored before their flush, and the replica does not lead alone. A
-// leader then needs LogAdvanced after each append, and not only when the log reports a flush.
+// CountsUnflushed reports whether records count as stored before their flush. A leader then needs LogAdvanced after each
+// append, and not only when the log reports a flush. The result is false for a replica that LeadsAlone.
 func (r *Replica) CountsUnflushed() bool { return r.state.Durability != Flush && !r.LeadsAlone() }
 
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
@@ -135,14 +138,14 @@ func (r *Replica) HighWatermark() int64 { return r.highWatermark }
 // changed, and when a broker that holds a replica has registered or was unfenced. Versions may be skipped or repeated.
 func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Action {
 	r.begin(dst, now)
-	epoch, _ := r.cfg.Cluster.Broker(r.cfg.Broker)
+	registeredEpoch, _ := r.cfg.Cluster.Broker(r.cfg.Broker) // this broker's epoch in the metadata that s comes from
 	switch {
 	case s.PartitionEpoch < r.state.PartitionEpoch: // stale metadata
 	case r.role == Stopped:
-		if epoch == r.cfg.BrokerEpoch {
-			r.state = s
+		if registeredEpoch == r.cfg.BrokerEpoch {
+			r.state = s // kept for Resume
 		}
-	case epoch != r.cfg.BrokerEpoch:
+	case registeredEpoch != r.cfg.BrokerEpoch:
 		// The metadata is about another run of this broker. Followers may hold records of the old leader epoch that
 		// this log lost in a crash, so leading on in that epoch would give two records the same epoch and offset.
 		r.resign(ErrNotLeader)
@@ -152,7 +155,7 @@ func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Ac
 		r.assumeRole()
 	case r.role == Leader:
 		r.updateLeadership(s)
-	default:
+	default: // a follower, or a replica that is becoming the leader, in the same leader epoch
 		r.state = s
 	}
 	return r.finish()
@@ -201,9 +204,12 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	done := r.operation
 	invariant.Check(done != noOperation, "no log operation is in progress")
 	r.operation = noOperation
+	// The operation may have moved either end of the log. Keep the high watermark between the two.
 	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
 	if done == discardingCorrupt {
-		r.corruption = min(r.corruption, Patching) // no longer Unpatchable, until the caller's next attempt says so
+		// Whether or not the discard has succeeded, the caller tries to patch what is still corrupt. If that fails, it
+		// reports Unpatchable again.
+		r.corruption = min(r.corruption, Patching) // turns Unpatchable into Patching
 		r.matchedIn = NoLeaderEpoch
 	}
 	switch {
@@ -213,7 +219,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 			r.sendToLeader(Message{Kind: Corrupt, Offset: r.log.LogEndOffset()})
 		}
 		r.dropSubscription()
-	case err != nil:
+	case err != nil: // an elected replica; finish repeats the operation after the pause
 		r.retry.postpone(now, &r.cfg.Timeouts)
 	case done == beginningEpoch:
 		r.beginLeadership()
@@ -224,7 +230,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	case done == restarting:
 		r.matchedIn = r.state.LeaderEpoch
 	case done == appending:
-		r.retry = backoff{}
+		r.retry = backoff{} // the subscription works, so the next failure begins with the shortest pause
 	}
 	return r.finish()
 }
@@ -256,6 +262,7 @@ func (r *Replica) Resume(dst []Action, now time.Duration) []Action {
 	return r.Update(dst, now, r.state)
 }
 
+// begin starts an event. Every event must end with finish.
 func (r *Replica) begin(dst []Action, now time.Duration) { r.out, r.now = dst, now }
 
 // finish ends every event. The events only record facts; finish derives the actions that are due from the whole state,
@@ -281,21 +288,23 @@ func (r *Replica) finish() []Action {
 	return out
 }
 
-// prepareToLead starts the next log operation of an elected replica.
+// prepareToLead starts the next log operation of an elected replica. The steps are a Restore from tiered storage if the
+// log needs one, the cut that the failback of a mirror has ordered, if any, and finally BeginEpoch. The first two change
+// the log, so they clear r.led, which describes the log as it was.
 func (r *Replica) prepareToLead() {
 	if r.mustRestore() {
 		r.led = endedLeadership{epoch: NoLeaderEpoch}
 		r.startOperation(restoring, Action{Kind: Restore})
 		return
 	}
-	to := r.state.CutTo
-	if to == nil || r.log.LogEndOffset() <= *to {
+	cutTo := r.state.CutTo
+	if cutTo == nil || r.log.LogEndOffset() <= *cutTo {
 		r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
 		return
 	}
 	// The failback of a mirror has given up the records from CutTo on.
-	cut := Action{Kind: Truncate, Offset: *to, Lost: max(r.highWatermark-*to, 0)}
-	if *to < r.log.LogStartOffset() {
+	cut := Action{Kind: Truncate, Offset: *cutTo, Lost: max(r.highWatermark-*cutTo, 0)}
+	if *cutTo < r.log.LogStartOffset() { // no record remains, so the log begins again at offset 0
 		cut.Kind = Restart
 		cut.Offset = 0
 	}
@@ -313,7 +322,8 @@ func (r *Replica) resign(err error) {
 		}
 		r.failAppends(err)
 		r.keepFrom(KeepNothing)
-		r.led = endedLeadership{r.state.LeaderEpoch, r.positionAt(max(r.highWatermark, r.lead.epochStart))}
+		// This leader has committed nothing beyond its high watermark, and earlier ones nothing beyond epochStart.
+		r.led = endedLeadership{epoch: r.state.LeaderEpoch, committed: r.positionAt(max(r.highWatermark, r.lead.epochStart))}
 	}
 	if r.role == Follower && r.follow.phase != unsubscribed {
 		r.sendToLeader(Message{Kind: Unsubscribe}) // the leader may have no other way to learn that it is replaced
@@ -332,6 +342,8 @@ func (r *Replica) failAppends(err error) {
 	r.emit(Action{Kind: FailAppends, Acks: AcksAll, Err: err})
 }
 
+// assumeRole gives an inactive replica the role that the metadata names. It stays inactive if the partition has no
+// leader, or no replica on this broker.
 func (r *Replica) assumeRole() {
 	switch {
 	case r.state.Leader == r.cfg.Broker:
@@ -357,7 +369,7 @@ func (r *Replica) setHighWatermark(offset int64) {
 }
 
 // reached reports whether time t has come. If not, it makes sure that Tick is called by then. A timer is never moved to
-// a later time or cancelled, because that would be work for every append. It fires in vain instead.
+// a later time or cancelled, because that would be work for every append. An unneeded Tick does no harm.
 func (r *Replica) reached(t time.Duration) bool {
 	if t <= r.now {
 		return true
@@ -378,7 +390,9 @@ func (r *Replica) storedOffset() int64 {
 	case d == Flush || aloneInISR:
 		return r.log.DurableOffset()
 	}
-	end := r.log.LogEndOffset() // first, because a batch that needs a flush may be appended meanwhile
+	// With Replicated, records in memory count, unless the log has an unflushed batch that counts only on disk, such as
+	// a transaction marker.
+	end := r.log.LogEndOffset() // read before NeedsFlush, so that it cannot include such a batch that is appended meanwhile
 	if r.log.NeedsFlush() {
 		return r.log.DurableOffset()
 	}

@@ -5,9 +5,15 @@ import (
 	"time"
 )
 
+// This file has the checks that admit client requests. Their main concern is a leader that has been replaced without
+// knowing it. A leader therefore serves only while it can prove that it has no successor (provenUntil). The proof
+// depends on the broker's Standing, which says how far the broker can rely on its copy of the metadata (lease.go).
+
 // CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
-// It does not rely on the Tick that follows a change of the Standing, because a request can come first.
+//
+// It checks the proof of leadership itself, and not only the flag suspended. The flag is updated by the Tick that
+// follows a change of the Standing, and a request can come before that Tick.
 func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	switch {
 	case known >= 0 && known < r.state.LeaderEpoch:
@@ -20,9 +26,9 @@ func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	return nil
 }
 
-// Suspended reports whether the replica is a leader that cannot prove that it still leads. It refuses clients, but
-// goes on replicating, so that its followers can restore the proof.
-// A replica that is still becoming the leader, perhaps on a frozen disk, counts too once its broker is isolated.
+// Suspended reports whether the replica is a leader that cannot prove that it still leads. Such a leader refuses
+// clients, but goes on replicating, so that its followers can restore the proof. A replica that is still becoming the
+// leader, perhaps because its disk hangs, also counts as suspended once its broker's Standing is Isolated or worse.
 func (r *Replica) Suspended() bool {
 	if r.lead.suspended {
 		return true
@@ -40,11 +46,11 @@ func (r *Replica) reviewSuspension() {
 }
 
 // provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
-// first. It returns 0 if there is no proof.
+// first. It returns never if the proof has no time limit, and 0 if there is no proof.
 //
-// The proof is the broker's lease, or else the followers. A successor from the maximal ISR unsubscribes before it
-// leads, so followers that keep up have not taken over. A successor from the ELR need not be subscribed, so the
-// followers prove nothing while the ISR is below the minimum.
+// The proof is the broker's lease, or else the followers. A successor from the maximal ISR unsubscribes before it leads,
+// so followers that keep up have not taken over. A successor from the ELR need not be subscribed, so the followers prove
+// nothing while the ISR is below the minimum.
 func (r *Replica) provenUntil() time.Duration {
 	maySucceed := func(f follower) bool { return f.membership != outOfSync }
 	switch standing := r.cfg.Cluster.Standing(); {
@@ -53,12 +59,15 @@ func (r *Replica) provenUntil() time.Duration {
 	case standing == Fenced || r.state.UnderMinISR():
 		return 0
 	case standing == Paused && slices.ContainsFunc(r.lead.followers, maySucceed):
+		// The process has just been paused. A follower may have taken over meanwhile, although its stream still seems
+		// open.
 		return 0
 	}
 	return r.followersKeepUpUntil()
 }
 
-// followersKeepUpUntil returns when the first follower in the maximal ISR counts as slow, or 0 if one has lost its stream.
+// followersKeepUpUntil returns when the first follower in the maximal ISR will count as slow, unless it makes progress.
+// It returns never if all of them have caught up, and 0 if one has lost its stream.
 func (r *Replica) followersKeepUpUntil() time.Duration {
 	until := never
 	for i := range r.lead.followers {
@@ -74,8 +83,9 @@ func (r *Replica) followersKeepUpUntil() time.Duration {
 }
 
 // CheckLogEnd returns nil if the leader may tell a client that an offset or an epoch beyond its log does not exist, and
-// otherwise ErrNotLeader. A replaced leader serves until its lease ends, while its successor already appends. Consumers
-// reset their position on OFFSET_OUT_OF_RANGE, so that answer needs both a current session and followers that keep up.
+// otherwise ErrNotLeader. It is stricter than CheckLeader, because a replaced leader serves until its lease ends, while
+// its successor already appends. A consumer that has read those new records would get OFFSET_OUT_OF_RANGE here, and
+// reset its position. That answer therefore needs both a session that cannot have expired and followers that keep up.
 func (r *Replica) CheckLogEnd() error {
 	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
 		return err

@@ -21,8 +21,8 @@ const (
 	NoLeaderEpoch LeaderEpoch = -1
 )
 
-// Durability is the topic config "durability". It says when a replica counts as having a record. The values are those
-// of package segment.
+// Durability is the topic config "durability". It says when a replica counts as having stored a record. The numeric
+// values are the same as in package segment.
 type Durability int8
 
 // The durability policies.
@@ -51,7 +51,7 @@ type PartitionState struct {
 	ISR            []BrokerID
 	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
 	ELR    []BrokerID
-	MinISR int // min.insync.replicas
+	MinISR int // min.insync.replicas; the protocol uses EffectiveMinISR
 	// MinISRIsDefault is set if no operator has chosen MinISR.
 	MinISRIsDefault bool
 	Durability      Durability
@@ -62,9 +62,10 @@ type PartitionState struct {
 	UncleanElection bool
 	// Compacted is set if cleanup.policy includes compact.
 	Compacted bool
-	// CutTo serves the failback of a mirror. If it is not nil, an operator has given up the records from that offset
-	// on, although they are committed. A replica removes them before it leads, and its followers then truncate as after
-	// an unclean election. CutTo is set together with UncleanEpoch, and the caller must append nothing while it is set.
+	// CutTo is for the failback of a mirror, in which a topic goes back to copying from another cluster. If CutTo is not
+	// nil, an operator has given up the records from that offset on, although they are committed. A replica removes them
+	// before it leads, and its followers then truncate as after an unclean election. CutTo is set together with
+	// UncleanEpoch, and the caller must append nothing while it is set.
 	CutTo *int64
 	// Tier is nil unless the partition uses tiered storage.
 	Tier *Tier
@@ -102,17 +103,20 @@ type Log interface {
 	NeedsFlush() bool
 	// Disk returns the condition of the log's disk. The Replica needs no event when that changes.
 	Disk() Disk
-	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
+	// LeaderEpoch returns the latest leader epoch that the log has begun. That epoch may have no record yet.
 	LeaderEpoch() int32
+	// EpochForOffset returns the leader epoch to which an offset belongs.
 	EpochForOffset(offset int64) int32
+	// EndOffsetForEpoch returns the largest leader epoch at or below the given one, and the offset at which it
+	// ends, as for an OffsetForLeaderEpoch request.
 	EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
 }
 
 // Disk is the condition of a replica's disk. The zero value is healthy.
 type Disk struct {
 	Slow bool // the disk keeps pausing
-	// NearlyFull means that the remaining space is reserved for the records that must be written before others can be
-	// deleted.
+	// NearlyFull means that the remaining space is not for producers. It is reserved for records that must be written
+	// before others can be deleted, such as a queue's own writes.
 	NearlyFull bool
 }
 
@@ -132,8 +136,9 @@ type Cluster interface {
 	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
 	// Standing returns the current Standing of the broker's Lease. After a change, the caller must call Tick on every leader.
 	Standing() Standing
-	// InSession reports whether the broker is Current, and was confirmed so recently that the controller cannot have fenced
-	// it for missed heartbeats. A Lease lasts longer than that.
+	// InSession reports whether the broker's Standing is Current, and the controller has answered so recent a heartbeat
+	// that it cannot have fenced the broker for silence since. That is stricter than Current, because a Lease outlasts
+	// the session.
 	InSession() bool
 }
 

@@ -6,6 +6,7 @@ type Position struct {
 	End   int64
 }
 
+// positionAt returns the Position of the prefix of the log that ends at the offset end.
 func (r *Replica) positionAt(end int64) Position {
 	if end <= r.log.LogStartOffset() {
 		return Position{NoLeaderEpoch, end}
@@ -24,10 +25,11 @@ type Summary struct {
 	LastEpoch LeaderEpoch // of the last record, or NoLeaderEpoch
 	EndOffset int64
 	// StoredOffset is the offset below which the replica has all records, as the durability policy defines it. It is 0
-	// if the log is damaged or corrupt.
+	// if the log is damaged or corrupt, or a log operation is changing it.
 	StoredOffset  int64
 	HighWatermark int64
-	// Committed is set by the replica that was the last leader. The records after it are known not to be committed.
+	// Committed is nil unless the replica was the last leader. The records from Committed.End on are known not to be
+	// committed, so a new leader may lack them.
 	Committed *Position
 }
 
@@ -38,6 +40,7 @@ func (r *Replica) Summary(leaderless LeaderEpoch) Summary {
 	if !r.damaged && r.corruption == Intact && r.operation == noOperation {
 		s.StoredOffset = r.storedOffset()
 	}
+	// The loss of a leader raises the leader epoch by one, so no other replica has led after the epoch leaderless-1.
 	wasLastLeader := r.led.epoch >= 0 && r.led.epoch == leaderless-1
 	if wasLastLeader {
 		s.Committed = new(r.led.committed)

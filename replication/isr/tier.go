@@ -1,15 +1,15 @@
 package isr
 
-// Tier is a partition's state in tiered storage: it says which committed records are in the remote store. It changes
-// only in the epoch of the leader that has uploaded the records, so a newly elected replica has the latest value. A
-// change replaces the value; it is never modified in place.
+// Tier is a partition's state in tiered storage: it says which committed records are in the remote store. It is part of
+// the metadata, and only the current leader can change it, so a newly elected replica has the latest value. A change
+// replaces the value; it is never modified in place.
 type Tier struct {
 	// The store has the offsets [Start, End), and Manifest names the list of their objects.
 	Manifest   string
 	Start, End int64
 	// LastEpoch is the leader epoch of the record before End, or NoLeaderEpoch if that record is deleted.
 	LastEpoch    LeaderEpoch
-	MaxTimestamp int64
+	MaxTimestamp int64 // the highest timestamp of the records in the store
 	// Serves means that the store serves consumers, and is not only a backup: Start is the partition's log start offset, and the
 	// replicas need not have the records below End.
 	Serves bool
@@ -29,12 +29,13 @@ type Tier struct {
 	SkipsLost bool
 }
 
-// mustRestore reports whether an elected replica needs a Restore before it leads. Its log can lack tiered records after an unclean
-// election, or a power failure with Async. New records would then take offsets that the store has given to others.
+// mustRestore reports whether an elected replica needs a Restore action, which fills its log from the remote store,
+// before it leads. Its log can lack tiered records after an unclean election, or a power failure with Async. Without a
+// Restore, new records would get offsets at which the store already has different records.
 func (r *Replica) mustRestore() bool {
 	t := r.state.Tier
 	switch {
-	case t == nil || r.restoredIn == r.state.LeaderEpoch:
+	case t == nil || r.restoredIn == r.state.LeaderEpoch: // not tiered, or already restored for this election
 		return false
 	case t.Restoring:
 		return true

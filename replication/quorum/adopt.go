@@ -8,8 +8,13 @@ import (
 	"millrace/segment/batch"
 )
 
-// adopt turns a log without quorum state, written by Apache Kafka, into the first snapshot of a
-// quorum of one. The old records stay on disk until the next snapshot. After a crash the adoption is repeated.
+// This file takes over a metadata log that Apache Kafka has written, so that a single Kafka node can be restarted as
+// Millrace on the same log dir. Such a log has no Raft indexes or membership that this package could continue. It is
+// replayed into the StateMachine instead, and a snapshot of the result begins a new quorum.
+
+// adopt turns a log that Apache Kafka has written into the first snapshot of a quorum of one, and returns what storage
+// then holds. This node must be configured as the only voter. The old records stay on disk until the next snapshot. The
+// state file is written last, so after a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if len(cfg.Voters) == 0 {
 		return Stored{}, fmt.Errorf("the log has records but no %s; if it is that of a single node, start once with node %d as the only "+
@@ -20,6 +25,8 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 		return Stored{}, fmt.Errorf("the log has records but no %s; to keep them, start once with node %d as the only voter and "+
 			"add the other voters afterwards; to join a running cluster instead, remove %s", stateFileName, cfg.NodeID, s.path)
 	}
+
+	// Build the state from the log, and let the StateMachine change or refuse it.
 	end, err := s.replay(sm)
 	if err != nil {
 		return Stored{}, fmt.Errorf("adopt the log: %w", err)
@@ -31,6 +38,8 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if err != nil {
 		return Stored{}, err
 	}
+
+	// Found the quorum on that snapshot. The term must be at least 1, because the raft library cannot refuse a vote in term 0.
 	id := newRaftID(cfg.NodeID)
 	first := firstSnapshot(id, []raftID{id}, end.term, end.offset, data)
 	st := state{id: id, term: max(end.term, 1), commit: first.index, snapshot: first.snapshotMeta}
@@ -41,7 +50,9 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	return Stored{state: st, data: data}, nil
 }
 
-// replay applies the whole log to sm, and returns its end offset and last epoch.
+// replay applies the whole log to sm, and returns its end offset and last epoch. If the beginning of the log was
+// deleted, it starts from one of Kafka's snapshots. A log that may have lost records, or has a gap, is a
+// CorruptionError.
 func (s *storage) replay(sm StateMachine) (at position, err error) {
 	if s.log.LogStartOffset() > 0 {
 		if at, err = s.restoreOldest(sm); err != nil {
@@ -72,9 +83,12 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 	return at, sm.Publish()
 }
 
-// restoreOldest restores the oldest snapshot that the log continues, so that as much of the log as possible is checked.
+// restoreOldest restores a snapshot into sm, and returns the position at which the replay continues. The snapshot must
+// end within the log, so that no record is missing between the two. Of those it takes the oldest, so that the replay
+// reads and checks as much of the log as possible.
 func (s *storage) restoreOldest(sm StateMachine) (position, error) {
-	files, err := s.snapshotFiles()
+	const unknownPosition = -1      // CorruptionError.Position: no byte position in a file is known
+	files, err := s.snapshotFiles() // oldest first
 	if err != nil {
 		return position{}, err
 	}
@@ -87,10 +101,13 @@ func (s *storage) restoreOldest(sm StateMachine) (position, error) {
 			return at, err
 		}
 		if err := sm.Restore(at.offset, data); err != nil {
-			return at, &CorruptionError{s.snapshotPath(at), at.offset, -1, err}
+			return at, &CorruptionError{Path: s.snapshotPath(at), Offset: at.offset, Position: unknownPosition, Err: err}
 		}
 		return at, nil
 	}
 	start := s.log.LogStartOffset()
-	return position{}, &CorruptionError{s.path, start, -1, fmt.Errorf("the log starts at offset %d, and no snapshot covers the earlier records", start)}
+	return position{}, &CorruptionError{
+		Path: s.path, Offset: start, Position: unknownPosition,
+		Err: fmt.Errorf("the log starts at offset %d, and no snapshot covers the earlier records", start),
+	}
 }

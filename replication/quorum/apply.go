@@ -9,6 +9,11 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file feeds committed batches to the StateMachine. The StateMachine may block and the Core must not, so the Core
+// never calls it. The Core queues Tasks and hands them out in its Output. Its runner calls Task.Run on another
+// goroutine, and reports each result with Core.Applied. A task may have to wait until earlier writes to storage are
+// durable, and all later tasks wait behind it.
+
 // StateMachine is the owner's state, which the committed batches build. Its methods are called one at a time. They may
 // block, but must not wait for a proposal. An error stops the node.
 //
@@ -70,7 +75,7 @@ func (t Task) Run(sm StateMachine) (r TaskResult) {
 		r.snapshot, r.err = takeSnapshot(sm)
 	case taskRestore:
 		if t.end.offset == 0 {
-			break
+			break // a snapshot at offset 0 holds only the membership, and has no data
 		}
 		if err := sm.Restore(t.end.offset, t.data); err != nil {
 			r.err = fmt.Errorf("restore the metadata snapshot at offset %d: %w", t.end.offset, err)
@@ -95,18 +100,20 @@ func takeSnapshot(sm StateMachine) ([]byte, error) {
 // taskQueue holds the tasks that have not completed.
 type taskQueue struct {
 	tasks   []queuedTask
-	started int // how many of tasks have been handed out
-	applied position
+	started int      // how many of tasks have been handed out
+	applied position // the end of the last batch or snapshot that the StateMachine has applied
 	// bytesSinceSnapshot counts the batches that were queued after the last taskSnapshot or taskRestore.
 	bytesSinceSnapshot int64
 }
 
 type queuedTask struct {
 	Task
-	afterWrites uint64      // how many writes must be durable before the task starts
+	afterWrites uint64      // the task starts when Core.writes.done, the count of durable writes, has reached this
 	request     *pb.Message // the MsgStorageApply of a taskApply
 }
 
+// queueApply queues a task for the committed entries in m, which is a MsgStorageApply of the raft library. It also
+// queues a snapshot if Config.SnapshotBytes of batches have been queued since the last one.
 func (c *Core) queueApply(m *pb.Message) {
 	t := queuedTask{Task: Task{kind: taskApply}, request: m}
 	changesMembers := false
@@ -125,7 +132,9 @@ func (c *Core) queueApply(m *pb.Message) {
 		c.saveState()
 		t.afterWrites = c.writes.issued
 	case c.hasOtherMembers() && c.state.commit > c.writes.commit:
-		// The commit index is stored first, so that a restarted node notices a leader that lacks batches it has applied.
+		// No write so far has this commit index. It is stored first, so that after a restart the node notices a leader
+		// that lacks batches which this node has applied. Unlike saveState, a writeCommit is left out if the disk is
+		// full.
 		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}
@@ -135,9 +144,11 @@ func (c *Core) queueApply(m *pb.Message) {
 	}
 }
 
+// queueRestore queues a task that replaces the state by s. The task waits for all writes so far, which include the one
+// that stores s if it is new.
 func (c *Core) queueRestore(s snapshot) {
 	c.tasks.bytesSinceSnapshot = 0
-	c.out.MembersChanged = true
+	c.out.MembersChanged = true // a snapshot brings its own membership
 	t := Task{kind: taskRestore, end: s.position, data: s.data}
 	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, afterWrites: c.writes.issued})
 }
@@ -151,6 +162,7 @@ func (c *Core) queueSnapshot() {
 	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskSnapshot}})
 }
 
+// startTasks hands out the queued tasks in order, up to the first one that still waits for a write.
 func (c *Core) startTasks() {
 	q := &c.tasks
 	for ; q.started < len(q.tasks) && q.tasks[q.started].afterWrites <= c.writes.done; q.started++ {
@@ -158,7 +170,7 @@ func (c *Core) startTasks() {
 	}
 }
 
-// Applied reports the result of the next task.
+// Applied reports the result of the oldest task that has been handed out and has not completed.
 func (c *Core) Applied(r TaskResult) {
 	if c.phase == phaseStopped {
 		return
@@ -175,6 +187,7 @@ func (c *Core) Applied(r TaskResult) {
 		for _, e := range t.request.GetEntries() {
 			c.applyChange(e)
 		}
+		// These responses tell the raft library that the entries are applied.
 		for _, m := range t.request.GetResponses() {
 			c.step(m)
 		}
@@ -183,6 +196,7 @@ func (c *Core) Applied(r TaskResult) {
 	case t.kind == taskSnapshot:
 		c.snapshotTaken(r.snapshot)
 	}
+	// The applied position may have advanced. That can make the voters from Suggest obsolete, and complete proposals.
 	c.dropOldSuggestion()
 	c.completeProposals()
 	c.advance()
@@ -194,10 +208,12 @@ func (c *Core) applyChange(e *pb.Entry) {
 	if !ok || e.GetIndex() <= c.state.snapshot.index { // a snapshot with a later membership has arrived meanwhile
 		return
 	}
+	// A change that is impossible in the current membership is skipped, because the raft library panics on some of
+	// those.
 	if c.members, ok = c.members.with(ch); ok {
 		c.out.MembersChanged = true
 		c.raft.ApplyConfChange(ch.confChange())
-		if e.GetIndex() > c.loadedCommit {
+		if e.GetIndex() > c.loadedCommit { // a change that is only replayed after a restart is not logged again
 			c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
 				"voters", len(c.members.voters), "learners", len(c.members.learners))
 		}

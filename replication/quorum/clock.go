@@ -6,6 +6,11 @@ import (
 	"millrace/net/wait"
 )
 
+// This file saves wake-ups on a node that has little to do. A Core measures time in ticks of TickInterval, but the Node's
+// loop need not wake for each of them. While the quorum is steady, the loop wakes only on the grid, which is the
+// multiples of wait.GridInterval (250 ms) that the process's periodic timers share, and then runs the due ticks at once.
+// An idle quorum of one gets no ticks at all.
+
 // pace is how often a Core needs to be woken.
 type pace uint8
 
@@ -20,12 +25,14 @@ const (
 	gridTicks = ticks((wait.GridInterval + TickInterval - 1) / TickInterval)
 	// maxLateness is how late a wake-up may be before the process counts as paused or overloaded.
 	maxLateness = heartbeatTicks * TickInterval
-	// recoveryTime is how long the pace stays at paceTick after that, so that heartbeats have their full margin.
+	// recoveryTime is how long the pace stays at paceTick after such a late wake-up, so that heartbeats are sent on time
+	// while the process may still be slow.
 	recoveryTime = time.Second
 )
 
-// clock decides when a Core is woken, and gives it the ticks that are due. The ticks themselves are not on the grid: voters
-// that tick at the same instants would often split the vote.
+// clock decides when a Core is woken, and gives it the ticks that are due. Only the wake-ups at paceGrid are aligned to
+// the grid. The times at which ticks are due are not, because voters that tick at the same instants would often split the
+// vote.
 type clock struct {
 	pace     pace
 	tickedAt time.Time // when the last tick was due
@@ -33,7 +40,8 @@ type clock struct {
 	lateAt   time.Time // of the last wake-up that was late
 }
 
-// plan chooses the pace after an event. It reports whether wakeAt has to be given to the timer again.
+// plan chooses the pace after an event. If it reports a change, the caller must set its timer to wakeAt, or stop the
+// timer if the pace is paceStopped.
 func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	next := paceTick
 	if c.idle() {
@@ -45,7 +53,7 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	if next == k.pace && !needsWakeUp {
 		return false
 	}
-	if k.pace == paceStopped {
+	if k.pace == paceStopped { // no ticks are owed for the time in which the clock was stopped
 		k.tickedAt = now
 	}
 	k.pace = next
@@ -60,20 +68,23 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	return true
 }
 
-// beforeEvent brings the time of a steady Core up to date, so that the Core records when the event has happened.
+// beforeEvent runs the due ticks of a Core at paceGrid. Otherwise the Core would record the coming event with a time that
+// is up to a grid interval too early.
 func (k *clock) beforeEvent(c *Core, now time.Time) {
 	if k.pace == paceGrid {
 		k.advance(c, now)
 	}
 }
 
-// advance gives c the ticks that are due. It is called when the timer fires.
+// advance gives c the ticks that are due. It is called when the timer fires, and by beforeEvent.
 func (k *clock) advance(c *Core, now time.Time) {
-	woken := !now.Before(k.wakeAt)
+	woken := !now.Before(k.wakeAt) // false if an event comes before the planned wake-up
 	late := woken && now.Sub(k.wakeAt) > maxLateness
 	due := max(toTicks(now.Sub(k.tickedAt)), 0)
 	if woken && k.pace == paceGrid && c.leader != nil {
-		due = max(due, heartbeatTicks) // otherwise an event just before this wake-up could put the heartbeat off to the next
+		// A leader must send heartbeats at every wake-up. An event just before this one may have used up the due ticks,
+		// so run enough ticks for one round of heartbeats in any case.
+		due = max(due, heartbeatTicks)
 	}
 	k.tickedAt = k.tickedAt.Add(time.Duration(due) * TickInterval)
 	if woken {
@@ -82,7 +93,8 @@ func (k *clock) advance(c *Core, now time.Time) {
 	if late {
 		k.lateAt = now
 	}
-	// Not all due ticks are run. Otherwise the peers would seem silent after a pause of this process.
+	// The number of ticks is capped, and the rest are dropped. Otherwise the peers would seem silent after a
+	// pause of this process.
 	switch {
 	case k.pace == paceTick:
 		c.Tick()
@@ -93,9 +105,9 @@ func (k *clock) advance(c *Core, now time.Time) {
 	}
 }
 
-// idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no
-// other node, waits for no write, and has no list of voters to record. After Recover, no other node can join until
-// that list has this node's address.
+// idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no other
+// node, waits for no write, and has no list of voters to record. The last condition matters after Recover: no other node
+// can join until a tick has recorded a list with this node's address.
 func (c *Core) idle() bool {
 	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
 		len(c.peers) == 0 && c.writes.idle() && c.nextList() == nil
@@ -108,16 +120,18 @@ func (c *Core) steady() bool {
 		return false
 	}
 	l := c.leader
-	if l == nil {
+	if l == nil { // a follower is steady while heartbeats arrive at least once per grid interval
 		return c.now-c.heartbeatAt <= gridTicks
 	}
 	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // since the election and the last change of members
+	// A majority must have answered within one grid interval, plus one heartbeat interval as a margin.
 	return c.acceptsProposals() && len(l.transfers) == 0 && settled &&
-		c.hasMajorityWithin(gridTicks+heartbeatTicks, 0)
+		c.hasMajorityWithin(gridTicks+heartbeatTicks, 0) // 0: no voter is left out
 }
 
-// catchUp runs n ticks of a steady Core at once. It sends at most one round of heartbeats, and half of the hello frames. It
-// stops short of an election, so that a follower first reads the frames that may be waiting.
+// catchUp runs n ticks of a steady Core at once. While ticksLeft is set, the Core sends only the last round of heartbeats
+// and every second round of hello frames. A follower stops one tick before the shortest election time-out, so that it
+// first reads the frames that may be waiting.
 func (c *Core) catchUp(n ticks) {
 	if c.leader == nil {
 		n = min(n, c.heartbeatAt+electionTicks-1-c.now)

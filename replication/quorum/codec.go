@@ -8,6 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
+// This file encodes the parts that frames, the state file and membership changes in the log have in common. Integers are
+// big-endian, and a list begins with its length as a uint16. Each append function has a decoder method that reads the
+// same fields in the same order.
+
 func appendUint64[T ~uint64](b []byte, v T) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(v))
 }
@@ -20,6 +24,7 @@ func appendIDs(b []byte, ids []raftID) []byte {
 	return b
 }
 
+// appendEndpoint appends a node's control address and the directory.id of the log dir with its metadata log.
 func appendEndpoint(b []byte, address string, directory [16]byte) []byte {
 	return append(kbin.AppendString(b, address), directory[:]...)
 }
@@ -32,6 +37,8 @@ func appendVoters(b []byte, voters []Voter) []byte {
 	return b
 }
 
+// appendTo appends the kind of the change and the member's raft ID. A list of voters follows only if the change replaces
+// the list, so the change must be the last thing in its buffer.
 func (c change) appendTo(b []byte) []byte {
 	b = appendUint64(append(b, byte(c.kind)), c.id)
 	if c.listed != nil {
@@ -50,8 +57,9 @@ func decodeChange(b []byte) (change, error) {
 	return c, d.finish()
 }
 
-// appendMembership appends the IDs of the voters, learners and retired members. If a list of voters is recorded, an empty
-// list of IDs and that list come first. The decoder can tell the two forms apart, because a membership always has a voter.
+// appendMembership appends the raft IDs of the voters, learners and retired members. If m has a recorded list of voters
+// with their addresses (m.listed), they are preceded by an empty list of IDs and by m.listed. The empty list tells the
+// decoder which form follows, because a membership always has a voter.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
 		b = appendVoters(appendIDs(b, nil), m.listed)
@@ -69,12 +77,14 @@ func appendSnapshotMeta(b []byte, s snapshotMeta) []byte {
 	return kbin.AppendUint32(b, s.crc)
 }
 
-// decoder reads the big-endian fields of frames and of the state file, and remembers the first invalid one.
+// decoder reads the big-endian fields of frames and of the state file. Its methods return no errors. After truncated or
+// invalid input they go on and return values that must not be used, so the caller checks finish at the end.
 type decoder struct {
 	kbin.Reader
-	invalid string
+	invalid string // the name of the first invalid field; empty if there is none
 }
 
+// require records field as invalid unless holds is true.
 func (d *decoder) require(holds bool, field string) {
 	if !holds && d.invalid == "" {
 		d.invalid = field
@@ -96,6 +106,7 @@ func (d *decoder) finish() error {
 
 func (d *decoder) rest() []byte { return d.Span(len(d.Src)) }
 
+// optionalID reads a raft ID that may be 0, which stands for none.
 func (d *decoder) optionalID() raftID {
 	id := raftID(d.Int64())
 	d.require(id == 0 || id.valid(), "raft ID")
@@ -128,6 +139,7 @@ func (d *decoder) endpoint() (address string, directory [16]byte) {
 	return address, d.Uuid()
 }
 
+// voters reads a list of voters, which must not be empty and must be sorted by node ID without repetitions.
 func (d *decoder) voters() (voters []Voter) {
 	last := NoNode
 	for range d.count() {
@@ -142,7 +154,7 @@ func (d *decoder) voters() (voters []Voter) {
 }
 
 func (d *decoder) membership() (m membership) {
-	if m.voters = d.ids(); len(m.voters) == 0 {
+	if m.voters = d.ids(); len(m.voters) == 0 { // the form with a recorded list; see appendMembership
 		m.listed, m.voters = d.voters(), d.ids()
 	}
 	m.learners, m.retired = d.ids(), d.ids()
@@ -155,6 +167,7 @@ func (d *decoder) epoch() Epoch {
 	return e
 }
 
+// index reads a Raft index or a log offset.
 func (d *decoder) index() uint64 {
 	i := uint64(d.Int64())
 	d.require(i < maxPosition, "index or offset")
@@ -170,7 +183,7 @@ func (d *decoder) size() int {
 
 func (d *decoder) snapshotMeta() snapshotMeta {
 	s := snapshotMeta{
-		position: position{d.index(), d.epoch(), int64(d.index())},
+		position: position{index: d.index(), term: d.epoch(), offset: int64(d.index())},
 		quorum:   quorumID(d.id()),
 		members:  d.membership(),
 		size:     d.size(),

@@ -9,11 +9,13 @@ import (
 	"millrace/segment/invariant"
 )
 
+// phase is the place of a Core in its life cycle.
 type phase uint8
 
 const (
-	// phaseStarting waits for all writes and tasks, and then creates a RawNode. The Core sends and receives nothing
-	// meanwhile. It returns to this phase when it takes a new raft ID or founds a quorum.
+	// In phaseStarting the Core waits for all writes and tasks, and then creates a RawNode, which is the raft library's
+	// state machine. The Core sends and receives nothing meanwhile. It returns to this phase when it takes a new raft ID
+	// or founds a quorum, because a RawNode gets its ID and its first members only when it is created.
 	phaseStarting phase = iota
 	phaseRunning
 	phaseStopped
@@ -33,7 +35,8 @@ type Core struct {
 	err   error // why the Core has stopped
 	now   ticks
 	out   Output
-	// ticksLeft counts the ticks that catchUp still has to run, including the current one.
+	// ticksLeft is 0 unless catchUp is running several ticks at once for a Node that has slept. It then counts the ticks
+	// that remain, including the current one.
 	ticksLeft   ticks
 	heartbeatAt ticks // when the last heartbeat of the current leader arrived
 
@@ -41,28 +44,29 @@ type Core struct {
 	state   state         // as it will be stored when all issued writes are durable, except that commit may be ahead
 	members membership    // the configuration that raft uses
 	log     *memoryLog
-	writes  writeQueue
-	tasks   taskQueue
-	// loadedCommit is the commit index that storage had at the start. The entries up to it are replayed, and not logged again.
+	writes  writeQueue // the work that storage has not completed
+	tasks   taskQueue  // the work that the StateMachine has not completed
+	// loadedCommit is the commit index that storage had at the start. The entries up to it are a replay, so their
+	// membership changes are not reported to the Logger again.
 	loadedCommit uint64
 
-	address   string // see SetAddress
-	suggested suggestion
+	address   string     // see SetAddress
+	suggested suggestion // see Suggest
 
-	run            run // see mark.go
-	peers          peerTable
-	witnessed      []witnessed // the other voters' marks, as last stored; never modified
-	incoming       snapshot    // the snapshot that is being received
-	warnedAt       map[string]ticks
-	refusals       map[NodeID]receivedRefusal
-	restart        *restartWait // nil once the node has followed a leader
-	mayLackCommits bool         // see Status
-	conflict       conflict
+	run            run                        // this node's own marks since the start of the RawNode
+	peers          peerTable                  // what this node has heard from other nodes
+	witnessed      []witnessed                // the other voters' marks, as last stored; never modified
+	incoming       snapshot                   // the snapshot that is being received
+	warnedAt       map[string]ticks           // when warn last logged each message
+	refusals       map[NodeID]receivedRefusal // each voter's latest refusal to let this node join
+	restart        *restartWait               // restricts votes after a start; nil once the node has followed a leader
+	mayLackCommits bool                       // see Status
+	conflict       conflict                   // the last leader that was refused because it lacks committed entries
 
-	leadership Leadership   // as last reported
-	leader     *leaderState // nil unless this node leads
-	failover   failover
-	proposals  proposalQueue
+	leadership Leadership    // as last reported
+	leader     *leaderState  // nil unless this node leads
+	failover   failover      // the early election after the leader's port has closed
+	proposals  proposalQueue // the proposals that have no Result yet
 }
 
 // Output is what the caller of a Core has to do.
@@ -87,9 +91,9 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
 	}
 	switch {
-	case c.state.excluded != notExcluded:
+	case c.state.excluded != notExcluded: // an earlier run has found that this log must never be used again
 		return nil, c.state.excluded.err()
-	case c.state.id == 0:
+	case c.state.id == 0: // storage is empty
 		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1
 		c.saveState()
 	case c.state.id.node() != cfg.NodeID:
@@ -98,6 +102,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	if err := c.load(from); err != nil {
 		return nil, withRemedy(err)
 	}
+	// A node that already belongs to a quorum may have been rolled back, so it restricts its votes at first.
 	if s.quorum != 0 && cfg.RestartWait > 0 {
 		c.restart = &restartWait{ends: map[raftID]position{}}
 	}
@@ -106,14 +111,16 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	return c, nil
 }
 
-// load fills the log from storage.
+// load fills the log from storage, and corrects the stored commit index, which may lag or lie beyond the log.
 func (c *Core) load(from Stored) error {
 	var entries []*pb.Entry
-	var lastChange uint64
-	latest := c.members
+	var lastChange uint64 // the index of the last membership change so far
+	latest := c.members   // the membership after all changes so far, whether committed or not
 	for _, b := range from.batches {
 		e := entryOf(b, c.log.last()+1)
 		end := c.log.endOffset(c.log.last())
+		// Batches are contiguous, the term is stored before its batches, and only a node that has joined a quorum has
+		// any.
 		if b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
 			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
@@ -130,6 +137,8 @@ func (c *Core) load(from Stored) error {
 	}
 	c.state.commit = max(c.state.commit, c.state.snapshot.index)
 	if c.state.commit > c.log.last() {
+		// Storage has lost committed entries. The only voter cannot get them from anywhere. Any other node takes a new
+		// raft ID, because it may have acknowledged them under the old one, and gets them from the leader.
 		loss := fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
 			c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
 		if latest.isOnlyVoter(c.state.id) {
@@ -142,13 +151,13 @@ func (c *Core) load(from Stored) error {
 	return c.log.Append(entries)
 }
 
-// start ends phaseStarting.
+// start ends phaseStarting. It creates the RawNode, or stops the Core if the node must never use its log again.
 func (c *Core) start() {
 	if c.state.excluded != notExcluded {
 		c.stop(c.state.excluded.err())
 		return
 	}
-	if c.raft != nil {
+	if c.raft != nil { // keep what the previous RawNode knew to be committed
 		c.state.commit = max(c.state.commit, c.raft.BasicStatus().GetCommit())
 	}
 	hardState := &pb.HardState{Term: new(uint64(c.state.term)), Vote: new(uint64(c.state.vote)), Commit: new(c.state.commit)}
@@ -173,9 +182,9 @@ func (c *Core) start() {
 	})
 	must(err)
 	phaseTransitions.Move(&c.phase, phaseRunning)
-	c.run = newRun(mark{c.state.term, c.state.vote != 0, c.log.last()})
+	c.run = newRun(mark{term: c.state.term, voted: c.state.vote != 0, index: c.log.last()})
 	c.sayHello()
-	c.found()
+	c.found() // founds a quorum, if that is this node's job and no other voter has to be heard first
 }
 
 // stop stops the Core for good.
@@ -184,7 +193,7 @@ func (c *Core) stop(err error) {
 	c.err = err
 	c.leader = nil
 	c.leadership = Leadership{Leader: NoNode, Epoch: c.state.term}
-	c.abandonProposals(0, err)
+	c.abandonProposals(0, err) // those after index 0, which is all of them
 }
 
 // Err returns why the Core has stopped, or nil. A stopped Core ignores events and issues nothing more, not even a
@@ -205,6 +214,7 @@ func (c *Core) Tick() {
 		if c.stalled() {
 			c.warn("metadata log is not being written; this node will not lead the quorum until it recovers")
 		}
+		// A follower whose storage is stalled must not campaign, so raft gets no ticks. A leader needs them to hand over.
 		if c.leader != nil || !c.stalled() {
 			c.tickRaft()
 			c.tickFailover()
@@ -228,9 +238,9 @@ func (c *Core) Tick() {
 	c.advance()
 }
 
-// tickRaft passes one tick to the RawNode. Raft has one time-out both for suspecting a leader and for campaigning without one.
-// Config.ElectionTimeout lengthens only the first, so without a leader the RawNode is ticked faster: four times per tick
-// if the time-out is four times the default.
+// tickRaft passes one tick to the RawNode. The library uses one time-out for two waits: for a leader that has gone
+// silent, and between campaigns while no leader is known. Config.ElectionTimeout is meant to lengthen only the first
+// wait. So without a leader the RawNode is ticked faster: four times per tick if the time-out is four times the default.
 func (c *Core) tickRaft() {
 	n := ticks(1)
 	if c.leadership.Leader == NoNode {
@@ -258,26 +268,31 @@ func (c *Core) advance() {
 		case c.phase == phaseStarting && c.writes.idle() && len(c.tasks.tasks) == 0:
 			c.start()
 		case !c.campaignIfAlone():
+			// Nothing is left to do. The other cases, and a campaign that has begun, go round the loop again.
 			return
 		}
 	}
 }
 
+// handleReady turns the RawNode's output into frames, writes and tasks. With AsyncStorageWrites, the library also asks
+// for writes and for the application of entries by messages.
 func (c *Core) handleReady(rd raft.Ready) {
 	var voteRequests []*pb.Message
 	for _, m := range rd.Messages { // the storage messages come last
 		switch m.GetType() {
 		case pb.MsgPreVote, pb.MsgVote:
+			// Vote requests are sent only when the write of this Ready is durable, so that a node cannot lead in a term
+			// that a crash makes it forget.
 			voteRequests = append(voteRequests, m)
 		case pb.MsgStorageAppend:
 			c.store(m, voteRequests)
 			voteRequests = nil
 		case pb.MsgStorageApply:
 			c.queueApply(m)
-		case pb.MsgSnap:
+		case pb.MsgSnap: // the snapshot is sent in chunks, instead of this message
 			c.beginTransfer(raftID(m.GetTo()))
 		case pb.MsgHeartbeat:
-			if c.ticksLeft <= heartbeatTicks { // catchUp sends only its last round of heartbeats
+			if c.ticksLeft <= heartbeatTicks { // always true, except in the earlier ticks of a catchUp
 				c.send(raftID(m.GetTo()), raftBody{m})
 			}
 		default:
@@ -287,10 +302,12 @@ func (c *Core) handleReady(rd raft.Ready) {
 	invariant.Check(len(voteRequests) == 0, "%d vote requests came without a write", len(voteRequests))
 }
 
-// step hands m to raft. The only possible error says that m is a response from a node that is no longer a member.
+// step hands m to raft. It ignores the only possible error, which says that m is a response from a node that is no longer
+// a member.
 func (c *Core) step(m *pb.Message) { _ = c.raft.Step(m) }
 
-// logRoutine logs an event that is of interest only if there are other voters.
+// logRoutine logs an event such as an election. On a standalone node such events are of no interest, and get the debug
+// level.
 func (c *Core) logRoutine(msg string, args ...any) {
 	if c.cfg.alone() && !c.members.recorded() {
 		c.cfg.Logger.Debug(msg, args...)

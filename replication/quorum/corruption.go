@@ -40,17 +40,19 @@ func (e *applyError) Error() string {
 
 func (e *applyError) Unwrap() error { return e.err }
 
-// checkComplete returns a CorruptionError if the log may have lost records at or after offset from. A log that has lost
-// its end is valid in itself; only the log dir's checkpoints show the loss.
-func (s *storage) checkComplete(from int64) error {
+// checkComplete returns a CorruptionError if the log may have lost records at or after the given offset, which is where
+// the snapshot ends. Reading the batches would not be enough, because a log that has lost its end is valid in itself. The
+// log dir notices such a loss by its checkpoints, and marks the log as damaged.
+func (s *storage) checkComplete(snapshotEnd int64) error {
 	damagedAt, damaged := s.log.FirstDamagedOffset()
 	if !damaged {
 		return nil
 	}
-	if damagedAt < from && s.log.LogEndOffset() > from { // a snapshot covers the damaged offset, and the log goes on after it
+	if damagedAt < snapshotEnd && s.log.LogEndOffset() > snapshotEnd {
+		// The snapshot covers the damaged offset, and the log goes on after the snapshot.
 		return nil
 	}
-	if damagedAt >= s.log.LogEndOffset() {
+	if damagedAt >= s.log.LogEndOffset() { // only records after the present end can be missing
 		return s.corruption(damagedAt, fmt.Errorf("its records are intact, but later ones may be lost; a single node starts without "+
 			"those if you remove %s", s.dir.DamageFile()))
 	}
@@ -61,7 +63,9 @@ func (s *storage) checkComplete(from int64) error {
 // call it.
 func (s *storage) corruption(offset int64, cause error) error {
 	e := &CorruptionError{Path: s.path, Offset: offset, Position: -1, Err: cause}
-	entries, _ := os.ReadDir(s.path) // sorted; without them the error names the directory
+	// Find the last segment that begins at or before offset. Segments are named for their base offsets, and ReadDir sorts
+	// by name. If ReadDir fails, the CorruptionError names only the directory.
+	entries, _ := os.ReadDir(s.path)
 	for _, entry := range entries {
 		name, isSegment := strings.CutSuffix(entry.Name(), ".log")
 		if base, err := strconv.ParseInt(name, 10, 64); isSegment && err == nil && base <= offset {
@@ -75,7 +79,8 @@ func (s *storage) corruption(offset int64, cause error) error {
 }
 
 // positionOf returns the byte position in a segment file of the first batch that ends after offset or has an invalid
-// header. It returns -1 if the file cannot be opened.
+// header. If there is no such batch, it returns the position at which no further header can be read. It returns -1 if the
+// file cannot be opened.
 func positionOf(file string, offset int64) int64 {
 	f, err := os.Open(file)
 	if err != nil {
@@ -88,6 +93,7 @@ func positionOf(file string, offset int64) int64 {
 			return position
 		}
 		b := batch.Batch(header[:])
+		// The first three conditions find an invalid header; 2 is the only batch format in the log.
 		if b.Magic() != 2 || b.Length() <= 0 || b.LastOffsetDelta() < 0 || b.NextOffset() > offset {
 			return position
 		}

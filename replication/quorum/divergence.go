@@ -8,6 +8,11 @@ import (
 	"millrace/segment/batch"
 )
 
+// Raft assumes that no voter loses what it has stored. A restored backup, a disk that loses writes, or Recover breaks
+// that assumption, and two nodes may then have committed different entries. This file detects such a split, from a
+// leader's messages or from another node's History, and stops the node that must not go on. The logs are never merged;
+// the errors tell the operator what to do.
+
 // Errors that stop a node whose log cannot be reconciled with those of the other nodes.
 var (
 	// ErrDiverged stops a node that was restored from an old copy in which it is the only voter. Such a node commits
@@ -33,24 +38,27 @@ const (
 	excludedSuperseded
 )
 
+// err returns the error with which an excluded node stops, or nil for notExcluded.
 func (e exclusion) err() error {
 	return [...]error{excludedDiverged: ErrDiverged, excludedSuperseded: ErrSuperseded}[e]
 }
 
-// exclude stops the Core as soon as storage has recorded why.
+// exclude stops the Core as soon as storage has recorded why. The Core waits for the write in phaseStarting, and start
+// then finds the exclusion and stops it.
 func (c *Core) exclude(why exclusion) {
 	c.state.excluded = why
 	c.saveState()
 	phaseTransitions.Move(&c.phase, phaseStarting)
 }
 
-// epochsPerGeneration separates the quorums of one cluster. Recover continues at the next multiple, so any frame shows
-// which of two quorums is the later one.
+// epochsPerGeneration divides the epochs into ranges, called generations. Recover begins its new quorum with the first
+// epoch of the next generation, so the epoch in any frame shows which of two quorums has replaced the other.
 const epochsPerGeneration = 1 << 20
 
 func (e Epoch) generation() Epoch { return e / epochsPerGeneration }
 
-// History identifies what a node knows to be committed, by its last entry. Nodes without a control connection exchange it.
+// History identifies what a node knows to be committed, by the index, epoch and batch CRC of the last committed entry.
+// Nodes that have no control connection, and thus get no frames from each other, exchange it and pass it to Compare.
 type History struct {
 	Quorum     uint64 `json:"quorum"` // 0: the node has not joined one
 	Epoch      Epoch  `json:"epoch"`  // the node's current one
@@ -59,28 +67,34 @@ type History struct {
 	EntryCRC   uint32 `json:"entryCRC"` // 0: unknown
 }
 
-// FoundedApart reports whether two quorums were founded independently, so that neither has replaced the other. They have
-// the same cluster ID if the operator has chosen it.
+// FoundedApart reports whether two quorums were founded independently, so that neither has replaced the other. The
+// cluster ID does not always show that, because an operator can choose the same ID for both.
 func (h History) FoundedApart(other History) bool {
 	return h.Quorum != 0 && other.Quorum != 0 && h.Quorum != other.Quorum && h.Epoch.generation() == other.Epoch.generation()
 }
 
 func (c *Core) history() History {
 	last := c.log.end(c.state.commit)
-	return History{uint64(c.state.snapshot.quorum), c.state.term, c.state.commit, last.term, last.crc}
+	return History{
+		Quorum: uint64(c.state.snapshot.quorum), Epoch: c.state.term,
+		Index: c.state.commit, EntryEpoch: last.term, EntryCRC: last.crc,
+	}
 }
 
-// Compare stops the Core if the History of another node of the same cluster proves ErrDiverged or ErrSuperseded. A voter that
-// has no leader since its start supports no candidate that lacks the committed entry.
+// Compare stops the Core if the History of another node of the same cluster proves ErrDiverged or ErrSuperseded.
+// Otherwise, a voter that has had no leader since its start notes the committed entry of h, and from then on supports no
+// candidate that lacks it.
 func (c *Core) Compare(h History) {
 	own := c.state.snapshot.quorum
 	switch {
 	case c.phase != phaseRunning || own == 0 || h.Quorum == 0:
+		// There is nothing to compare until this node runs and both nodes have joined a quorum.
 	case quorumID(h.Quorum) != own:
 		if h.Epoch.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded)
 		}
 	case c.votesAlone() && c.lacksLastEntryOf(h):
+		// Nothing can be committed without the only voter, so this node's storage is an old copy.
 		c.exclude(excludedDiverged)
 	case c.restart != nil:
 		c.restart.noteCommitted(position{index: h.Index, term: h.EntryEpoch})
@@ -93,8 +107,8 @@ func (c *Core) lacksLastEntryOf(h History) bool {
 	return h.Index > c.log.last() || c.log.differs(h.Index, h.EntryEpoch, h.EntryCRC)
 }
 
-// votesAlone reports whether this node is the only voter, so that nothing can be committed without it. While the log is
-// replayed, the membership is that of an earlier time.
+// votesAlone reports whether this node is the only voter, so that nothing can be committed without it. It reports false
+// while the log is replayed after a start, because c.members is then the membership of an earlier time.
 func (c *Core) votesAlone() bool {
 	return c.members.isOnlyVoter(c.state.id) && c.tasks.applied.index >= c.loadedCommit
 }
@@ -103,14 +117,15 @@ func (c *Core) votesAlone() bool {
 type conflict struct {
 	leader raftID
 	term   Epoch
-	since  ticks
+	since  ticks // when this node first refused the leader
 }
 
-// conflictTicks is how long a node refuses such a leader before it stops. A leader that is the only voter stops first.
+// conflictTicks is how long a node refuses such a leader before the node stops with ErrCommitsLost. If the leader is the
+// only voter, the refusal stops the leader within that time, and this node keeps running.
 const conflictTicks = 2 * silenceTicks
 
-// contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The library
-// does not check that: it would acknowledge its own entries as if they were the leader's.
+// contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The raft
+// library does not check that: it would acknowledge this node's entries as if they were the leader's.
 func (c *Core) contradictsCommits(m *pb.Message) bool {
 	kind, term := m.GetType(), Epoch(m.GetTerm())
 	fromLeader := kind == pb.MsgApp || kind == pb.MsgHeartbeat
@@ -120,8 +135,10 @@ func (c *Core) contradictsCommits(m *pb.Message) bool {
 	case c.inConflictWith(raftID(m.GetFrom()), term):
 		return true
 	case kind == pb.MsgApp && m.GetIndex() <= c.state.commit && c.log.differs(m.GetIndex(), Epoch(m.GetLogTerm()), 0):
+		// The entry just before those in m differs. The message has only its term, so the CRC is given as 0, for unknown.
 		return true
 	}
+	// Compare the entries themselves. A batch's CRC does not cover its base offset, so any offset will do.
 	for _, e := range m.GetEntries() {
 		if e.GetIndex() <= c.state.commit && c.log.differs(e.GetIndex(), Epoch(e.GetTerm()), batch.Batch(appendEntry(nil, e, 0)).CRC()) {
 			return true
@@ -134,7 +151,9 @@ func (c *Core) inConflictWith(leader raftID, term Epoch) bool {
 	return c.conflict.leader == leader && c.conflict.term == term
 }
 
-// refuseLeader handles a message for which contradictsCommits holds.
+// refuseLeader handles a message for which contradictsCommits holds. This node stops following the leader and tells it
+// why. If this node is the only voter by its own log, that log is an old copy, and the node stops for good. Any other
+// node stops if the conflict lasts for conflictTicks.
 func (c *Core) refuseLeader(leader raftID, term Epoch) {
 	if !c.inConflictWith(leader, term) {
 		c.conflict = conflict{leader, term, c.now}
@@ -153,8 +172,8 @@ func (c *Core) refuseLeader(leader raftID, term Epoch) {
 	}
 }
 
-// refusedAsLeader handles the other end of refuseLeader. A leader that a majority follows goes on, because that majority
-// has commits of its own by now.
+// refusedAsLeader handles the refusal that refuseLeader sends. A leader that is the only voter was restored from an old
+// copy, and stops. A leader that a majority follows goes on, because that majority has commits of its own by now.
 func (c *Core) refusedAsLeader(by raftID) {
 	if c.votesAlone() {
 		c.exclude(excludedDiverged)

@@ -14,12 +14,16 @@ import (
 	"millrace/segment/invariant"
 )
 
+// This file converts between Raft entries and the record batches in which they are stored and sent. A proposed entry is a
+// batch already. Raft's own entries, the empty ones and the membership changes, get a batch that is built here.
+
 // Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of the record
 // is the frame version 1, the API key 20, the version 0, and the tagged fields.
 var (
-	// noOpValue has no tagged field. It stands for the empty entry of a new leader.
+	// noOpValue has no tagged field. It stands for an empty entry, which a new or an idle leader appends.
 	noOpValue = []byte{1, 20, 0, 0}
-	// changePrefix begins one field with tag 10000. Its size and an encoded change follow.
+	// changePrefix announces one tagged field, with the tag 10000 as a varint. The size of the field and an encoded
+	// change follow.
 	changePrefix = []byte{1, 20, 0, 1, 0x90, 0x4e}
 
 	noOpBatch = ownBatch(noOpValue)
@@ -28,8 +32,9 @@ var (
 // maxValueStart bounds the position of the value in a record without a key.
 const maxValueStart = 16
 
-// ownBatch builds a batch without a timestamp, so that all nodes store the same bytes. Any other fixed timestamp would
-// make a segment that begins with the batch look old, and roll at the next append.
+// ownBatch builds a batch of one record for one of Raft's own entries. Each node builds the batch itself, so the batch
+// must not have the current time, or the nodes would store different bytes. It has no timestamp at all: a fixed one would
+// make a segment that begins with the batch look old, and the log would roll that segment at the next append.
 func ownBatch(value []byte) batch.Batch {
 	w := batch.NewBuilder()
 	w.Add(batch.NoTimestamp, nil, value)
@@ -38,6 +43,7 @@ func ownBatch(value []byte) batch.Batch {
 	return b
 }
 
+// changeBatch builds the batch that stands for the membership change c.
 func changeBatch(c change) batch.Batch {
 	field := c.appendTo(nil)
 	return ownBatch(append(binary.AppendUvarint(slices.Clone(changePrefix), uint64(len(field))), field...))
@@ -46,6 +52,8 @@ func changeBatch(c change) batch.Batch {
 // changeInBatch returns the membership change that b stands for, if it has exactly the form that changeBatch builds.
 func changeInBatch(b batch.Batch) (change, bool) {
 	record := b.Records()
+	// The fields before the record's value vary in length, so search for the prefix instead of parsing them. A false
+	// match does no harm, because the batch is built again and compared at the end.
 	at := bytes.Index(record[:min(len(record), maxValueStart+len(changePrefix))], changePrefix)
 	if at < 0 || b.Count() != 1 {
 		return change{}, false
@@ -59,7 +67,8 @@ func changeInBatch(b batch.Batch) (change, bool) {
 	return c, err == nil && bytes.Equal(record, changeBatch(c).Records())
 }
 
-// changeInEntry returns the membership change in e, if there is one.
+// changeInEntry returns the membership change in e, if there is one. The change is in the Context of raft's ConfChange.
+// This package has encoded both, so a failure to decode them is a bug.
 func changeInEntry(e *pb.Entry) (change, bool) {
 	if e.GetType() != pb.EntryConfChange {
 		return change{}, false
@@ -87,7 +96,8 @@ func appendEntry(dst []byte, e *pb.Entry, baseOffset int64) []byte {
 	return dst
 }
 
-// entryOf is the inverse of appendEntry. The entry may alias b.
+// entryOf is the inverse of appendEntry, except that the batch of an empty entry stays a batch: it becomes the data of a
+// normal entry. The entry may alias b.
 func entryOf(b batch.Batch, index uint64) *pb.Entry {
 	e := &pb.Entry{Index: new(index), Term: new(uint64(b.LeaderEpoch())), Type: pb.EntryNormal.Enum(), Data: b}
 	if c, ok := changeInBatch(b); ok {

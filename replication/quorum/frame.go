@@ -9,6 +9,9 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file defines the wire format of frames, the messages between the nodes of a quorum. Every frame has the same
+// header, with the identities and the marks that reveal a rolled-back disk, and one of five bodies.
+
 // Frame is a message for another node. The receiver of an Output owns Data.
 type Frame struct {
 	To   NodeID
@@ -22,11 +25,11 @@ const frameVersion = 1
 // Raft's messages are not sent as protobuf. The library trusts its input and panics on many values, so the format has
 // room only for the message types and fields that are used here.
 type frame struct {
-	quorum quorumID
+	quorum quorumID // the sender's; 0 if it has not joined one
 	from   raftID
 	to     raftID     // 0 in a hello to a node from which the sender has not heard
 	mark   runMark    // the sender's
-	seen   [2]runMark // the highest marks that the sender has seen of the receiver
+	seen   [2]runMark // the highest marks that the sender has seen of the receiver, from two of the receiver's starts
 	body   body
 }
 
@@ -37,6 +40,7 @@ type body interface {
 }
 
 const (
+	// The kind byte says which body follows.
 	kindRaft = iota + 1
 	kindHello
 	kindRefusal
@@ -59,28 +63,29 @@ type helloBody struct {
 type refusalBody uint8
 
 const (
-	refusedRetired refusalBody = iota
-	refusedOtherQuorum
-	refusedOtherVoters
-	refusedDuplicate
-	refusedLostCommits
+	refusedRetired     refusalBody = iota // the receiver's raft ID was removed from the quorum
+	refusedOtherQuorum                    // the two nodes belong to different quorums
+	refusedOtherVoters                    // the two nodes are configured with different voters
+	refusedDuplicate                      // another running node has the receiver's node ID
+	refusedLostCommits                    // the receiver leads, but lacks entries that the sender has committed
 )
 
 // chunkBody is a piece of a snapshot's data.
 type chunkBody struct {
 	term     Epoch // in which the sender leads
 	snapshot snapshotMeta
-	at       int
+	at       int // the byte position of data in the snapshot's data
 	data     []byte
 }
 
 // chunkAckBody says how many bytes of a snapshot have arrived.
 type chunkAckBody struct {
-	index    uint64
+	index    uint64 // the snapshot's Raft index, which identifies it
 	received int
 }
 
-// transferContext marks the vote requests of a leadership transfer in the raft library.
+// transferContext is the Context with which the raft library marks the vote requests of a leadership transfer. No other
+// Context is needed, so a frame has only a flag for it.
 const transferContext = "CampaignTransfer"
 
 func (f frame) encode() []byte {
@@ -107,6 +112,7 @@ func (m raftBody) appendTo(b []byte) []byte {
 	b = kbin.AppendBool(b, m.GetReject())
 	b = kbin.AppendBool(b, string(m.GetContext()) == transferContext)
 	for _, e := range m.GetEntries() {
+		// The base offset is sent as 0. The receiver sets it when it stores the entry.
 		b = appendEntry(b, e, 0)
 	}
 	return b
@@ -134,7 +140,8 @@ func (a chunkAckBody) appendTo(b []byte) []byte {
 	return kbin.AppendInt32(appendUint64(append(b, kindChunkAck), a.index), int32(a.received))
 }
 
-// decodeFrame decodes and validates a frame. The result aliases data.
+// decodeFrame decodes and validates a frame. The result aliases data. The decoder only notes truncated and invalid
+// fields, and finish reports them at the end.
 func decodeFrame(data []byte) (frame, error) {
 	if len(data) > MaxFrameBytes {
 		return frame{}, fmt.Errorf("%w: %d bytes, the limit is %d", ErrMalformedFrame, len(data), MaxFrameBytes)
@@ -152,11 +159,12 @@ func decodeFrame(data []byte) (frame, error) {
 		d.require(reason <= refusedLostCommits, "reason")
 		f.body = reason
 	case kindChunk:
-		c := chunkBody{d.epoch(), d.snapshotMeta(), d.size(), d.rest()}
+		c := chunkBody{term: d.epoch(), snapshot: d.snapshotMeta(), at: d.size(), data: d.rest()}
+		// The snapshot is of the sender's quorum and not of a future term, and the chunk lies within it.
 		d.require(c.term > 0 && c.snapshot.term <= c.term && c.snapshot.quorum == f.quorum && c.at+len(c.data) <= c.snapshot.size, "chunk")
 		f.body = c
 	case kindChunkAck:
-		f.body = chunkAckBody{d.index(), d.size()}
+		f.body = chunkAckBody{index: d.index(), received: d.size()}
 	default:
 		d.require(false, "kind")
 	}
@@ -171,7 +179,7 @@ func decodeFrame(data []byte) (frame, error) {
 func Sender(data []byte) NodeID {
 	d := decoder{Reader: kbin.Reader{Src: data}}
 	d.Int8()
-	d.optionalID()
+	d.optionalID() // skip the quorum ID
 	from := d.id()
 	if d.Ok() {
 		return from.node()
@@ -180,34 +188,35 @@ func Sender(data []byte) NodeID {
 }
 
 func (d *decoder) mark() runMark {
-	return runMark{runID(d.Int64()), mark{d.epoch(), d.Bool(), d.index()}}
+	return runMark{run: runID(d.Int64()), mark: mark{term: d.epoch(), voted: d.Bool(), index: d.index()}}
 }
 
 func (d *decoder) hello() (h helloBody) {
 	for range d.count() {
 		h.voters = append(h.voters, NodeID(d.Int32()))
 	}
-	if len(d.Src) > 0 {
+	if len(d.Src) > 0 { // the address and directory are present only if at least one of them is set
 		h.address, h.directory = d.endpoint()
 		d.require(h.address != "" || h.directory != [16]byte{}, "endpoint")
 	}
 	return h
 }
 
+// raft reads a message of the raft library, and accepts only the types that nodes send to each other.
 func (d *decoder) raft(from, to raftID) raftBody {
 	m := &pb.Message{
 		From: new(uint64(from)), To: new(uint64(to)), Type: pb.MessageType(d.Int8()).Enum(),
 		Term: new(uint64(d.epoch())), LogTerm: new(uint64(d.epoch())),
 		Index: new(d.index()), Commit: new(d.index()), RejectHint: new(d.index()), Reject: new(d.Bool()),
 	}
-	d.require(m.GetTerm() > 0, "term") // term 0 marks a local message
+	d.require(m.GetTerm() > 0, "term") // the library would take a message of term 0 for one of this node's own
 	if d.Bool() {
 		d.require(m.GetType() == pb.MsgVote, "transfer flag")
 		m.Context = []byte(transferContext)
 	}
 	switch m.GetType() {
 	case pb.MsgApp:
-		d.require(m.GetIndex() > 0, "index") // every log begins with a snapshot
+		d.require(m.GetIndex() > 0, "index") // of the preceding entry; every log begins with a snapshot at index 1 or later
 		d.entries(m)
 	case pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow,
 		pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgVoteResp:
@@ -217,6 +226,8 @@ func (d *decoder) raft(from, to raftID) raftBody {
 	return raftBody{m}
 }
 
+// entries reads the batches that fill the rest of a MsgApp. Their indexes are not sent, but follow m.Index. Their terms
+// must not decrease, starting from that of the preceding entry, and must not exceed the sender's term.
 func (d *decoder) entries(m *pb.Message) {
 	previous := int64(m.GetLogTerm())
 	for b, err := range batch.All(d.rest()) {

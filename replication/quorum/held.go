@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A node that has no other member cannot start without writing, and cannot free space before it has started. So if its
+// A node that has no other member must write metadata in order to start, and can free space only once it runs. So if its
 // disk is full, it may hold writes in memory and report them to the Core as stored. They reach the disk later, in order.
 // A crash before that undoes them, which no other node can notice. The caller of Open must ensure that nothing durable
 // relies on them.
@@ -15,14 +15,14 @@ import (
 // maxHeldWrites bounds the memory of held writes. Further ones wait for space.
 const maxHeldWrites = 1000
 
-// errHeld ends the wait of a write that may be held.
+// errHeld is what storage.retry returns, instead of waiting for space, for a write that may be held.
 var errHeld = errors.New("the write is held in memory")
 
 // heldWrites are the writes that were reported to the Core as stored, but are only in memory.
 type heldWrites struct {
-	changed func(held bool) // see Options.OnHeld; nil: nothing is held
-	alone   func() bool
-	writes  []Write // owned by the goroutine that writes
+	changed func(held bool) // Options.OnHeld; nil if no write may ever be held
+	alone   func() bool     // reports whether the node has no other member or contact
+	writes  []Write         // owned by the goroutine that writes
 
 	forbidden atomic.Bool                   // see Node.ForbidHolding
 	stored    atomic.Pointer[chan struct{}] // closed when writes becomes empty; nil while writes is empty
@@ -33,11 +33,13 @@ func (h *heldWrites) allows(writes []Write) bool {
 	return h.changed != nil && h.alone() && !h.forbidden.Load() && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustBeStored)
 }
 
-// mustBeStored reports whether w must wait for space and may not be held.
+// mustBeStored reports whether w must wait for space and may not be held. Only ordinary batches, updates of the state
+// file and the node's own snapshots may be held. A membership change may not, nor may a state that says that the node
+// must never use its log again.
 func mustBeStored(w Write) bool {
 	switch w.kind {
 	case writeState, writeCommit, writeOwnSnapshot:
-		return w.state.excluded != 0
+		return w.state.excluded != notExcluded
 	case writeBatch:
 		_, changesMembers := changeInBatch(w.batch)
 		return changesMembers
@@ -45,7 +47,8 @@ func mustBeStored(w Write) bool {
 	return true
 }
 
-// set replaces the held writes. The former ones that are not in writes must be durable by now.
+// set replaces the held writes. Any write that was held before and is not in writes must be durable by now. When holding
+// begins or ends, set calls changed and updates the channel that Node.Held returns.
 func (h *heldWrites) set(writes []Write) {
 	h.writes = writes
 	switch stored := h.stored.Load(); {
@@ -77,7 +80,8 @@ func (n *Node) Held() <-chan struct{} {
 	return *stored
 }
 
-// ForbidHolding makes all writes wait for space until the returned function is called. Calls must not overlap.
+// ForbidHolding makes all writes wait for space until the returned function is called. It is for a caller whose proposal
+// must be durable before it is applied. Calls must not overlap.
 func (n *Node) ForbidHolding() (allow func()) {
 	n.disk.held.forbidden.Store(true)
 	return func() { n.disk.held.forbidden.Store(false) }

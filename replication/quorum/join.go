@@ -6,18 +6,25 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// sayHello announces this node to the voters. Hello frames found a quorum, ask to join one, and spread marks.
+// This file founds a quorum and admits nodes to it. Both rest on the hello frames that every node sends to the voters.
+// Each node keeps what it has heard in c.peers, where a peer counts as present if a frame has come from it within
+// silenceTicks. The first voter founds the quorum from that table, and later the leader derives membership changes from
+// it.
+
+// sayHello announces this node to its contacts, which are the voters and the nodes given to Suggest. Hello frames found a
+// quorum, ask to join one, and spread marks.
 func (c *Core) sayHello() {
 	for _, v := range c.contacts() {
 		if v.ID == c.cfg.NodeID {
 			continue
 		}
-		var to raftID
+		var to raftID // stays 0 until this node has heard the voter's raft ID
 		if p := c.peers.latestOn(v.ID); p != nil {
 			to = p.id
 		}
 		c.sendTo(v.ID, to, c.hello())
 	}
+	// Warn of absent voters only when they have had time to answer after this node's start.
 	if c.leadership.Leader == NoNode && c.now >= 2*silenceTicks {
 		if absent := c.absentVoters(); len(absent) > 0 {
 			c.warn("metadata quorum has no leader; waiting for voters", "nodes", absent)
@@ -26,6 +33,7 @@ func (c *Core) sayHello() {
 	}
 }
 
+// hello returns this node's hello. It has the configured voters only until a list of voters is recorded in the log.
 func (c *Core) hello() helloBody {
 	h := helloBody{address: c.address, directory: c.cfg.Directory}
 	if !c.members.recorded() {
@@ -44,17 +52,20 @@ func (c *Core) absentVoters() (absent []NodeID) {
 	return absent
 }
 
+// receiveHello records in p what its hello h says, above all whether both nodes are configured with the same voters. f is
+// the frame that has brought h.
 func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 	first := p.hello == helloNone
 	p.address, p.directory = h.address, h.directory
 	switch {
 	case c.members.recorded() || len(c.cfg.Voters) == 0:
+		// This node has no configured list that counts, so there is nothing to disagree about.
 		p.hello = helloAgreed
 	case len(h.voters) == 0:
 		p.hello = helloNeedsList
 	case !slices.Equal(h.voters, c.cfg.Voters):
 		p.hello = helloOtherVoters
-		if !c.members.isMember(p.id) { // members may differ while the list is being changed, one node at a time
+		if !c.members.isMember(p.id) { // a member is only warned of, because the list is changed one node at a time
 			c.send(p.id, refusedOtherVoters)
 			c.warn("refused a node that tried to join the metadata quorum", "node", p.id.node(),
 				"reason", refusalReasons[refusedOtherVoters], "its_voters", h.voters, "own_voters", c.cfg.Voters)
@@ -64,20 +75,25 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 			"node", p.id.node(), "its_voters", h.voters, "own_voters", c.cfg.Voters)
 		return
 	case f.quorum == 0 && f.to == c.state.id:
+		// The sender has no quorum. It addresses this node's current raft ID, so the hello is not older than that ID.
 		p.hello = helloUnjoined
 	default:
 		p.hello = helloAgreed
 	}
-	// If the member on that node is still heard well after the sender has appeared, two processes have one node ID.
+	// The sender's node may have a member with another raft ID. After a wipe, that member falls silent. If it is still
+	// heard well after the sender has appeared, two processes have one node ID.
 	if old := c.peers.find(c.members.memberOn(p.id.node())); old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
 		c.refuse(p.id, refusedDuplicate)
 	}
+	// Answer a first hello at once. A sender that the full peer table has left out gets no answer, because each of its
+	// hellos would look like the first.
 	if first && c.peers.find(p.id) != nil {
 		c.send(p.id, c.hello())
 	}
 	c.found()
 }
 
+// refusalReasons has the text for the operator, for each refusal that the operator has to resolve.
 var refusalReasons = [...]string{
 	refusedOtherQuorum: "the nodes belong to different clusters with the same cluster ID; if the voters have lost their disks and founded " +
 		"a new cluster, the refused node may have the only copy of the old one: to keep it, stop the voters and run millrace recover-quorum " +
@@ -87,6 +103,7 @@ var refusalReasons = [...]string{
 	refusedDuplicate:   "another running node has the same node.id; give each node its own",
 }
 
+// refuse tells a node why it may not join, and logs the reason.
 func (c *Core) refuse(id raftID, why refusalBody) {
 	c.warn("refused a node that tried to join the metadata quorum", "node", id.node(), "reason", refusalReasons[why])
 	c.send(id, why)
@@ -98,7 +115,8 @@ type receivedRefusal struct {
 	at  ticks
 }
 
-// recentRefusals returns the refusals that voters have sent lately. A voter refuses each hello anew.
+// recentRefusals returns the refusals that voters have sent lately. A voter refuses each hello anew, so an older refusal
+// no longer holds.
 func (c *Core) recentRefusals() (recent []Refusal) {
 	for _, v := range c.contacts() {
 		if r, ok := c.refusals[v.ID]; ok && c.now-r.at < silenceTicks {
@@ -108,6 +126,8 @@ func (c *Core) recentRefusals() (recent []Refusal) {
 	return recent
 }
 
+// receiveRefusal handles a refusal of this node. A removed member joins again under a new raft ID, and a refused leader
+// may have to stop. Any other refusal needs the operator, so it is logged and kept for Status.
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
 		c.renewID(writeState, "the quorum has removed this member", from)
@@ -142,18 +162,20 @@ func (c *Core) found() {
 		return
 	}
 	c.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
-	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
+	s := firstSnapshot(c.state.id, voters, 0, 0, nil) // at epoch 0 and offset 0, without data
 	c.members = s.members
 	c.log = newMemoryLog(s)
 	c.saveSnapshot(writeSnapshot, s)
 	c.queueRestore(s)
-	phaseTransitions.Move(&c.phase, phaseStarting)
+	phaseTransitions.Move(&c.phase, phaseStarting) // to create a RawNode with these voters, once the snapshot is durable
 }
 
-// nextChange returns the membership change that the leader should make for the nodes that have said hello.
+// nextChange returns the next membership change that the leader should make, if there is one. A new list of voters comes
+// first. Then, for the nodes that say hello: a new node becomes a learner, a learner that is listed as a voter is
+// promoted once it has caught up, and a member whose node has come back with a new raft ID is removed.
 func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 	if listed := c.nextList(); listed != nil {
-		return change{listVoters, c.state.id, listed}, true
+		return change{kind: listVoters, id: c.state.id, listed: listed}, true
 	}
 	listed := c.listedVoters()
 	for _, p := range c.peers {
@@ -170,7 +192,8 @@ func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 		if old == 0 {
 			return change{kind: addLearner, id: p.id}, true
 		}
-		// The node has a new raft ID, or two processes have one node ID. Only silence of the old ID tells them apart.
+		// The node already has a member. Either the node has taken a new raft ID, or two processes have one node ID. Only
+		// silence of the old ID tells these cases apart, and a new leader must first have listened for long enough.
 		if !c.peers.find(old).present(c.now) && c.now-c.leader.since >= silenceTicks {
 			return change{kind: removeMember, id: old}, true
 		}

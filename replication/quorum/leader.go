@@ -8,62 +8,68 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
+// This file has what the Core adds to Raft's leadership: reporting changes of the leader, the leader's periodic work,
+// handing over to another voter, and an early election when the leader's process is gone. A peer counts as present if a
+// frame has come from it within silenceTicks.
+
 // leaderState exists for the duration of one leadership.
 type leaderState struct {
 	epoch  Epoch
-	since  ticks
+	since  ticks  // when the leadership began
 	commit uint64 // the commit index after the last event
 	// recentCommit is the commit index at the previous heartbeat. A member that has reached it counts as caught up;
 	// under load, hardly any member is ever at the very end of the log.
 	recentCommit uint64
-	caughtUpAt   map[raftID]ticks
-	changeIndex  uint64 // of the last membership change that this leader has proposed
-	changedAt    ticks  // when nextChange last returned a membership change
-	transfers    []*transfer
-	lastTarget   raftID // of the last attempt to hand over
-	last         uint64 // the last index at the previous heartbeat
-	grewAt       ticks  // when a heartbeat last found a new last index
+	caughtUpAt   map[raftID]ticks // when each member was last heard while it was caught up; for Status
+	changeIndex  uint64           // of the last membership change that this leader has proposed
+	changedAt    ticks            // when nextChange last returned a membership change
+	transfers    []*transfer      // the snapshots that are being sent
+	lastTarget   raftID           // of the last attempt to hand over
+	last         uint64           // the last index at the previous heartbeat
+	grewAt       ticks            // when a heartbeat last found a new last index
 }
 
-// observeLeadership notices and reports a change of leadership.
+// observeLeadership brings c.leader and c.leadership up to date with the RawNode. If the leadership has changed, it logs
+// the change and queues a call of StateMachine.LeaderChanged.
 func (c *Core) observeLeadership() {
-	now := Leadership{Leader: NoNode, Epoch: c.state.term}
+	current := Leadership{Leader: NoNode, Epoch: c.state.term}
 	var status raft.BasicStatus
 	if c.phase == phaseRunning {
 		status = c.raft.BasicStatus()
 	}
 	if status.Lead != raft.None {
-		now.Leader = raftID(status.Lead).node()
+		current.Leader = raftID(status.Lead).node()
 	}
+	// End or begin this node's own leadership. Both happen if it has been elected again in a later epoch.
 	leads := status.RaftState == raft.StateLeader
-	stillLeads := c.leader != nil && leads && c.leader.epoch == now.Epoch
-	if c.leader != nil && !stillLeads {
+	if c.leader != nil && (!leads || c.leader.epoch != current.Epoch) { // this node's leadership has ended
 		c.abandonProposals(c.leader.commit, fmt.Errorf("leadership in epoch %d has ended", c.leader.epoch))
 		c.leader = nil
 	}
 	if leads {
 		if c.leader == nil {
-			c.leader = &leaderState{epoch: now.Epoch, since: c.now, recentCommit: c.log.last(), caughtUpAt: map[raftID]ticks{}}
+			c.leader = &leaderState{epoch: current.Epoch, since: c.now, recentCommit: c.log.last(), caughtUpAt: map[raftID]ticks{}}
 		}
 		c.leader.commit = status.GetCommit()
-		now.Active = c.tasks.applied.term == now.Epoch
+		current.Active = c.tasks.applied.term == current.Epoch
 	}
-	if now.Leader != NoNode && c.tasks.applied.term == now.Epoch {
+	// The restriction on votes after a start ends when this node has applied an entry of the current leader.
+	if current.Leader != NoNode && c.tasks.applied.term == current.Epoch {
 		c.restart = nil
 	}
-	if now == c.leadership {
+	if current == c.leadership {
 		return
 	}
 	was := c.leadership
-	newLeaderOrEpoch := now.Leader != was.Leader || now.Epoch != was.Epoch
+	newLeaderOrEpoch := current.Leader != was.Leader || current.Epoch != was.Epoch
 	switch {
-	case now.Leader == NoNode && was.Leader != NoNode:
+	case current.Leader == NoNode && was.Leader != NoNode:
 		c.logRoutine("quorum leader lost", "old_leader", was.Leader, "epoch", was.Epoch, "reason", c.whyLeaderLost(status))
-	case now.Leader != NoNode && newLeaderOrEpoch:
-		c.logRoutine("quorum leader elected", "leader", now.Leader, "epoch", now.Epoch)
+	case current.Leader != NoNode && newLeaderOrEpoch:
+		c.logRoutine("quorum leader elected", "leader", current.Leader, "epoch", current.Epoch)
 	}
-	c.leadership = now
-	c.queueLeadership(now)
+	c.leadership = current
+	c.queueLeadership(current)
 }
 
 // whyLeaderLost explains why this node no longer knows c.leadership.Leader as the leader.
@@ -76,6 +82,8 @@ func (c *Core) whyLeaderLost(status raft.BasicStatus) string {
 	case c.leadership.Leader == c.cfg.NodeID:
 		return "no majority of the voters follows this node"
 	case status.RaftState == raft.StateFollower || c.now < c.failover.until:
+		// PeerClosed has made raft forget the leader, or is campaigning. A voter that times out becomes a candidate
+		// instead.
 		return "leader's port is closed"
 	default:
 		return "leader missed its heartbeats"
@@ -89,6 +97,8 @@ func (c *Core) progress() map[raftID]tracker.Progress {
 	return all
 }
 
+// tickLeader does a leader's periodic work. It hands over if storage is stalled. Once per heartbeat interval it also
+// notes which members have caught up, looks after snapshot transfers, and proposes the next membership change.
 func (c *Core) tickLeader() {
 	if c.stalled() {
 		c.handOver("its storage is stalled or has failed")
@@ -118,8 +128,10 @@ func (c *Core) appendIfIdle() {
 	if l.last != c.log.last() {
 		l.last, l.grewAt = c.log.last(), c.now
 	}
+	// The entry is needed only if there is another member to see the marks, and it waits until the log is fully
+	// committed.
 	if c.now-l.grewAt >= idleEntryTicks && l.commit == l.last && len(c.members.all()) > 1 && c.acceptsProposals() {
-		_ = c.raft.Propose(nil) // it is tried again at the next heartbeat
+		_ = c.raft.Propose(nil) // a rejected proposal is tried again at the next heartbeat
 	}
 }
 
@@ -132,7 +144,8 @@ func (c *Core) Resign() {
 	}
 }
 
-// HandOverTo is Resign with a given successor, which must be a voter that is present. reason is for the log.
+// HandOverTo is Resign with a given successor. It does nothing unless this node leads and node is another voter that is
+// present. reason is only logged.
 func (c *Core) HandOverTo(node NodeID, reason string) {
 	target := c.members.memberOn(node)
 	if c.leader == nil || target == c.state.id || !c.members.isVoter(target) || !c.peers.find(target).present(c.now) {
@@ -172,7 +185,8 @@ func (c *Core) handOver(reason string) {
 	}
 }
 
-// canHandOver reports whether a node whose storage has failed should keep running to hand its leadership over.
+// canHandOver reports whether a node whose storage has failed should keep running to hand its leadership over. A leader
+// that has other voters gets two default election time-outs for that.
 func (c *Core) canHandOver() bool {
 	return c.leader != nil && len(c.members.voters) > 1 && c.now-c.writes.failedAt < 2*electionTicks
 }
@@ -182,6 +196,7 @@ func (c *Core) campaignIfAlone() bool {
 	if c.phase != phaseRunning || c.leader != nil || !c.members.isOnlyVoter(c.state.id) {
 		return false
 	}
+	// Do not disturb a campaign that is under way. Also wait for the committed entries, which may add voters.
 	if s := c.raft.BasicStatus(); s.RaftState != raft.StateFollower || s.Applied < s.GetCommit() {
 		return false
 	}
@@ -192,7 +207,7 @@ func (c *Core) campaignIfAlone() bool {
 // failover schedules the early campaigns of a voter that has found the leader's port closed.
 type failover struct {
 	epoch       Epoch // of the dead leader
-	next, until ticks
+	next, until ticks // the time of this voter's next campaign, and the time at which it stops trying
 	// refusalsLeft is the number of refused votes after which this voter campaigns again; see voteRefused. It is
 	// positive only on the voter that has the first turn.
 	refusalsLeft int
@@ -213,6 +228,7 @@ func (c *Core) PeerClosed(node NodeID) {
 		if rank := slices.Index(others, c.state.id); rank >= 0 { // the voters take turns, so that they do not split the vote
 			c.failover = failover{epoch: c.state.term, next: c.now + ticks(rank*campaignTicks), until: c.now + electionTicks}
 			if rank == 0 {
+				// After this many refusals, the surviving voters can no longer give this voter a majority.
 				c.failover.refusalsLeft = len(others) - len(c.members.voters)/2
 			}
 			c.tickFailover()
@@ -221,8 +237,8 @@ func (c *Core) PeerClosed(node NodeID) {
 	c.advance()
 }
 
-// forgetSilentLeader makes a node that is cut off report that it has no leader. Raft does that only for a voter, when
-// it campaigns.
+// forgetSilentLeader makes a learner that is cut off report that it has no leader. Raft forgets a silent leader only when
+// the node campaigns, which a learner never does.
 func (c *Core) forgetSilentLeader() {
 	if c.leadership.Leader == NoNode || c.leader != nil || c.members.isVoter(c.state.id) {
 		return
@@ -232,26 +248,29 @@ func (c *Core) forgetSilentLeader() {
 	}
 }
 
-// tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore it
-// until they have found the port closed too.
+// tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore the
+// campaign until they have found the port closed too.
 func (c *Core) tickFailover() {
 	f := &c.failover
 	if c.now < f.next || c.now >= f.until {
 		return
 	}
 	if s := c.raft.BasicStatus(); s.Lead != raft.None || Epoch(s.GetTerm()) != f.epoch {
-		f.until = 0
+		f.until = 0 // there is a leader again, or an election has begun
 		return
 	}
+	// The next turn comes after each of the other surviving voters has had one.
 	f.next = c.now + ticks((len(c.members.voters)-1)*campaignTicks)
 	must(c.raft.Campaign())
 }
 
-// voteRefused ends a split vote after a closed port. Turns do not prevent one if frames take longer than campaignTicks, as
-// on a busy machine, and raft would wait for the dead leader's vote until the election time-out. Only the first voter
-// campaigns again, and only once, so the voters cannot keep disturbing each other.
+// voteRefused handles a voter's refusal to vote for this node in term. Its purpose is to end a split vote after a closed
+// port. Taking turns does not prevent a split vote if frames take longer than campaignTicks, as on a busy machine, and
+// raft would then wait for the dead leader's vote until the election time-out. Only the first voter campaigns again, and
+// only once, so the voters cannot keep disturbing each other.
 func (c *Core) voteRefused(term Epoch) {
 	f, s := &c.failover, c.raft.BasicStatus()
+	// Count only refusals in the term after the dead leader's, and only while this node is a candidate in that term.
 	if f.refusalsLeft == 0 || term != f.epoch+1 || s.RaftState != raft.StateCandidate || Epoch(s.GetTerm()) != term {
 		return
 	}

@@ -1,5 +1,9 @@
 package quorum
 
+// Marks let a node find out that its storage was rolled back, for example by the restore of a backup. Every frame carries
+// the sender's mark, and returns the highest marks that the sender has seen of the receiver. A node that is shown a mark
+// beyond what it has loaded from storage has forgotten a promise, and must no longer vote under its raft ID.
+
 // mark summarizes the promises that a node has made durable: its term, its vote and the entries that it has acknowledged.
 // A node's mark never decreases, even across a crash, unless its storage loses data or is replaced by an old copy.
 type mark struct {
@@ -17,6 +21,7 @@ func (m mark) exceeds(o mark) bool {
 	return m.index > o.index || hasExtraVote
 }
 
+// raise adds the promises of another mark to m. Those of an earlier term no longer count.
 func (m *mark) raise(to mark) {
 	if to.term > m.term {
 		*m = to
@@ -26,7 +31,7 @@ func (m *mark) raise(to mark) {
 	}
 }
 
-// runID identifies one start of a RawNode. It is random.
+// runID identifies a run, which lasts from one start of a RawNode to the next. It is random.
 type runID uint64
 
 // runMark is a mark that a node had during one run.
@@ -40,14 +45,17 @@ type runMark struct {
 type run struct {
 	id      runID
 	initial mark // an upper bound of the marks of earlier runs, according to storage
-	current mark
+	current mark // the mark that this node puts into its frames
 }
 
+// newRun begins a run. The current mark starts at index 0, because initial.index is the end of the stored log, and the
+// node may not have acknowledged all of that in initial.term.
 func newRun(initial mark) run {
-	return run{runID(random()), initial, mark{term: initial.term, voted: initial.voted}}
+	return run{id: runID(random()), initial: initial, current: mark{term: initial.term, voted: initial.voted}}
 }
 
-// hasForgotten reports whether a peer has seen a promise from an earlier run that this run did not start with.
+// hasForgotten reports whether a peer has seen a promise from an earlier run that this run did not start with. seen has
+// the highest marks that the peer has seen of two of this node's runs.
 func (r run) hasForgotten(seen [2]runMark) bool {
 	for _, s := range seen {
 		if s.run != r.id && s.exceeds(r.initial) {
@@ -60,14 +68,16 @@ func (r run) hasForgotten(seen [2]runMark) bool {
 // renewID gives up a raft ID whose promises this node cannot keep, or that the quorum has removed. The node keeps its
 // log, which is valid as far as it goes, and asks to join as a new member.
 // kind is writeRollback if storage has lost something, and otherwise writeState.
+// witness is the peer whose frame has shown the need; it is only logged.
 func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
-	if c.members.isOnlyVoter(c.state.id) {
+	if c.members.isOnlyVoter(c.state.id) { // by its own log no other voter could admit it, so it stops after the write
 		c.state.excluded = excludedDiverged
 	}
 	c.replaceID(kind, "reason", reason, "peer", witness.node())
-	phaseTransitions.Move(&c.phase, phaseStarting)
+	phaseTransitions.Move(&c.phase, phaseStarting) // a RawNode with the new ID is created when the write is durable
 }
 
+// replaceID takes a new raft ID, which has not voted yet, and stores it with a write of the given kind.
 func (c *Core) replaceID(kind writeKind, logArgs ...any) {
 	old := c.state.id
 	c.state.id = newRaftID(c.cfg.NodeID)

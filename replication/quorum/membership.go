@@ -31,16 +31,18 @@ func random() uint64 {
 // maxMembers bounds the members of a quorum, and separately the retired IDs that it remembers.
 const maxMembers = 1024
 
-// membership is the configuration of a quorum. A node has at most one member. The slices are never modified.
+// membership is the configuration of a quorum. A node has at most one member, that is, one raft ID among the voters and
+// learners. The slices are never modified.
 type membership struct {
 	voters   []raftID // sorted
 	learners []raftID // sorted
 	retired  []raftID // removed members, oldest first; they are never added again
-	// listed has the nodes that should vote, sorted by ID. It includes the nodes of voters. It is nil until the first
-	// list is recorded, and Config.Voters counts instead.
+	// listed has the nodes that should vote, sorted by ID: every voter, and any node that awaits its promotion. Until the
+	// first list is recorded in the log, listed is nil and Config.Voters counts instead.
 	listed []Voter
 }
 
+// recorded reports whether the log has a list of voters, which then replaces Config.Voters.
 func (m membership) recorded() bool { return m.listed != nil }
 
 // changeKind is stored in the log, so the values must not change.
@@ -68,6 +70,8 @@ type change struct {
 	listed []Voter // replaces the list of voters, unless it is nil
 }
 
+// confChangeTypes maps a changeKind, minus one, to the raft library's type of change. The library demotes a voter that is
+// added as a learner, and leaves its configuration alone for ConfChangeUpdateNode.
 var confChangeTypes = []pb.ConfChangeType{
 	addLearner - 1:     pb.ConfChangeAddLearnerNode,
 	promoteLearner - 1: pb.ConfChangeAddNode,
@@ -76,6 +80,7 @@ var confChangeTypes = []pb.ConfChangeType{
 	listVoters - 1:     pb.ConfChangeUpdateNode,
 }
 
+// confChange returns c in the raft library's form. The Context carries the whole change, for changeInEntry to decode.
 func (c change) confChange() *pb.ConfChange {
 	return &pb.ConfChange{Type: confChangeTypes[c.kind-1].Enum(), NodeId: new(uint64(c.id)), Context: c.appendTo(nil)}
 }
@@ -98,7 +103,8 @@ func (m membership) memberOn(node NodeID) raftID {
 	return 0
 }
 
-// with returns the membership after c. ok is false if c is not possible; the raft library panics on some such changes.
+// with returns the membership after c. ok is false if c is not possible. Such a change must not reach the raft library,
+// which panics on some of them.
 func (m membership) with(c change) (next membership, ok bool) {
 	add := func(ids []raftID) []raftID { return slices.Sorted(slices.Values(append(slices.Clone(ids), c.id))) }
 	remove := func(ids []raftID) []raftID {
@@ -118,14 +124,14 @@ func (m membership) with(c change) (next membership, ok bool) {
 	case c.kind == removeMember && m.isMember(c.id) && !m.isOnlyVoter(c.id):
 		retired := append(slices.Clone(m.retired), c.id)
 		next.voters, next.learners = remove(m.voters), remove(m.learners)
-		next.retired = retired[max(0, len(retired)-maxMembers):]
-	case c.kind != listVoters:
+		next.retired = retired[max(0, len(retired)-maxMembers):] // keep the newest maxMembers
+	case c.kind != listVoters: // the conditions above have failed; listVoters has none
 		return m, false
 	}
 	return next, true
 }
 
-// valid reports whether m has a voter and no node twice.
+// valid reports whether m has a voter, no node twice, and at most maxMembers members.
 func (m membership) valid() bool {
 	all := m.all()
 	slices.Sort(all)
@@ -133,6 +139,7 @@ func (m membership) valid() bool {
 	return len(m.voters) > 0 && len(distinct) == len(m.voters)+len(m.learners) && len(distinct) <= maxMembers
 }
 
+// confState returns the voters and learners in the raft library's form.
 func (m membership) confState() *pb.ConfState {
 	cs := &pb.ConfState{}
 	for _, id := range m.voters {

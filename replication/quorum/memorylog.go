@@ -16,13 +16,15 @@ type memoryLog struct {
 	// MemoryStorage has the entries that are durable.
 	*raft.MemoryStorage
 	snapshot snapshot
-	// ends[i] is the end of the entry with index base+i. It includes the entries that are being written.
+	// ends[i] is the end of the entry with index base+i. Unlike MemoryStorage, ends includes the entries that are still
+	// being written. It is never empty: ends[0] stands for the last entry that was dropped, or for the snapshot.
 	ends []entryEnd
 	base uint64
 }
 
+// entryEnd describes the log up to and including one entry.
 type entryEnd struct {
-	offset int64
+	offset int64 // one past the entry's last record
 	bytes  int64 // total size of the batches up to here, from an arbitrary origin
 	term   Epoch
 	crc    uint32 // of the batch; 0 for the end of a snapshot
@@ -31,7 +33,7 @@ type entryEnd struct {
 func newMemoryLog(s snapshot) *memoryLog {
 	l := &memoryLog{MemoryStorage: raft.NewMemoryStorage()}
 	l.reset(s)
-	if s.index > 0 {
+	if s.index > 0 { // a node that has not joined a quorum has no snapshot
 		must(l.ApplySnapshot(s.raftSnapshot()))
 	}
 	return l
@@ -40,21 +42,23 @@ func newMemoryLog(s snapshot) *memoryLog {
 // must asserts that a call to the raft library, which fails only if it is misused, has succeeded.
 func must(err error) { invariant.Check(err == nil, "raft library: %v", err) }
 
-// Snapshot implements raft.Storage. The data travels apart from raft's messages.
+// Snapshot implements raft.Storage. It returns only the metadata, because the Core sends the data in frames of its own.
 func (l *memoryLog) Snapshot() (*pb.Snapshot, error) { return l.snapshot.raftSnapshot(), nil }
 
-// reset makes the log continue after s.
+// reset makes the log continue after s. It leaves MemoryStorage alone, which is given s only once s is durable.
 func (l *memoryLog) reset(s snapshot) {
 	l.snapshot = s
 	l.base = s.index
 	l.ends = []entryEnd{{offset: s.offset, term: s.term}}
 }
 
+// last returns the index of the last entry, which may not be durable yet.
 func (l *memoryLog) last() uint64 { return l.base + uint64(len(l.ends)) - 1 }
 
 // endOffset returns one past the last offset of the entry at index, or -1 if the entry is not in memory.
 func (l *memoryLog) endOffset(index uint64) int64 { return l.end(index).offset }
 
+// end describes the entry at index. The offset of the result is -1 if the entry is not in memory.
 func (l *memoryLog) end(index uint64) entryEnd {
 	if index < l.base || index > l.last() {
 		return entryEnd{offset: -1}
@@ -64,8 +68,9 @@ func (l *memoryLog) end(index uint64) entryEnd {
 
 func (l *memoryLog) lastTerm() Epoch { return l.end(l.last()).term }
 
-// differs reports whether the entry at index is in memory and is not the given one. A CRC of 0 is unknown. The term alone
-// would not do, because voters that have lost their state can use a term again.
+// differs reports whether the entry at index is in memory and has another term or batch CRC than the given ones. A CRC of
+// 0 is unknown, and matches any other. The term alone would not do, because voters that have lost their state can use a
+// term again.
 func (l *memoryLog) differs(index uint64, term Epoch, crc uint32) bool {
 	own := l.end(index)
 	if own.offset < 0 {
@@ -75,11 +80,13 @@ func (l *memoryLog) differs(index uint64, term Epoch, crc uint32) bool {
 	return own.term != term || crcDiffers
 }
 
+// bytesAfter returns the size of the batches after the entry at index, which must be in ends.
 func (l *memoryLog) bytesAfter(index uint64) int64 {
 	return l.ends[len(l.ends)-1].bytes - l.ends[index-l.base].bytes
 }
 
-// batchOf returns a new copy of e as it is stored. The entry before e must be in the log.
+// batchOf returns e as a new batch, with the base offset and leader epoch that it has on disk. The entry before e must be
+// in the log.
 func (l *memoryLog) batchOf(e *pb.Entry) batch.Batch {
 	offset := l.endOffset(e.GetIndex() - 1)
 	if invariant.Enabled {
@@ -88,7 +95,8 @@ func (l *memoryLog) batchOf(e *pb.Entry) batch.Batch {
 	return appendEntry(nil, e, offset)
 }
 
-// put makes b the entry at index, and the last one.
+// put records b as the entry at index, and drops any entries that were at or after index. It changes only ends; the entry
+// is appended to MemoryStorage when it is durable.
 func (l *memoryLog) put(index uint64, b batch.Batch) {
 	l.ends = l.ends[:index-l.base]
 	l.ends = append(l.ends, entryEnd{b.NextOffset(), l.ends[len(l.ends)-1].bytes + int64(len(b)), Epoch(b.LeaderEpoch()), b.CRC()})

@@ -40,8 +40,9 @@ type Options struct {
 	// RolledBack, if not nil, is called when the log is found to lack something that was durable. Other files on the disk
 	// may then be old too. The call may block. It ends before the node records the finding and joins again.
 	RolledBack func()
-	// OnHeld, if not nil, lets a node without other members commit batches before they are durable if its disk is full. It
-	// is called with true before the first such batch is applied, and with false when all are durable. See held.go.
+	// OnHeld, if not nil, lets a node without other members hold writes in memory while its disk is full, and thus commit
+	// batches before they are durable. A crash undoes such batches. OnHeld is called with true before the first such
+	// batch is applied, and with false when all are durable. See held.go.
 	OnHeld func(held bool)
 }
 
@@ -49,22 +50,22 @@ type Options struct {
 type Node struct {
 	transport Transport
 	disk      *storage
-	calls     chan func() // run by the loop
-	closing   chan struct{}
+	calls     chan func()   // run by the loop
+	closing   chan struct{} // closed by Close
 	closeOnce sync.Once
-	done      chan struct{} // closed when the loop has ended
-	workers   sync.WaitGroup
+	done      chan struct{}               // closed when the loop has ended
+	workers   sync.WaitGroup              // runWrites and runTasks
 	members   atomic.Pointer[membersView] // written by the loop
 
 	// The loop owns these. After done is closed they no longer change, and any goroutine may read them.
 	core    *Core
-	waiters map[ProposalID]chan<- Result
+	waiters map[ProposalID]chan<- Result // each channel has room for its Result, so the loop never blocks on one
 }
 
 // membersView is a result of Core.Members.
 type membersView struct {
 	Members
-	replaced chan struct{}
+	replaced chan struct{} // closed when a newer view is published
 }
 
 // Open opens or creates the metadata log and starts the node. It blocks on the disk, but does not wait for a leader or
@@ -78,6 +79,7 @@ func Open(o Options) (*Node, error) {
 		transport: o.Transport, calls: make(chan func()), closing: make(chan struct{}), done: make(chan struct{}),
 		waiters: map[ProposalID]chan<- Result{},
 	}
+	// Load storage and create the Core from it. Each step runs only if the earlier ones have succeeded.
 	disk, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, n.done)
 	if err == nil && o.CheckEmpty != nil && stored.state.snapshot.offset == 0 && len(stored.batches) == 0 {
 		err = o.CheckEmpty()
@@ -105,11 +107,12 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 	defer close(n.done)
 	defer close(toStateMachine)
 	var clock clock
-	timer := time.NewTimer(math.MaxInt64)
+	timer := time.NewTimer(math.MaxInt64) // does not fire until clock.plan has chosen a time
 	defer timer.Stop()
 	var writes []Write
 	var tasks []Task
 	for {
+		// Carry out what the last event has produced. Writes and tasks pile up here while their goroutines are busy.
 		out := n.core.Output()
 		n.deliver(out)
 		if n.core.Err() != nil {
@@ -117,6 +120,8 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		}
 		writes = append(writes, out.Writes...)
 		tasks = append(tasks, out.Tasks...)
+		// Plan the next wake-up, and wait for the next event. The clock wakes a Core less often while it has little to
+		// do.
 		if now := time.Now(); clock.plan(n.core, now) {
 			timer.Stop()
 			if clock.pace != paceStopped {
@@ -147,12 +152,14 @@ func unlessEmpty[T any](ch chan<- []T, work []T) chan<- []T {
 	return ch
 }
 
+// publishMembers updates the result of Members, and wakes the goroutines that wait for a change of it.
 func (n *Node) publishMembers() {
 	if old := n.members.Swap(&membersView{n.core.Members(), make(chan struct{})}); old != nil {
 		close(old.replaced)
 	}
 }
 
+// deliver carries out the parts of out that cannot block: the new members, the frames and the results of proposals.
 func (n *Node) deliver(out Output) {
 	if out.MembersChanged {
 		n.publishMembers()
@@ -168,6 +175,9 @@ func (n *Node) deliver(out Output) {
 	}
 }
 
+// runWrites is the goroutine that writes to storage and reports the outcome to the Core. It ends at the first error. It
+// also calls write without new writes, which retries the writes that are held in memory and returns any failure of the
+// log.
 func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 	for {
 		var writes []Write
@@ -186,14 +196,18 @@ func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 	}
 }
 
+// runTasks is the goroutine that calls the StateMachine and reports each result to the Core. It ends at the first error,
+// or when the node stops.
 func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
 	defer func() {
 		<-n.done
+		// A stopped Core issues no more tasks, so tell the StateMachine here that there is no leader.
 		sm.LeaderChanged(n.core.leadership)
 	}()
 	for tasks := range queue {
 		for _, t := range tasks {
 			r := t.Run(sm)
+			// A committed batch that the StateMachine refuses is reported as corruption, with its file and position.
 			if refused, ok := r.err.(*applyError); ok {
 				r.err = n.disk.corruption(refused.offset, refused.err)
 			}
@@ -242,7 +256,8 @@ func (n *Node) HandOverTo(node NodeID, reason string) {
 // either ErrRejected or ErrUnknownOutcome. b is neither modified nor retained.
 //
 // If ctx ends first, the outcome is unknown and the batch may still be applied in the same epoch. A caller that builds
-// each batch from the result of the previous one must not propose again before that, or before the epoch has ended.
+// each batch from the result of the previous one must then not propose again until the batch has been applied or the
+// epoch has ended.
 func (n *Node) Propose(ctx context.Context, epoch Epoch, b batch.Batch) (baseOffset int64, err error) {
 	return n.await(ctx, func() (ProposalID, error) { return n.core.Propose(epoch, b) })
 }
@@ -289,6 +304,8 @@ func (n *Node) Members() (m *Members, changed <-chan struct{}) {
 	return &v.Members, v.replaced
 }
 
+// await runs propose on the loop, and waits for the Result of the proposal that it has made. An error matches ErrRejected
+// if nothing was proposed, and ErrUnknownOutcome otherwise.
 func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (baseOffset int64, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
@@ -317,7 +334,7 @@ func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (b
 // Status returns the current status. It does not wait for the disk or the StateMachine.
 func (n *Node) Status() (s Status) {
 	if !n.call(func() { s = n.core.Status() }) {
-		s = n.core.Status()
+		s = n.core.Status() // the loop has ended, so any goroutine may read the Core
 	}
 	return s
 }

@@ -5,12 +5,17 @@ import (
 	"slices"
 )
 
+// This file keeps what a node has heard from the other nodes, members or not: when they last sent a frame, what their
+// hello said, and their marks. The marks go back to the peer in every frame, so that it can detect a rollback of its
+// storage.
+
 // peer is what this node has heard from one raft ID.
 type peer struct {
 	id                    raftID
 	firstHeardAt, heardAt ticks
-	// marks are the highest marks of two of the peer's runs. With only one, the first frame of a restored peer would
-	// replace the higher mark of its earlier run, which proves the rollback.
+	// marks are the highest marks of two of the peer's runs; a run lasts from one start of the peer's Raft to the next.
+	// With only one, the first frame of a restored peer would replace the higher mark of its earlier run, and that mark
+	// is the proof of the rollback.
 	marks [2]runMark
 	hello helloState
 	// address and directory are those of the last hello.
@@ -22,14 +27,17 @@ type peer struct {
 type helloState uint8
 
 const (
-	helloNone        helloState = iota
-	helloOtherVoters            // the peer is configured with other voters than this node
-	helloAgreed                 // the peer is configured with the same voters
-	helloUnjoined               // as helloAgreed; the peer also has no quorum, and said so after it had heard from this node
-	helloNeedsList              // the peer is configured with no voters, and relies on the recorded list
+	helloNone        helloState = iota // no hello has come yet
+	helloOtherVoters                   // the peer is configured with other voters than this node
+	helloAgreed                        // the peer is configured with the same voters, or this node has no list to compare
+	helloUnjoined                      // the peer has the same voters and no quorum, and said so after hearing from this node
+	helloNeedsList                     // the peer is configured with no voters, and relies on the recorded list
 )
 
-func (p *peer) agrees() bool           { return p.hello != helloNone && p.hello != helloOtherVoters }
+// agrees reports whether the peer has said hello, and its configured voters do not keep it from joining.
+func (p *peer) agrees() bool { return p.hello != helloNone && p.hello != helloOtherVoters }
+
+// present reports whether a frame has come from the peer lately. p may be nil, for a peer that was never heard.
 func (p *peer) present(now ticks) bool { return p != nil && now-p.heardAt < silenceTicks }
 
 // witness records a mark that the peer has sent. The mark of a new run replaces the lower of the two.
@@ -75,8 +83,8 @@ func (t peerTable) latestOn(node NodeID) (latest *peer) {
 	return latest
 }
 
-// heard records a frame and returns its sender. stored has its marks from before this node's start. A full table
-// takes only members.
+// heard records a frame and returns its sender. A sender that is new to the table begins with the marks in stored, which
+// this node has kept on disk. A full table takes only members; for any other new sender, the result is not kept.
 func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runMark) *peer {
 	p := t.find(f.from)
 	if p == nil {

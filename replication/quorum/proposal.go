@@ -18,6 +18,7 @@ type Result struct {
 	Err        error // nil, or matches ErrUnknownOutcome
 }
 
+// proposalQueue has the proposals that raft has accepted and that have no Result yet.
 type proposalQueue struct {
 	pending []proposal // in the order of their indexes
 	lastID  ProposalID
@@ -25,7 +26,7 @@ type proposalQueue struct {
 
 type proposal struct {
 	id         ProposalID
-	index      uint64
+	index      uint64 // of the proposal's Raft entry
 	baseOffset int64
 }
 
@@ -38,12 +39,14 @@ func (c *Core) Propose(epoch Epoch, b batch.Batch) (ProposalID, error) {
 	if err := checkBatch(b); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
+	// A membership change is stored as a batch too, so a node that receives or loads this batch would take it for one.
 	if _, ok := changeInBatch(b); ok {
 		return 0, fmt.Errorf("%w: the batch has the form of a membership change", ErrRejected)
 	}
 	if epoch != c.leadership.Epoch || !c.acceptsProposals() {
 		return 0, ErrNotLeader
 	}
+	// On a leader that is not handing over, the library drops a proposal only at its limit of uncommitted bytes.
 	if err := c.raft.Propose(b); err != nil { // the library copies b
 		return 0, fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
 	}
@@ -73,8 +76,8 @@ func (c *Core) hasMajorityWithout(removed raftID) bool {
 	return c.hasMajorityWithin(silenceTicks, removed)
 }
 
-// hasMajorityWithin reports whether a majority of the voters has been silent for less than the given time. This node
-// always counts as heard. The member removed is left out; 0 leaves out none.
+// hasMajorityWithin reports whether a majority of the voters has sent a frame within the last silence ticks. This node
+// always counts as heard. The voter whose ID is given as removed is not counted at all; 0 leaves out none.
 func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 	var voters, present int
 	for _, id := range c.members.voters {
@@ -91,15 +94,19 @@ func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 	return 2*present > voters
 }
 
+// acceptsProposals reports whether this node is the active leader, its storage has not failed, and it is not handing
+// over.
 func (c *Core) acceptsProposals() bool {
 	return c.leadership.Active && c.writes.failure == nil && c.raft.BasicStatus().LeadTransferee == 0
 }
 
+// proposeChange gives a membership change to raft. A caller that wants a Result calls track next.
 func (c *Core) proposeChange(ch change) error {
 	if !c.acceptsProposals() {
 		return ErrNotLeader
 	}
-	// The library would report success, and append an empty entry in place of the change.
+	// Only one change may be unapplied at a time. For a second one the library would report success, but append an empty
+	// entry in its place.
 	if c.leader.changeIndex > c.tasks.applied.index {
 		return ErrChangePending
 	}
@@ -109,19 +116,22 @@ func (c *Core) proposeChange(ch change) error {
 	if err := c.raft.ProposeConfChange(ch.confChange()); err != nil {
 		return fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
 	}
-	c.leader.changeIndex = c.log.last() + 1
+	c.leader.changeIndex = c.log.last() + 1 // the entry reaches c.log only at the next advance
 	return nil
 }
 
-// track registers the entry that raft has just accepted, which is not in c.log yet.
+// track registers the entry that raft has just accepted as a pending proposal, and returns its ID. The entry is not in
+// c.log until advance has run, so its index and base offset are those that follow the end of c.log.
 func (c *Core) track() ProposalID {
 	q, last := &c.proposals, c.log.last()
 	q.lastID++
-	q.pending = append(q.pending, proposal{q.lastID, last + 1, c.log.endOffset(last)})
+	q.pending = append(q.pending, proposal{id: q.lastID, index: last + 1, baseOffset: c.log.endOffset(last)})
 	c.advance()
 	return q.lastID
 }
 
+// completeProposals reports success for the proposals that the StateMachine has applied. The index is proof enough,
+// because abandonProposals has removed every proposal whose entry another leader could replace.
 func (c *Core) completeProposals() {
 	q := &c.proposals
 	for len(q.pending) > 0 && q.pending[0].index <= c.tasks.applied.index {
@@ -130,7 +140,8 @@ func (c *Core) completeProposals() {
 	}
 }
 
-// abandonProposals reports an unknown outcome for the proposals after index commit. Another leader may replace them.
+// abandonProposals reports an unknown outcome for the proposals after index commit, whose entries another leader may
+// replace. The proposals up to that index are committed, and stay pending until they are applied.
 func (c *Core) abandonProposals(commit uint64, cause error) {
 	c.proposals.pending = slices.DeleteFunc(c.proposals.pending, func(p proposal) bool {
 		if p.index > commit {

@@ -37,9 +37,10 @@ type ticks int64
 func toTicks(d time.Duration) ticks { return ticks(d / TickInterval) }
 
 const (
+	// Each of these is a number of ticks.
 	heartbeatTicks = 5   // between a leader's heartbeats
 	electionTicks  = 25  // the default of Config.ElectionTimeout; the longest time-out is twice that
-	campaignTicks  = 3   // between the campaigns of voters that found the leader's port closed
+	campaignTicks  = 3   // between the turns of the voters to campaign, after they have found the leader's port closed
 	helloTicks     = 10  // between a node's hello frames to the voters
 	silenceTicks   = 50  // without a frame, after which a peer counts as absent
 	warningTicks   = 500 // between repetitions of a warning
@@ -76,25 +77,30 @@ type Config struct {
 	// They count only until a list of voters is recorded in the log. A node without any joins an existing quorum; see
 	// Core.Suggest.
 	Voters []NodeID
-	// RecordVoters makes a leader record the list at once, because Voters will be empty at later starts.
+	// RecordVoters makes a leader record the list of voters in the log at once. It is for a node whose Voters will be
+	// empty at later starts.
 	RecordVoters bool
-	// FoundingError, if not nil, stops the node at the point where it would found a quorum.
+	// FoundingError, if not nil, forbids this node to found a quorum. The node may still join one, but stops with this
+	// error if it would be the founder. It is for a caller that knows that the cluster has existed before.
 	FoundingError error
 	// Addresses has the addresses of Voters, where they are known.
 	Addresses map[NodeID]string
-	// Directory is the directory.id of the log dir with the metadata log. It is only passed on.
+	// Directory is the directory.id of the log dir with the metadata log. The quorum announces and reports it, but bases
+	// no check on it.
 	Directory [16]byte
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64
 	// RetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up. 0 means 256 MiB.
 	RetainedBytes int64
-	// RestartWait bounds how long a majority of the voters that has no leader after a start waits for the other voters.
-	// 0 means that it does not wait, so that one voter whose disk was rolled back can undo commits.
+	// RestartWait bounds how long the voters wait for absent voters before the first election after their start. It
+	// counts from the moment at which a majority is present. An absent voter may have commits that a present one has lost
+	// in a rollback of its disk. 0 means no wait, so that one such voter can undo commits.
 	RestartWait time.Duration
-	// ElectionTimeout is the shortest time for which a voter waits for a silent leader, and a leader for a silent majority. A learner
-	// waits twice as long, and storage counts as stalled after four times as long. The default and the minimum is 500 ms. A longer time
-	// does not delay an election among voters that know no leader, as after a start or after the leader's port has closed.
+	// ElectionTimeout is the shortest time for which a voter waits for a silent leader, and a leader for a silent
+	// majority. A learner waits twice as long, and storage counts as stalled after four times as long. The default and
+	// the minimum is 500 ms. A longer time does not delay an election among voters that know no leader, as after a start
+	// or after the leader's port has closed.
 	ElectionTimeout time.Duration
 	Logger          *slog.Logger // nil: slog.Default
 }

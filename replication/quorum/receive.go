@@ -14,11 +14,14 @@ func (c *Core) Receive(data []byte) error {
 	return err
 }
 
+// receive handles a decoded frame. Without a running RawNode the frame is dropped, as if the network had lost it.
 func (c *Core) receive(f frame) {
 	if c.phase != phaseRunning {
 		return
 	}
 	if c.accept(f) {
+		// Note the sender's presence and its mark. marksAgainst supplies what storage has of a sender that is new to
+		// c.peers.
 		p := c.peers.heard(f, c.now, c.members, c.marksAgainst(f))
 		switch b := f.body.(type) {
 		case raftBody:
@@ -36,17 +39,21 @@ func (c *Core) receive(f frame) {
 	c.advance()
 }
 
-// accept checks the identities in a frame, and reports whether its body may be handled.
+// accept checks the identities and marks in a frame, and reports whether its body may be handled. It also acts on what it
+// finds: it may send a refusal, give this node a new raft ID, or stop the node. Only a hello is answered with a refusal.
 func (c *Core) accept(f frame) bool {
 	_, isHello := f.body.(helloBody)
 	own := c.state.snapshot.quorum
 	switch {
 	case f.from.node() == c.cfg.NodeID:
+		// The frame has this node's own node ID. With another raft ID, it may come from a second process.
 		if isHello && f.from != c.state.id {
 			c.refuse(f.from, refusedDuplicate)
 		}
 		return false
 	case f.quorum != 0 && own != 0 && f.quorum != own:
+		// The sender belongs to another quorum. Recover begins a new generation of epochs, so a later generation means
+		// that the sender's quorum has replaced this one.
 		if f.mark.term.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded)
 		} else if isHello {
@@ -56,6 +63,7 @@ func (c *Core) accept(f frame) bool {
 		}
 		return false
 	case c.members.isRetired(f.from):
+		// The sender's raft ID was removed from the quorum. The refusal makes it take a new one.
 		if isHello {
 			c.send(f.from, refusedRetired)
 		}
@@ -63,23 +71,30 @@ func (c *Core) accept(f frame) bool {
 	case f.to != c.state.id: // the frame is for an earlier raft ID of this node, or the sender knows none yet
 		return isHello
 	case c.run.hasForgotten(f.seen):
+		// This node's storage was rolled back.
 		c.renewID(writeRollback, "a peer has seen later state of this node than its storage holds", f.from)
 		return false
 	}
 	return true
 }
 
+// receiveRaft hands m to the raft library, unless one of the cases below drops it. Most of them guard against a disk that
+// was rolled back, which the library assumes never happens.
 func (c *Core) receiveRaft(m *pb.Message) {
 	from, term := raftID(m.GetFrom()), Epoch(m.GetTerm())
 	switch t := m.GetType(); {
 	case c.withholdsVote(m):
+		// This node has just started, and may not support the candidate yet.
 	case c.contradictsCommits(m):
 		c.refuseLeader(from, term)
 	case t == pb.MsgHeartbeat && term >= c.state.term && m.GetCommit() > c.log.last():
-		// A heartbeat commits only what this node has acknowledged. The library would panic.
+		// The commit index in a heartbeat never passes what this node has acknowledged, so this node has lost entries.
+		// The library would panic on m.
 		c.renewID(writeRollback, "the leader has an acknowledgement for entries that this node lacks", from)
 	case t == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
-		// An answer to a probe from an earlier term can do this to a follower. A leader has all committed entries.
+		// m acknowledges entries beyond the end of this node's log. A follower can get such an answer to a probe that it
+		// sent as the leader of an earlier term, and just drops it. On a leader, m shows that committed entries are
+		// missing.
 		if c.leader != nil {
 			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}
@@ -87,6 +102,7 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		// The answers would pile up behind the stalled write.
 	default:
 		c.step(m)
+		// The time of the heartbeat tells the clock whether the quorum is steady. A refused vote may show a split vote.
 		if t == pb.MsgHeartbeat && term >= c.state.term {
 			c.heartbeatAt = c.now
 		} else if t == pb.MsgVoteResp && m.GetReject() {
@@ -95,7 +111,9 @@ func (c *Core) receiveRaft(m *pb.Message) {
 	}
 }
 
-// onlyWaitsForStorage reports whether a message has no effect, on a node in ownTerm, before a write has completed.
+// onlyWaitsForStorage reports whether all that a message could cause, on a node in ownTerm, is a write or an answer that
+// waits for the earlier writes. A node with stalled storage drops such messages. It still handles the heartbeats of its
+// leader, and learns of higher terms.
 func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
 	if t == pb.MsgPreVote || term < ownTerm {
 		return true
@@ -106,6 +124,8 @@ func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
 
 func (c *Core) send(to raftID, b body) { c.sendTo(to.node(), to, b) }
 
+// sendTo queues a frame for a node. to is the receiver's raft ID, or 0 if that is not known. The frame carries this
+// node's mark, and returns the marks that this node has seen of the receiver.
 func (c *Core) sendTo(node NodeID, to raftID, b body) {
 	f := frame{quorum: c.state.snapshot.quorum, from: c.state.id, to: to, mark: runMark{c.run.id, c.run.current}, body: b}
 	if p := c.peers.find(to); p != nil {

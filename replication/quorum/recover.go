@@ -12,15 +12,16 @@ type LogEnd struct {
 	Offset int64
 }
 
-// Recover makes a stopped node the only voter of a new quorum, whose first snapshot holds the node's whole log. The
-// entries that are not known to be committed are included, because they may be. Committed entries that the node lacks
-// are lost. A node of the old quorum stops with ErrSuperseded when it meets one of the new.
+// Recover makes a stopped node the only voter of a new quorum, whose first snapshot holds the node's whole log. It is the
+// way out when a majority of the voters is lost for good. Entries that this node does not know to be committed are
+// included, because the old quorum may have committed them. Committed entries that the node lacks are lost. A node of the
+// old quorum stops with ErrSuperseded when it meets one of the new.
 //
-// Recover replays the log into o.StateMachine and then calls amend, which may change the state. amend is also given the
-// recorded voters, if there are any. If it fails, nothing is written. After a crash the node is in either the old
-// quorum or the new one.
+// Recover replays the log into o.StateMachine and then calls amend, which may change the StateMachine's state. amend is
+// given the end of the log and the recorded voters, if there are any. If amend fails, nothing is written. After a crash
+// the node is in either the old quorum or the new one.
 func Recover(o Options, amend func(LogEnd, []Voter) error) error {
-	o.Voters = nil // nothing is adopted
+	o.Voters = nil // without voters, openStorage never adopts a log that Apache Kafka has written
 	cfg, err := o.normalized()
 	if err != nil {
 		return err
@@ -29,7 +30,7 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 	if err != nil {
 		return err
 	}
-	s.opening = true // a full disk is an error
+	s.opening = true // makes a write fail on a full disk, instead of waiting for space
 	end, err := stored.replay(o.StateMachine)
 	if err != nil {
 		return err
@@ -42,21 +43,24 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 		return err
 	}
 	id := newRaftID(cfg.NodeID)
-	// The higher term gives the snapshot a file name of its own, so the old state stays valid until it is replaced.
+	// The new quorum begins with the first epoch of the next generation, by which the nodes of the old quorum recognize
+	// that they are superseded. The higher term also gives the snapshot a file name of its own, so the old snapshot stays
+	// valid until the state file is replaced.
 	term := (stored.state.term.generation() + 1) * epochsPerGeneration
-	if term < stored.state.term {
+	if term < stored.state.term { // the int32 has overflowed
 		return fmt.Errorf("epoch %d is too high to be raised again", stored.state.term)
 	}
 	first := firstSnapshot(id, []raftID{id}, term, end.Offset, data)
-	first.members.listed = []Voter{{cfg.NodeID, cfg.Addresses[cfg.NodeID], cfg.Directory}}
+	first.members.listed = []Voter{{ID: cfg.NodeID, Address: cfg.Addresses[cfg.NodeID], Directory: cfg.Directory}}
 	return s.commitSnapshot(state{id: id, term: term, commit: first.index, snapshot: first.snapshotMeta}, data)
 }
 
-// recordedVoters returns the voters of every list in the log. The last lists may not be committed.
+// recordedVoters returns every node that is in the snapshot's list of voters or in any later list in the log. The last
+// list alone would not do, because it may not be committed.
 func (s Stored) recordedVoters() []Voter {
 	voters := s.state.snapshot.members.listed
 	for _, b := range s.batches {
-		ch, _ := changeInBatch(b)
+		ch, _ := changeInBatch(b) // an ordinary batch has no list
 		for _, v := range ch.listed {
 			voters = withVoter(voters, v)
 		}
@@ -64,7 +68,7 @@ func (s Stored) recordedVoters() []Voter {
 	return voters
 }
 
-// replay gives sm the snapshot and all batches.
+// replay gives sm the snapshot and all batches, and returns the end of the log. An empty log is an error.
 func (s Stored) replay(sm StateMachine) (LogEnd, error) {
 	end := LogEnd{s.state.snapshot.term, s.state.snapshot.offset}
 	if err := (Task{kind: taskRestore, end: s.state.snapshot.position, data: s.data}).Run(sm).err; err != nil {

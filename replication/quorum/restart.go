@@ -12,16 +12,17 @@ const DefaultRestartWait = 10 * time.Second
 // lateVoterTicks is the time that a voter which appears at the end of the wait gets to campaign.
 const lateVoterTicks = 6 * electionTicks
 
-// restartWait restricts the votes of a node that has started and has not followed a leader yet. Its storage may have
-// been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter that
-// lags, it could then elect a leader that lacks committed entries. So it supports only a candidate whose log is as
-// recent as that of every voter. A voter without a leader states the end of its log in each request for votes.
+// restartWait restricts the votes of a node that has started and has not followed a leader yet. The node's storage may
+// have been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter
+// that lags, the node could then elect a leader that lacks committed entries. So it supports only a candidate whose log
+// is as recent as that of every voter. It learns the ends of those logs from vote requests, which every voter without a
+// leader sends sooner or later.
 //
-// The wait for absent voters expires, because nothing shows that their logs are more recent. The wait for an entry that
-// another node knows to be committed does not.
+// The wait for absent voters expires, because nothing shows that their logs are more recent. The wait for a candidate
+// with an entry that another node has reported as committed, through Core.Compare, never expires.
 type restartWait struct {
-	committed position // the latest entry that another node has reported as committed; without its offset
-	expired   bool
+	committed position            // the latest entry that another node has reported as committed; without its offset
+	expired   bool                // the wait for absent voters is over
 	ends      map[raftID]position // the log ends of the voters that have campaigned; without offsets
 	until     ticks               // when the wait expires; 0 while no majority of the voters is present
 }
@@ -54,6 +55,7 @@ func (c *Core) withholdsVote(m *pb.Message) bool {
 		}
 		return !c.maySupport(end)
 	case pb.MsgPreVoteResp, pb.MsgVoteResp:
+		// This node is the candidate. It ignores the votes that it is granted while it may not support its own log.
 		return !m.GetReject() && !c.maySupport(c.logEnd())
 	}
 	return false
@@ -69,7 +71,8 @@ func (c *Core) maySupport(end position) bool {
 	return c.restart.expired || c.isMostRecent(end)
 }
 
-// lacksCommitted reports whether no voter that has campaigned has the entry that another node has reported as committed.
+// lacksCommitted reports whether the entry that another node has reported as committed lies beyond this node's log, and
+// beyond the log of every voter that has campaigned.
 func (c *Core) lacksCommitted() bool {
 	for _, end := range c.restart.ends {
 		if !c.restart.committed.after(end) {
@@ -82,7 +85,8 @@ func (c *Core) lacksCommitted() bool {
 // rollbackRemedy ends the warnings about a wait that does not expire.
 const rollbackRemedy = "start the absent voters; if they are lost for good, run millrace recover-quorum on the node with the most recent metadata"
 
-// warnOfVotersThatLostState explains why a node that has no leader does not count some running voters.
+// warnOfVotersThatLostState explains why a node that has no leader does not count some running voters: they have taken a
+// new raft ID, which has no vote until a leader has admitted it.
 func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
@@ -93,13 +97,15 @@ func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	}
 }
 
-// isMostRecent reports whether it is known that no other voter's log is more recent than one that ends at end. With
-// more than three voters some may be unknown, as long as every majority has two known ones, of which one is intact.
+// isMostRecent reports whether a log that ends at end is at least as recent as those of the other voters, as far as
+// safety requires. With up to three voters, all of their logs must be known. With more, some may be unknown, as long as
+// every majority contains two known voters. A committed entry is on a majority, so even if one of the two was rolled
+// back, the other still has the entry.
 func (c *Core) isMostRecent(end position) bool {
 	unknown := 0
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
-		lostState := p != nil && p.id != id // the voter's node has a new raft ID
+		lostState := p != nil && p.id != id // the voter's node has a new raft ID, so the old one will never campaign
 		if id == c.state.id || lostState {
 			continue
 		}
@@ -110,6 +116,7 @@ func (c *Core) isMostRecent(end position) bool {
 			return false
 		}
 	}
+	// A majority has len/2+1 voters, of which two must be known.
 	return unknown <= max(0, len(c.members.voters)/2-1)
 }
 
@@ -119,10 +126,12 @@ func (c *Core) tickRestart() {
 	if w == nil {
 		return
 	}
+	// The time runs only on a voter, and only while a majority is present. The 0 leaves no voter out of the count.
 	if !c.members.isVoter(c.state.id) || !c.hasMajorityWithout(0) {
 		w.until = 0
 		return
 	}
+	// Set the deadline, and extend it for a voter that has only just appeared.
 	if w.until == 0 {
 		w.until = c.now + toTicks(c.cfg.RestartWait)
 	}
@@ -132,12 +141,15 @@ func (c *Core) tickRestart() {
 			w.until = max(w.until, p.firstHeardAt+lateVoterTicks)
 		}
 	}
+	// Let the wait expire, or tell the operator what it is for. The warnings begin only when the other voters have had
+	// time to answer after this node's start.
 	absent := c.absentVoters()
 	switch {
 	case len(absent) > 0 && c.now >= 2*silenceTicks && c.leadership.Leader == NoNode && c.lacksCommitted():
 		c.warn("another node has committed metadata that the running voters lack, so a voter's disk was rolled back; "+rollbackRemedy,
 			"absent", absent)
 	case w.expired:
+		// The expiry has been logged already.
 	case c.now >= w.until:
 		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
 		w.expired, c.mayLackCommits = true, true

@@ -11,6 +11,10 @@ import (
 	"millrace/segment/invariant"
 )
 
+// This file takes snapshots, and sends them to members that need entries which the leader no longer has in memory. The
+// raft library decides when a member needs a snapshot, but never sees the data. The leader sends the data in chunks, each
+// after the previous one has been acknowledged. The receiver collects the chunks in memory and then gives raft a MsgSnap.
+
 const (
 	chunkBytes       = 256 << 10
 	chunkRetryTicks  = 15  // without an answer, after which a chunk is sent again
@@ -19,10 +23,11 @@ const (
 	defaultRetainedBytes = 256 << 20 // see Config.RetainedBytes
 )
 
-// snapshotTaken stores the snapshot that the StateMachine has made, and drops old entries from memory.
+// snapshotTaken stores the snapshot that the StateMachine has made, and drops old entries from memory. The entries since
+// the previous snapshot stay, and so do those that a member is still fetching.
 func (c *Core) snapshotTaken(data []byte) {
 	previous := c.state.snapshot
-	if c.tasks.applied.index <= previous.index { // a later snapshot has arrived meanwhile
+	if c.tasks.applied.index <= previous.index { // the current snapshot is as recent, such as one that a leader has just sent
 		return
 	}
 	c.log.snapshot = newSnapshot(c.tasks.applied, previous.quorum, c.members, data)
@@ -30,8 +35,9 @@ func (c *Core) snapshotTaken(data []byte) {
 	c.log.compact(min(previous.index, c.neededAfter()))
 }
 
-// neededAfter returns the index after which present members still need the entries. Without this, a member whose
-// transfer takes longer than the time between two snapshots would need one snapshot after another.
+// neededAfter returns the index after which a leader keeps its entries for members that are catching up. Without those
+// entries, a member whose transfer takes longer than the time between two snapshots would need one snapshot after
+// another.
 func (c *Core) neededAfter() uint64 {
 	needed := c.log.last()
 	if c.leader == nil {
@@ -39,10 +45,12 @@ func (c *Core) neededAfter() uint64 {
 	}
 	limit := cmp.Or(c.cfg.RetainedBytes, defaultRetainedBytes)
 	for id, p := range c.progress() {
-		has := p.Match
+		has := p.Match // the last index that the member has, or will have after its transfer
 		if t := c.leader.transferTo(id); t != nil {
 			has = max(has, t.snapshot.index)
 		}
+		// Keep entries for the member only if none that it needs is gone yet, it was heard lately, and they fit the
+		// limit.
 		if has >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(has) <= limit {
 			needed = min(needed, has)
 		}
@@ -61,6 +69,7 @@ type transfer struct {
 	progressAt ticks
 }
 
+// transferTo returns the snapshot transfer to a member, or nil.
 func (l *leaderState) transferTo(id raftID) *transfer {
 	for _, t := range l.transfers {
 		if t.to == id {
@@ -70,9 +79,12 @@ func (l *leaderState) transferTo(id raftID) *transfer {
 	return nil
 }
 
+// beginTransfer starts to send the latest snapshot to a member, as raft has asked. It replaces an earlier transfer to
+// that member.
 func (c *Core) beginTransfer(to raftID) {
 	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
-		// The library ignores a snapshot that does not list its receiver. It asks again after the next heartbeat.
+		// The receiver's raft library would ignore a snapshot that was taken before the receiver became a member. So take
+		// a new snapshot, and report a failure, after which raft asks again following the next heartbeat.
 		c.queueSnapshot()
 		c.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
@@ -83,12 +95,15 @@ func (c *Core) beginTransfer(to raftID) {
 	c.sendChunk(t)
 }
 
+// sendChunk sends the chunk that follows the bytes which the member has acknowledged.
 func (c *Core) sendChunk(t *transfer) {
 	t.sentAt = c.now
 	data := t.snapshot.data[t.received:min(t.received+chunkBytes, t.snapshot.size)]
-	c.send(t.to, chunkBody{c.leader.epoch, t.snapshot.snapshotMeta, t.received, data})
+	c.send(t.to, chunkBody{term: c.leader.epoch, snapshot: t.snapshot.snapshotMeta, at: t.received, data: data})
 }
 
+// receiveChunkAck continues a transfer at the position that the member reports. That position can be lower than before,
+// as when the member has lost its chunks.
 func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 	if c.leader == nil {
 		return
@@ -96,6 +111,7 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 	t := c.leader.transferTo(from)
 	switch {
 	case t == nil || t.delivered || a.index != t.snapshot.index || a.received > t.snapshot.size:
+		// The acknowledgement is out of date or invalid.
 	case a.received == t.snapshot.size:
 		t.delivered, t.progressAt = true, c.now
 		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
@@ -105,6 +121,8 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 	}
 }
 
+// tickTransfers drops the transfers that are complete or no longer needed, gives up those whose member is silent or makes
+// no progress, and repeats chunks that were not acknowledged in time.
 func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
 	c.leader.transfers = slices.DeleteFunc(c.leader.transfers, func(t *transfer) bool {
 		p, isMember := progress[t.to]
@@ -128,15 +146,19 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 	commit := c.raft.BasicStatus().GetCommit()
 	switch {
 	case ch.term < c.state.term || c.stalled() || c.inConflictWith(from, ch.term):
+		// The sender is an old leader, storage is stalled, or this node refuses the sender for lacking committed entries.
 		return
 	case meta.index <= commit:
-		c.send(from, chunkAckBody{meta.index, meta.size})
+		// This node has everything in the snapshot already. Acknowledging all bytes ends the transfer.
+		c.send(from, chunkAckBody{index: meta.index, received: meta.size})
 		return
-	case meta.offset < c.log.endOffset(commit): // not a snapshot of this log
+	case meta.offset < c.log.endOffset(commit): // a higher index with a lower offset: not a snapshot of this log
 		return
 	case in.position != meta.position || in.size != meta.size || in.crc != meta.crc:
+		// The chunk belongs to another snapshot than the one collected so far, so start over.
 		*in = snapshot{snapshotMeta: meta}
 	}
+	// Ignore a chunk that is repeated or out of order. The acknowledgement below tells the leader where to continue.
 	if ch.at == len(in.data) {
 		in.data = append(in.data, ch.data...)
 	}
@@ -145,7 +167,7 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 		*in = snapshot{}
 		return
 	}
-	c.send(from, chunkAckBody{meta.index, len(in.data)})
+	c.send(from, chunkAckBody{index: meta.index, received: len(in.data)})
 	if len(in.data) == in.size {
 		c.step(&pb.Message{
 			Type: pb.MsgSnap.Enum(), From: new(uint64(from)), To: new(uint64(c.state.id)), Term: new(uint64(ch.term)),
@@ -162,9 +184,9 @@ func (c *Core) install(accepted *pb.Snapshot) {
 	invariant.Check(s.index == accepted.GetMetadata().GetIndex(), "raft accepted snapshot %d, but %d was received",
 		accepted.GetMetadata().GetIndex(), s.index)
 	c.cfg.Logger.Info("installing a metadata snapshot", "offset", s.offset, "epoch", s.term, "bytes", s.size)
-	// The log does not contain the snapshot's last entry, so whatever it has beyond that offset cannot be committed.
-	// That part is truncated first, or after a crash it would seem to continue the snapshot. The part before may count
-	// toward a commit, and is removed only when the snapshot is durable.
+	// Raft accepts a snapshot only if the log lacks the snapshot's last entry. So the batches beyond the snapshot's
+	// offset cannot be committed. They are truncated first, or after a crash they would seem to continue the snapshot.
+	// The batches before that offset may have counted toward a commit, and are removed only when the snapshot is durable.
 	c.issue(Write{kind: writeTruncate, offset: s.offset})
 	c.saveSnapshot(writeSnapshot, s)
 	c.members = s.members

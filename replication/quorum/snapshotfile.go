@@ -11,6 +11,10 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file stores snapshots. The order of the steps makes a crash harmless: first the snapshot's file is written, then
+// the state file that names it, and only then are the log before it and the older snapshots removed. writeFile and retry
+// wait while the disk is full. A snapshot at offset 0 has only the members of a new quorum, and no file.
+
 // snapshotPath returns the name that Kafka gives to a snapshot (KIP-630).
 func (s *storage) snapshotPath(at position) string {
 	return filepath.Join(s.path, fmt.Sprintf("%020d-%010d.checkpoint", at.offset, at.term))
@@ -21,6 +25,7 @@ func (s *storage) snapshotFiles() (found []position, err error) {
 	entries, err := os.ReadDir(s.path)
 	for _, e := range entries {
 		var at position
+		// Sscanf also accepts names with other padding or suffixes, so build the name again and compare it.
 		if _, err := fmt.Sscanf(strings.TrimSuffix(e.Name(), ".checkpoint"), "%d-%d", &at.offset, &at.term); err == nil &&
 			filepath.Base(s.snapshotPath(at)) == e.Name() {
 			found = append(found, at)
@@ -53,14 +58,16 @@ func (s *storage) replaceSnapshot(st state, data []byte) error {
 	return s.removeBefore(st.snapshot.position)
 }
 
-// replaceSnapshotIfRoom is like replaceSnapshot, but keeps the old snapshot and the log if the disk is full. A snapshot
-// can be larger than the space reserve. Waiting for space would hold up the commits that delete topics.
+// replaceSnapshotIfRoom is like replaceSnapshot, but keeps the old snapshot and the log if the disk is full. It is for
+// the node's own snapshots, which only save space and replay time. Such a snapshot can be larger than the space reserve,
+// and waiting for space would hold up the commits that free space by deleting topics.
 func (s *storage) replaceSnapshotIfRoom(st state, data []byte) error {
-	err := segment.ErrNoSpace
+	err := segment.ErrNoSpace // stays if the write is not even attempted
 	if s.dir.CanSpare(int64(len(data))) {
 		err = vfs.WriteAtomic(s.fs, s.snapshotPath(st.snapshot.position), data)
 	}
 	if segment.IsTransient(err) {
+		// Space or file descriptors are lacking. Store the rest of the state, with the snapshot that is already on disk.
 		st.snapshot = s.snapshot
 		return s.nameSnapshot(st)
 	}
@@ -91,7 +98,8 @@ func (s *storage) removeBefore(at position) error {
 }
 
 // continueAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
-// log may be shorter, or end in a later epoch that was never committed. It is then restarted at the snapshot's offset.
+// log may end before the snapshot's offset, or at that offset but in a later epoch that was never committed. In both
+// cases the log is emptied and restarted at the snapshot's offset.
 func (s *storage) continueAfter(at position) error {
 	end := s.log.LogEndOffset()
 	endsAtSnapshot := end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term

@@ -10,12 +10,15 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
+// This file defines the content of the state file, millrace-quorum-state, and the description of a snapshot that is part
+// of it.
+
 // quorumID tells quorums apart. It is the raftID of the founder, and 0 on a node that has not joined a quorum yet.
 type quorumID uint64
 
 // position is the place in the log just after an entry.
 type position struct {
-	index  uint64
+	index  uint64 // the entry's Raft index
 	term   Epoch
 	offset int64 // one past the entry's last record
 }
@@ -28,11 +31,11 @@ type snapshotMeta struct {
 	position
 	quorum  quorumID
 	members membership
-	size    int
+	size    int    // of the data, in bytes
 	crc     uint32 // CRC-32C of the data
 }
 
-// snapshot is a snapshot with the owner's data, which is never modified.
+// snapshot is a snapshot together with its data, the bytes of StateMachine.Snapshot. The data is never modified.
 type snapshot struct {
 	snapshotMeta
 	data []byte
@@ -44,15 +47,18 @@ func newSnapshot(at position, quorum quorumID, members membership, data []byte) 
 	return snapshot{snapshotMeta{at, quorum, members, len(data), crc32.Checksum(data, castagnoli)}, data}
 }
 
-// firstSnapshot returns the snapshot with which founder begins a quorum.
+// firstSnapshot returns the snapshot with which founder begins a quorum. Its Raft index is always 1, even if it has the
+// data of an earlier log that ends at the given epoch and offset.
 func firstSnapshot(founder raftID, voters []raftID, epoch Epoch, offset int64, data []byte) snapshot {
-	return newSnapshot(position{1, epoch, offset}, quorumID(founder), membership{voters: voters}, data)
+	return newSnapshot(position{index: 1, term: epoch, offset: offset}, quorumID(founder), membership{voters: voters}, data)
 }
 
+// intact reports whether the data has the size and checksum that the description states.
 func (s snapshot) intact() bool {
 	return len(s.data) == s.size && crc32.Checksum(s.data, castagnoli) == s.crc
 }
 
+// raftSnapshot returns s in the raft library's form, without the data.
 func (s snapshotMeta) raftSnapshot() *pb.Snapshot {
 	return &pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(s.index), Term: new(uint64(s.term)), ConfState: s.members.confState()}}
 }
@@ -60,18 +66,19 @@ func (s snapshotMeta) raftSnapshot() *pb.Snapshot {
 // state is what a node stores besides its log and the data of its snapshot.
 type state struct {
 	id   raftID
-	term Epoch // at least 1, because the raft library panics if it has to refuse a vote in term 0
-	vote raftID
-	// commit is an index that is committed and in this node's durable log or snapshot. The stored value lags, except
-	// before a membership change is applied.
+	term Epoch  // at least 1, because the raft library panics if it has to refuse a vote in term 0
+	vote raftID // the candidate for which this node has voted in term; 0: none
+	// commit is an index that is committed and in this node's durable log or snapshot. The stored value may lag behind
+	// Raft's commit index, but it always covers the membership changes that have been applied.
 	commit   uint64
-	excluded exclusion
+	excluded exclusion    // why this node must never use its log again, if there is such a reason
 	snapshot snapshotMeta // zero until the node has joined a quorum
 }
 
 const stateVersion = 1
 
-// encode returns the content of the state file: a version, the fields in order, and a CRC-32C of all of that.
+// encode returns the content of the state file: a version, the fields in order, and a CRC-32C of all of that. A flag
+// before the snapshot says whether there is one.
 func (s state) encode() []byte {
 	b := appendUint64([]byte{stateVersion}, s.id)
 	b = kbin.AppendInt32(b, int32(s.term))
@@ -86,7 +93,7 @@ func (s state) encode() []byte {
 }
 
 func decodeState(b []byte) (state, error) {
-	end := len(b) - 4
+	end := len(b) - crc32.Size // where the checksum begins; at least the version must come before it
 	if end < 1 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
 		return state{}, errors.New("wrong checksum")
 	}

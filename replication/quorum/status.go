@@ -12,7 +12,8 @@ type Status struct {
 	// Voters and Learners are sorted by node ID. Learners are DescribeQuorum's observers. Both are empty until this
 	// node has joined a quorum.
 	Voters, Learners []Replica
-	// Listed are the voters with their addresses, as in Members.
+	// Listed are the nodes that should vote, with their addresses, as in Members.Voters. Unlike Voters above, they
+	// include a node that still waits for its promotion.
 	Listed []Voter
 	// WaitingFor lists the voters from which nothing has come lately, while no leader is known.
 	WaitingFor []NodeID
@@ -20,10 +21,12 @@ type Status struct {
 	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
-	// MayLackCommits is set if, before it followed its first leader, this node has stopped waiting for absent voters or has
-	// truncated its log. Either is harmless unless a voter's disk was rolled back.
+	// MayLackCommits is set if this node, between its start and following its first leader, has given up waiting for
+	// absent voters or has truncated its log. Either is harmless unless a voter's disk was rolled back. In that case the
+	// quorum may have lost entries that were committed.
 	MayLackCommits bool
-	History        History
+	// History identifies the last entry that this node knows to be committed. It is for Compare on other nodes.
+	History History
 	// Excluded is ErrDiverged or ErrSuperseded if the node has stopped for that reason or is about to, and otherwise nil.
 	Excluded error
 }
@@ -59,7 +62,7 @@ func (c *Core) Status() Status {
 		History:        c.history(),
 		Excluded:       c.state.excluded.err(),
 	}
-	if c.phase == phaseRunning {
+	if c.phase == phaseRunning { // raft's commit index may be ahead of the one in c.state
 		s.HighWatermark = c.log.endOffset(c.raft.BasicStatus().GetCommit())
 	}
 	if s.Leader == NoNode {
@@ -68,17 +71,23 @@ func (c *Core) Status() Status {
 	return s
 }
 
+// replicas describes the given members. Only a leader tracks their progress.
 func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 	if c.leader == nil {
 		for _, id := range ids {
-			replicas = append(replicas, Replica{id.node(), -1, -1, -1, c.directoryOf(id.node())})
+			replicas = append(replicas, Replica{
+				NodeID: id.node(), LogEndOffset: -1, SinceHeard: -1, SinceCaughtUp: -1, Directory: c.directoryOf(id.node()),
+			})
 		}
 		return replicas
 	}
 	progress := c.progress()
 	since := func(at ticks) time.Duration { return time.Duration(c.now-at) * TickInterval }
 	for _, id := range ids {
-		r := Replica{id.node(), c.log.endOffset(progress[id].Match), -1, -1, c.directoryOf(id.node())}
+		r := Replica{
+			NodeID: id.node(), LogEndOffset: c.log.endOffset(progress[id].Match), SinceHeard: -1, SinceCaughtUp: -1,
+			Directory: c.directoryOf(id.node()),
+		}
 		if p := c.peers.find(id); p != nil {
 			r.SinceHeard = since(p.heardAt)
 		}
@@ -93,6 +102,8 @@ func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 	return replicas
 }
 
+// directoryOf returns the directory.id that a node has announced in its hello, or else the one in the recorded list of
+// voters. It is zero if neither is known.
 func (c *Core) directoryOf(node NodeID) [16]byte {
 	announced := c.describe(node).Directory
 	if i, ok := findVoter(c.members.listed, node); ok && announced == [16]byte{} {

@@ -20,6 +20,10 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file loads the metadata log at a start, and carries out the Core's writes on a segment.Log and the files beside
+// it. Writes become durable in order. A write that finds the disk full waits for space, with two exceptions: optional
+// writes are left out, and a node without other members may hold writes in memory (held.go).
+
 const (
 	logTopic = "__cluster_metadata"
 	logName  = logTopic + "-0"
@@ -56,18 +60,22 @@ type storage struct {
 	log     *segment.Log
 	changed chan struct{}   // signals that the durable offset has moved or the log has failed
 	stop    <-chan struct{} // ends waits with ErrClosed
-	// opening is set until openStorage returns. Nothing can end a wait then, so a full disk is an error.
+	// opening makes a full disk an error instead of a wait. It is set until openStorage returns, and by Recover, because
+	// nothing could end a wait then.
 	opening bool
-	// snapshot is the snapshot that the state file names. It is older than the Core's if that one found no space.
+	// snapshot is the snapshot that the state file names. It is older than the Core's snapshot if there was no space for
+	// that.
 	snapshot snapshotMeta
 	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
 	shortage   atomic.Pointer[error]
-	rolledBack func() // may be nil; see Options.RolledBack
-	held       heldWrites
-	mayHold    func() bool // reports whether the current write may stop waiting for space; set by write
+	rolledBack func()      // may be nil; see Options.RolledBack
+	held       heldWrites  // the writes that were reported as stored, but are only in memory
+	mayHold    func() bool // reports whether the current write may be held if there is no space; set by write
 }
 
-// openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
+// openStorage opens the metadata log and returns its content. It uses sm only to adopt a log that Apache Kafka has
+// written, which turns that log into the first snapshot of a quorum of one. Closing stop ends any later wait of the
+// storage.
 func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, stop <-chan struct{}) (*storage, Stored, error) {
 	if disk == nil {
 		disk = vfs.OS{}
@@ -79,7 +87,7 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	}
 	content, err := os.ReadFile(s.statePath())
 	if errors.Is(err, fs.ErrNotExist) {
-		if s.log.LogEndOffset() == 0 {
+		if s.log.LogEndOffset() == 0 { // a new or wiped node
 			return s, Stored{}, nil
 		}
 		stored, err := s.adopt(cfg, sm)
@@ -102,6 +110,8 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	return s, stored, err
 }
 
+// loadMarks reads the marks that this voter has seen of the other voters. They only help to detect a rollback, so a
+// missing or unreadable file does not fail the start.
 func (s *storage) loadMarks(log *slog.Logger) (all []witnessed) {
 	path := filepath.Join(s.path, marksFileName)
 	content, err := os.ReadFile(path)
@@ -114,7 +124,8 @@ func (s *storage) loadMarks(log *slog.Logger) (all []witnessed) {
 	return all
 }
 
-// HasJoined reports whether a log dir has the state of a quorum's member, or a state file that Open will reject.
+// HasJoined reports whether a log dir has the state of a quorum's member. A corrupt state file also counts; Open will
+// reject it.
 func HasJoined(dir string) bool {
 	content, err := os.ReadFile(filepath.Join(dir, logName, stateFileName))
 	if err != nil {
@@ -144,10 +155,13 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
-		// The last run may have ended between a rename and the sync of the directory, and the state is about to be used.
+		// The directory exists, unless Lstat has failed. The last run may have ended between a rename and the sync of the
+		// directory. Sync it now, because the node is about to act on the state that it finds there.
 		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
 	}
 	if end := s.log.LogEndOffset(); end > 0 { // the log dir remembers the offsets of a directory that was removed
+		// A standalone node has lost its metadata. Any other node begins with an empty log, and copies it from the
+		// voters.
 		if cfg.alone() {
 			return fmt.Errorf("the directory is missing, but had records up to offset %d", end)
 		}
@@ -164,7 +178,8 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 	return vfs.SyncDir(s.fs, dir.Path())
 }
 
-// dropCorruptTopicID removes a file with another topic ID than the fixed one. Opening the log writes it again.
+// dropCorruptTopicID removes the log's partition.metadata file if it is corrupt or has another topic ID than the fixed
+// one. Opening the log writes the file again.
 func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 	id, err := dirmeta.ReadTopicID(s.path)
 	wrongID := err == nil && id != logTopicID
@@ -180,6 +195,7 @@ func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 func (s *storage) load(st state) (stored Stored, err error) {
 	stored.state = st
 	s.snapshot = st.snapshot
+	// Read and check the snapshot. One at offset 0 has no file.
 	if st.snapshot.offset > 0 {
 		path := s.snapshotPath(st.snapshot.position)
 		if stored.data, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
@@ -194,13 +210,15 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	if err := s.checkComplete(st.snapshot.offset); err != nil {
 		return Stored{}, withRemedy(err)
 	}
-	// A crash can leave the leader epoch of a lost batch behind, and the log would refuse the batches of earlier epochs.
+	// A crash can leave the leader epoch of a lost batch behind, and the log would then refuse batches of earlier epochs.
+	// Truncating at the log's end drops that epoch, and no records.
 	if err := s.log.Truncate(s.log.LogEndOffset()); err != nil {
 		return Stored{}, err
 	}
 	if err := s.continueAfter(st.snapshot.position); err != nil { // finish an installation that a crash has interrupted
 		return Stored{}, err
 	}
+	// Read the batches after the snapshot. next is where a failure has happened, if there is one.
 	next, end := st.snapshot.offset, s.log.LogEndOffset()
 	err = s.log.Batches(segment.BatchOptions{Offset: next, UpTo: end}, func(b batch.Batch) error {
 		stored.batches = append(stored.batches, slices.Clone(b))
@@ -216,16 +234,16 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	return stored, nil
 }
 
-// write makes first the held writes and then the given ones durable, in order. If one finds no space and may be held, it
-// and all later ones are held. Consecutive batches share a flush.
+// write makes first the held writes and then the given ones durable, in order. If a write finds no space and may be held
+// in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...)
-	// A mere retry of the held writes never waits for space. The wait would block later writes that lead to free space,
-	// such as a topic's deletion.
+	// A call without new writes only retries the held ones, and never waits for space. The wait would block later writes
+	// that lead to free space, such as a topic's deletion.
 	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
 	for ; len(rest) > 0; rest = rest[1:] {
 		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {
-			continue
+			continue // a later write stores a higher commit index
 		}
 		err := s.writeOne(rest[0])
 		if errors.Is(err, errHeld) {
@@ -242,6 +260,11 @@ func (s *storage) write(writes []Write) error {
 	return nil
 }
 
+// writeOne carries out w. A batch is only appended, and becomes durable later. Any other write first waits until the
+// earlier batches are durable, which keeps the order.
+//
+// A state without a new snapshot is written with s.snapshot, because the Core's snapshot may have been left out for lack
+// of space.
 func (s *storage) writeOne(w Write) error {
 	if w.kind == writeBatch {
 		return s.retry(func() error { return s.log.AppendAsFollower(w.batch) })
@@ -262,6 +285,7 @@ func (s *storage) writeOne(w Write) error {
 	case writeMarks:
 		return s.writeFileIfRoom(filepath.Join(s.path, marksFileName), encodeMarks(w.witnessed))
 	}
+	// writeState and writeRollback remain.
 	if w.kind == writeRollback && s.rolledBack != nil {
 		s.rolledBack()
 	}
@@ -269,7 +293,8 @@ func (s *storage) writeOne(w Write) error {
 	return s.writeFile(s.statePath(), w.state.encode())
 }
 
-// writeFileIfRoom neither waits for space nor uses the reserve, which the log needs more.
+// writeFileIfRoom replaces an optional file atomically. If space or file descriptors are lacking, it keeps the old file
+// and returns nil. It neither waits for space nor uses the log dir's space reserve, which the log needs more.
 func (s *storage) writeFileIfRoom(path string, content []byte) error {
 	err := vfs.WriteAtomic(s.fs, path, content)
 	if segment.IsTransient(err) {
@@ -278,12 +303,14 @@ func (s *storage) writeFileIfRoom(path string, content []byte) error {
 	return err
 }
 
+// writeFile replaces a file atomically and durably. On a full disk it uses the log dir's space reserve, and then waits.
 func (s *storage) writeFile(path string, content []byte) error {
 	return s.retry(func() error {
 		return s.dir.RetryWithReserve(func() error { return vfs.WriteAtomic(s.fs, path, content) })
 	})
 }
 
+// awaitDurable waits until all appended batches are durable, the log has failed, or the node stops.
 func (s *storage) awaitDurable() error {
 	for {
 		if err := s.log.Err(); err != nil || s.log.DurableOffset() >= s.log.LogEndOffset() {
@@ -297,19 +324,21 @@ func (s *storage) awaitDurable() error {
 	}
 }
 
-// retry repeats f while it lacks a resource. Raft cannot take an entry back, so a full disk is a stall and not an error.
+// retry repeats f while it lacks disk space, write buffers or file descriptors. Raft cannot take an entry back, so a full
+// disk is a stall and not an error. Instead of waiting for space, retry returns errHeld if the write may be held in
+// memory, and the error of f while s.opening is set.
 func (s *storage) retry(f func() error) error {
 	defer s.shortage.Store(nil)
 	for {
 		err := f()
-		if err == nil || s.log.Err() != nil {
+		if err == nil || s.log.Err() != nil { // a log that has failed does not recover
 			return err
 		}
 		retriable := errors.Is(err, segment.ErrBusy) || segment.IsTransient(err)
 		if !retriable {
 			return err
 		}
-		if vfs.IsNoSpace(err) {
+		if vfs.IsNoSpace(err) { // the file system's own error; Node.NoSpace promises segment.ErrNoSpace
 			err = fmt.Errorf("%w: %w", segment.ErrNoSpace, err)
 		}
 		if errors.Is(err, segment.ErrNoSpace) {

@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// This file maintains the list of voters, which names the nodes that should vote and their addresses. The list comes from
+// Config.Voters until a leader records one in the log. It is distinct from Raft's voters, c.members.voters, which are
+// raft IDs: a listed node is only a learner until it has caught up.
+
 // Voter describes a node that votes, or that is promoted as soon as it has caught up.
 type Voter struct {
 	ID        NodeID
@@ -34,6 +38,7 @@ type suggestion struct {
 	offset int64
 }
 
+// findVoter returns the position of a node in a sorted list, or the position at which it would be inserted.
 func findVoter(voters []Voter, node NodeID) (int, bool) {
 	return slices.BinarySearchFunc(voters, node, func(v Voter, node NodeID) int { return cmp.Compare(v.ID, node) })
 }
@@ -61,7 +66,8 @@ func (c *Core) Members() Members {
 	return m
 }
 
-// listedVoters returns the recorded list of voters, or else the one that would be recorded.
+// listedVoters returns the recorded list of voters, or else the one that would be recorded: the nodes of Raft's voters
+// and the configured voters. In the latter, a configured address overrides an announced one.
 func (c *Core) listedVoters() (voters []Voter) {
 	if c.members.recorded() {
 		return c.members.listed
@@ -77,7 +83,8 @@ func (c *Core) listedVoters() (voters []Voter) {
 	return voters
 }
 
-// describe returns what the member on a node has announced about itself.
+// describe returns what the member on a node has announced about itself in its hello. The address and directory are zero
+// if the node has no member or has not been heard.
 func (c *Core) describe(node NodeID) Voter {
 	if node == c.cfg.NodeID {
 		return Voter{node, c.address, c.cfg.Directory}
@@ -88,6 +95,7 @@ func (c *Core) describe(node NodeID) Voter {
 	return Voter{ID: node}
 }
 
+// contacts returns the nodes to which this node says hello: the listed voters and those given to Suggest.
 func (c *Core) contacts() []Voter {
 	voters := c.listedVoters()
 	for _, v := range c.suggested.voters {
@@ -96,7 +104,8 @@ func (c *Core) contacts() []Voter {
 	return voters
 }
 
-// SetAddress states where this node accepts control connections. A node without an address cannot be made a voter.
+// SetAddress states where this node accepts control connections. A node without an address cannot be made a voter. An
+// address longer than maxAddressBytes is ignored, because other nodes would reject the hello that carries it.
 func (c *Core) SetAddress(address string) {
 	if len(address) <= maxAddressBytes {
 		c.address = address
@@ -108,6 +117,7 @@ func (c *Core) SetAddress(address string) {
 // them until it has applied that offset too. That is how a new node, or one that has missed the changes of all voters,
 // finds the quorum. Votes are still counted by the membership alone.
 func (c *Core) Suggest(voters []Voter, offset int64) {
+	// Ignore a list that is older than the current suggestion, or too long to be valid.
 	if offset < c.suggested.offset || len(voters) > maxMembers {
 		return
 	}
@@ -116,6 +126,8 @@ func (c *Core) Suggest(voters []Voter, offset int64) {
 	c.dropOldSuggestion()
 }
 
+// dropOldSuggestion forgets the suggested voters once this node has applied the log up to their offset. A node that has
+// neither a recorded nor a configured list keeps them.
 func (c *Core) dropOldSuggestion() {
 	knowsVoters := c.members.recorded() || len(c.cfg.Voters) > 0
 	if c.suggested.voters != nil && knowsVoters && c.tasks.applied.offset >= c.suggested.offset {
@@ -150,16 +162,18 @@ func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 	case id == 0:
 		return 0, ErrNotMember
 	case !c.peers.find(id).present(c.now) || c.peers.find(id).hello == helloNone || c.progress()[id].Match < c.leader.recentCommit:
+		// The node is silent, has not said hello and thus not its address, or lacks entries that were committed a
+		// heartbeat ago.
 		return 0, ErrBehind
 	case v.Address == "":
 		return 0, ErrNoAddress
 	}
-	return c.changeMembers(change{promoteLearner, id, withVoter(listed, v)})
+	return c.changeMembers(change{kind: promoteLearner, id: id, listed: withVoter(listed, v)})
 }
 
-// RemoveVoter makes a voter a learner, if this node is the active leader. The node may be down. If it is the leader, it
-// starts to hand over and returns ErrNotLeader, so that the caller asks its successor. After ErrNewLeader, the caller
-// should try again. Other errors and the results are as for Propose.
+// RemoveVoter makes a voter a learner, if this node is the active leader. The voter may be down. A leader that is asked
+// to remove itself starts to hand over and returns ErrNotLeader, so that the caller asks its successor. After
+// ErrNewLeader, the caller should try again. Other errors and the results are as for Propose.
 func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	id := c.members.memberOn(node)
 	listed := c.listedVoters()
@@ -168,12 +182,12 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 		return 0, ErrNotLeader
 	case !HasVoter(listed, node):
 		return 0, ErrNotVoter
-	case !c.members.isVoter(id): // it has not been promoted yet
-		return c.changeMembers(change{listVoters, c.state.id, withoutVoter(listed, node)})
+	case !c.members.isVoter(id): // the node is listed but has not been promoted, so only the list changes
+		return c.changeMembers(change{kind: listVoters, id: c.state.id, listed: withoutVoter(listed, node)})
 	case c.members.isOnlyVoter(id):
 		return 0, ErrLastVoter
 	case !c.hasMajorityWithout(id):
-		// Only a leader hears from all voters. A new one may have been elected before the slower voters have answered.
+		// A new leader may have become a voter only a moment ago, and then has not yet heard from all other voters.
 		if c.now-c.leader.since < silenceTicks {
 			return 0, ErrNewLeader
 		}
@@ -183,9 +197,10 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 		c.advance()
 		return 0, ErrNotLeader
 	}
-	return c.changeMembers(change{demoteVoter, id, withoutVoter(listed, node)})
+	return c.changeMembers(change{kind: demoteVoter, id: id, listed: withoutVoter(listed, node)})
 }
 
+// changeMembers proposes ch, and returns the ID under which its Result will be reported.
 func (c *Core) changeMembers(ch change) (ProposalID, error) {
 	if err := c.proposeChange(ch); err != nil {
 		return 0, err
@@ -193,8 +208,9 @@ func (c *Core) changeMembers(ch change) (ProposalID, error) {
 	return c.track(), nil
 }
 
-// nextList returns the list of voters that the leader should record, or nil. The first list is recorded for a node that
-// has no configured voters, and later ones when a voter announces another address or directory.
+// nextList returns the list of voters that the leader should record, or nil. The first list is recorded if this node or a
+// present peer has no configured voters, or if Config.RecordVoters asks for it. Later ones are recorded when a voter
+// announces another address or directory.
 func (c *Core) nextList() []Voter {
 	if !c.members.recorded() {
 		needsList := func(p *peer) bool { return p.hello == helloNeedsList && p.present(c.now) }
@@ -204,8 +220,8 @@ func (c *Core) nextList() []Voter {
 		return nil
 	}
 	for _, v := range c.members.listed {
-		if now := c.describe(v.ID); now.Address != "" && now != v {
-			return withVoter(c.members.listed, now)
+		if announced := c.describe(v.ID); announced.Address != "" && announced != v {
+			return withVoter(c.members.listed, announced)
 		}
 	}
 	return nil

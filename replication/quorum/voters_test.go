@@ -133,7 +133,7 @@ func TestChangesThatWouldLoseTheMajorityAreRefused(t *testing.T) {
 	c.wantVoters(3)
 }
 
-// Followers need not have heard from each other, so the leader's successor may not know yet that the third voter runs.
+// Voters that were just added may not have connected yet, so the leader's successor may not know that the third voter runs.
 func TestTheLeaderIsRemovedAlthoughAVoterIsSlowToAnswerItsSuccessor(t *testing.T) {
 	c := addressedCluster(t, 1, 3, 0)
 	leader := c.leader()

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// witnessed is what a voter has seen of another voter's promises. It is stored, so that a voter whose disk was rolled back
-// is also found out by voters that have restarted. Marks are only lower bounds, so an old or missing copy is harmless.
+// witnessed is what a voter has seen of another voter's promises: the highest marks from two of that voter's starts. It
+// is stored in the marks file, so that a voter whose disk was rolled back is also found out by voters that have
+// restarted. Marks are only lower bounds, so an old or missing file never accuses a voter wrongly.
 type witnessed struct {
 	id    raftID
 	marks [2]runMark
@@ -25,9 +26,11 @@ func (c *Core) storedMarks(id raftID) [2]runMark {
 	return c.witnessed[i].marks
 }
 
-// marksAgainst returns the stored marks of a frame's sender, which are sent back so that it can detect a rollback. It
-// returns none once the sender acknowledges entries again: a leader was elected with its vote, and would lose its
-// majority if the sender took a new raft ID.
+// marksAgainst returns the stored marks of a frame's sender. They are used when the sender is first heard after this
+// node's start, and are sent back so that the sender can detect a rollback.
+//
+// It returns none if the sender already acknowledges entries again, which a mark with an index above 0 shows. A leader
+// was then elected with the sender's vote, and would lose its majority if the sender took a new raft ID.
 func (c *Core) marksAgainst(f frame) [2]runMark {
 	if f.mark.index > 0 {
 		return [2]runMark{}
@@ -35,13 +38,15 @@ func (c *Core) marksAgainst(f frame) [2]runMark {
 	return c.storedMarks(f.from)
 }
 
-// storeMarks stores the marks of the other voters if they have changed.
+// storeMarks stores the marks of the other voters if they have changed. Only a voter does so, and not while the log is
+// replayed after a start: c.members is then an old membership, and the marks of later voters would be dropped.
 func (c *Core) storeMarks() {
-	if !c.members.isVoter(c.state.id) || c.tasks.applied.index < c.loadedCommit { // a replay passes through old memberships
+	if !c.members.isVoter(c.state.id) || c.tasks.applied.index < c.loadedCommit {
 		return
 	}
 	var all []witnessed
 	for _, id := range c.members.voters {
+		// A voter that has not been heard since the start keeps its stored marks. This node has none of itself.
 		w := witnessed{id, c.storedMarks(id)}
 		p := c.peers.find(id)
 		if p != nil {
@@ -69,7 +74,7 @@ func encodeMarks(all []witnessed) []byte {
 }
 
 func decodeMarks(b []byte) (all []witnessed, err error) {
-	end := len(b) - 4
+	end := len(b) - crc32.Size // where the checksum begins; at least the version must come before it
 	if end < 1 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
 		return nil, errors.New("wrong checksum")
 	}

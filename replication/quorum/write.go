@@ -9,20 +9,25 @@ import (
 	"millrace/segment/invariant"
 )
 
+// This file is the Core's side of storage. The Core does no I/O: it issues Writes, and its caller reports how many of
+// them have become durable. The messages that promise something, such as votes and acknowledgements, wait here until the
+// writes behind them are durable.
+
 type writeKind uint8
 
 const (
-	writeState       writeKind = iota // replace the state
-	writeCommit                       // the same for a state in which only the commit index is new, which a full disk may leave out
-	writeRollback                     // the same after storage was found to have lost data; see Options.RolledBack
+	writeState       writeKind = iota // replace the state file
+	writeCommit                       // like writeState, but only the commit index is new; left out on a full disk
+	writeRollback                     // like writeState, after storage was found to have lost data; see Options.RolledBack
 	writeTruncate                     // remove the batch that contains offset, and all later ones
 	writeBatch                        // append batch
 	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
-	writeOwnSnapshot                  // the same for a snapshot of this node's log, which storage may leave out
-	writeMarks                        // replace the marks of the other voters, which storage may leave out
+	writeOwnSnapshot                  // like writeSnapshot, for a snapshot that this node has taken; left out on a full disk
+	writeMarks                        // replace the marks of the other voters with witnessed; left out on a full disk
 )
 
 // Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
+// The kind says which of the other fields are set.
 type Write struct {
 	kind      writeKind
 	state     state
@@ -41,7 +46,7 @@ type Stored struct {
 	witnessed []witnessed
 }
 
-// Apply makes w durable in s.
+// Apply makes w durable in s. It never modifies a slice in place, because copies of s share the slices.
 func (s *Stored) Apply(w Write) {
 	switch w.kind {
 	case writeState, writeCommit, writeRollback:
@@ -60,21 +65,21 @@ func (s *Stored) Apply(w Write) {
 
 // writeQueue tracks the writes that are under way, and what waits for them.
 type writeQueue struct {
-	issued, done uint64 // numbers of writes
-	progressAt   ticks  // when a write last completed, or the queue stopped being empty
-	commit       uint64 // the highest commit index in a write
-	waiting      []afterWrite
-	failure      error
+	issued, done uint64       // numbers of writes
+	progressAt   ticks        // when a write last completed, or the queue stopped being empty
+	commit       uint64       // the highest commit index in a write
+	waiting      []afterWrite // in the order of seq
+	failure      error        // the error given to StorageFailed; nil while storage works
 	failedAt     ticks
 }
 
 // afterWrite is what happens when the first seq writes are durable.
 type afterWrite struct {
 	seq      uint64
-	mark     mark // of the state at that point
-	snapshot *pb.Snapshot
-	entries  []*pb.Entry
-	messages []*pb.Message
+	mark     mark          // the term and vote that are durable then
+	snapshot *pb.Snapshot  // to add to raft's storage; may be nil
+	entries  []*pb.Entry   // to add to raft's storage
+	messages []*pb.Message // to send, or to step if they are for this node
 }
 
 func (q *writeQueue) idle() bool { return q.done == q.issued }
@@ -105,6 +110,7 @@ func (c *Core) StorageFailed(err error) {
 	c.advance()
 }
 
+// issue hands w to storage. After a failure of storage, w is only counted, so that whatever waits for it waits for good.
 func (c *Core) issue(w Write) {
 	if c.writes.idle() {
 		c.writes.progressAt = c.now
@@ -118,17 +124,19 @@ func (c *Core) issue(w Write) {
 
 func (c *Core) saveState() { c.issue(Write{kind: writeState, state: c.state}) }
 
+// saveSnapshot makes s the snapshot of c.state, and issues the write of both. kind is writeSnapshot or writeOwnSnapshot.
 func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
 	c.state.snapshot = s.snapshotMeta
 	c.state.commit = max(c.state.commit, s.index)
 	c.issue(Write{kind: kind, state: c.state, data: s.data})
 }
 
-// store turns a MsgStorageAppend into writes: term and vote, snapshot, entries. Its responses, and the vote requests
-// that were made with it, wait for them.
+// store turns a MsgStorageAppend, the raft library's request to write, into writes: term and vote, snapshot, entries. The
+// responses in m, and the vote requests that raft has made together with m, are sent when those writes are durable.
 //
 // The library would send vote requests at once. A candidate could then be elected by the others, lead, crash before its
-// term is on disk, and be elected in the same term again. Holding them also keeps a node with stalled storage from winning.
+// term is on disk, and be elected in the same term again. Holding the requests back also keeps a node with stalled
+// storage from winning.
 func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 	term, vote := Epoch(m.GetTerm()), raftID(m.GetVote())
 	differs := term != c.state.term || vote != c.state.vote
@@ -142,6 +150,8 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 	for _, e := range m.GetEntries() {
 		b := c.log.batchOf(e)
 		if e.GetIndex() <= c.log.last() {
+			// The leader replaces the end of the log. That is normal in Raft, but soon after a start (c.restart is set)
+			// it can also mean that a rolled-back voter has helped to elect a leader which lacks committed entries.
 			c.issue(Write{kind: writeTruncate, offset: b.BaseOffset()})
 			c.mayLackCommits = c.mayLackCommits || c.restart != nil
 		}
@@ -161,15 +171,16 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 func (c *Core) releaseStored() {
 	for len(c.writes.waiting) > 0 && c.writes.waiting[0].seq <= c.writes.done {
 		w := c.writes.waiting[0]
-		c.writes.waiting[0] = afterWrite{}
+		c.writes.waiting[0] = afterWrite{} // lets the garbage collector free the entries
 		c.writes.waiting = c.writes.waiting[1:]
 		if w.snapshot != nil {
 			must(c.log.ApplySnapshot(w.snapshot))
 		}
 		must(c.log.Append(w.entries))
 		if c.phase != phaseRunning {
-			continue
+			continue // the messages come from a RawNode that is being replaced
 		}
+		// Raise this node's mark before sending, so that each frame's mark covers the promise in that frame.
 		c.run.current.raise(w.mark)
 		for _, m := range w.messages {
 			if m.GetType() == pb.MsgAppResp && !m.GetReject() {

@@ -10,21 +10,23 @@ import (
 // A writer that is blocked on its socket proves nothing: the follower may be short of CPU. A writer that is not blocked
 // proves nothing either: socket buffers can hold all the data that the producers have in flight. The evidence is on the
 // follower, which waits in the middle of a frame although the leader has handed the frame to its kernel. The follower
-// reports those waits. The leader subtracts the time for which it may have caused them itself.
+// measures those waits with a starvationMeter and reports them. The leader subtracts the time for which it may have caused
+// them itself, and passes the rest to a codecSelector. In this file "link" means the network between the two brokers.
 
 // maxStarvedBurst is the most bytes that may be read in one go after a wait, if that wait is to be blamed on the
 // network link. A reader that finds more was probably waiting for a CPU.
 const maxStarvedBurst = 1 << 20
 
-// starvationMeter measures how long a reader waits for the link. A wait counts if it began in the middle of a record
-// and the data that ended it also ended in the middle of a record. A reader that was merely scheduled late finds the
-// whole write of its peer.
+// starvationMeter measures how long a connection's reader waits for the link. A wait counts if it began in the middle of
+// a record, and the data that ended the wait also stopped in the middle of a record. The second condition excludes a
+// reader that was merely scheduled late, because such a reader finds the whole write of its peer. The batches of a frame
+// count as part of its record.
 type starvationMeter struct {
 	total atomic.Int64 // nanoseconds of waiting that are not reported yet; the other fields belong to the reader
 
 	began    time.Time     // the start of the current wait, or zero if it began between records
 	lastWait time.Duration // counts if the next wait also begins in the middle of a record
-	burst    int           // bytes read since that wait
+	burst    int           // bytes read since the end of the last wait
 }
 
 // drained begins a wait, because the socket is empty. It also decides whether the previous wait counts.
@@ -47,6 +49,7 @@ func (m *starvationMeter) resumed(now time.Time) {
 	}
 }
 
+// received counts n bytes that were read from the socket.
 func (m *starvationMeter) received(n int) { m.burst += n }
 
 const (
@@ -61,7 +64,8 @@ const (
 	maxCarriedPeriods = 4
 )
 
-// codecSelector chooses the codec for "auto": none, then s2, then zstd, for as long as the link stays saturated.
+// codecSelector chooses the codec for "auto": none, then s2, then zstd, for as long as the link stays saturated. It
+// decides once per period, which is the time between two ticks of the stream's supervisor.
 type codecSelector struct {
 	codec                  codec
 	carried                time.Duration // reported waiting time that no period has used yet
@@ -69,11 +73,14 @@ type codecSelector struct {
 }
 
 // observe takes the measurements of one period, and returns the codec for the next. starved is how long the follower
-// waited for the link, and compressing is how long the leader spent compressing.
+// waited for the link, less the leader's own delays, so it can be negative. compressing is how long the leader spent
+// compressing.
 func (s *codecSelector) observe(period, starved, compressing time.Duration) codec {
+	// Attribute at most one period's length of waiting to this period, and carry the rest over to the following ones.
 	s.carried = min(max(s.carried+starved, -maxCarriedPeriods*period), maxCarriedPeriods*period)
 	share := min(max(s.carried, -period), period)
 	s.carried -= share
+	// The link counts as saturated if the follower waited for more than 60% of the period.
 	if share > period*3/5 {
 		s.saturated++
 		s.unsaturated = 0
@@ -82,7 +89,8 @@ func (s *codecSelector) observe(period, starved, compressing time.Duration) code
 		s.unsaturated++
 	}
 	switch {
-	// zstd takes several times as long as s2, and must not become the bottleneck itself.
+	// Step up only while compressing takes less than 20% of the period: zstd takes several times as long as s2, and must
+	// not become the bottleneck itself.
 	case s.saturated >= stepUpPeriods && s.codec < codecZstd && compressing < period/5:
 		s.codec++
 		s.saturated = 0

@@ -12,12 +12,13 @@ const (
 	maxPooledBytes = 1 << maxPooledShift
 )
 
+// bufferPools[i] holds buffers with a capacity of at least 1<<i bytes.
 var bufferPools [maxPooledShift + 1]sync.Pool
 
 // buffer holds the batches of one frame.
 type buffer struct {
 	bytes  []byte
-	memory reservation
+	memory reservation // the buffer's share of a bound in Memory; zero unless the caller of getBuffer sets it
 }
 
 // getBuffer returns a buffer of length n, which must be between 1 and maxPooledBytes.
@@ -32,7 +33,7 @@ func getBuffer(n int) *buffer {
 }
 
 // bufferBytes returns the most memory that a buffer of length n takes. A buffer that is too large for the pools counts
-// twice, because it is copied as it grows.
+// twice, because input.readBatches grows it in steps, and the old and the new array both exist during each copy.
 func bufferBytes(n int) int64 {
 	if n > maxPooledBytes {
 		return 2 * int64(n)

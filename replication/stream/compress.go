@@ -23,13 +23,14 @@ const (
 	codecNone codec = iota
 	codecS2
 	codecZstd
-	codecAuto // only in a hello
+	codecAuto // a setting, which a follower may ask for in its helloRecord; never the codec of a frame
 )
 
 var codecNames = [...]string{"none", "s2", "zstd", "auto"}
 
 func (c codec) String() string { return codecNames[c] }
 
+// codecByName returns the codec that Options.Compression names. An empty or unknown name means codecAuto.
 func codecByName(name string) codec {
 	if c := slices.Index(codecNames[:], name); c >= 0 {
 		return codec(c)
@@ -43,7 +44,8 @@ const (
 	maxCompressBytes = 4 << 20
 )
 
-// The options of the zstd encoder and decoder are valid, so their constructors cannot fail. Batches have their own CRCs.
+// The options of the zstd encoder and decoder are valid, so the errors of their constructors are ignored. zstd's checksum
+// is off, because batches have their own CRCs.
 var (
 	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
 		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(frameBytes))
@@ -57,11 +59,12 @@ var (
 
 // compressor compresses the frames of one connection. Any goroutine may call compress.
 type compressor struct {
-	setting codec
+	setting codec           // what the follower has asked for
 	memory  *fair.Semaphore // bounds the compressed frames of all connections; nil without a bound
 	current atomic.Uint32   // the codec in use
 
-	// For codecAuto. The durations are those since the last tick.
+	// The remaining fields serve codecAuto. starved is how long the follower has reported waiting for the network, and
+	// compressing is the time spent in compress. Both are nanoseconds since the last tick.
 	starved, compressing atomic.Int64
 	selector             codecSelector
 	lastTick             time.Time
@@ -75,7 +78,8 @@ func (c *compressor) init(setting codec) {
 	}
 }
 
-// tick chooses the codec. writerDelay is the part of the follower's waits that the leader may have caused.
+// tick chooses the codec for the time until the next tick, if the setting is codecAuto. writerDelay is the part of the
+// follower's waits that the leader may have caused.
 func (c *compressor) tick(writerDelay time.Duration) {
 	if c.setting != codecAuto {
 		return
@@ -88,30 +92,34 @@ func (c *compressor) tick(writerDelay time.Duration) {
 	c.lastTick = now
 }
 
-// compress replaces the batches of the frame r by their compressed form, if that is worthwhile, and updates r. It reads
+// compress returns the batches to send for the frame r. If compression is worthwhile, it releases batches, returns their
+// compressed form, and sets the codec and wireSize of r. Otherwise it returns batches and leaves r unchanged. It reads
 // file ranges, and so may wait for the disk.
 func (c *compressor) compress(r *record, batches []segment.Range) []segment.Range {
 	use := codec(c.current.Load())
 	if use == codecNone || r.size < minCompressBytes || r.size > maxCompressBytes {
 		return batches
 	}
-	memory := reservation{c.memory, bufferBytes(r.size) + bufferBytes(s2.MaxEncodedLen(r.size))}
+	// Reserve memory for a contiguous copy of the batches and for the result. If there is none, send the frame
+	// uncompressed instead of waiting.
+	memory := reservation{of: c.memory, bytes: bufferBytes(r.size) + bufferBytes(s2.MaxEncodedLen(r.size))}
 	if !memory.tryAcquire() {
 		return batches
 	}
 	defer memory.release()
 	began := time.Now()
 	defer func() { c.compressing.Add(int64(time.Since(began))) }()
+	// The codecs need contiguous input. Copy the batches unless they are a single range in memory.
 	plain := batches[0].Mem
 	if len(plain) < r.size {
 		joined := getBuffer(r.size)
 		defer joined.Release()
 		if plain = joined.bytes; !join(plain, batches) {
-			return batches // sendfile will report the error
+			return batches // a file could not be read; sending the same range will report the error
 		}
 	}
 	if uncompressedBytes(plain) < r.size/2 {
-		return batches
+		return batches // the producers have already compressed most of the frame
 	}
 	packed := getBuffer(s2.MaxEncodedLen(r.size))
 	if use == codecS2 {
@@ -158,7 +166,8 @@ func uncompressedBytes(batches []byte) (n int) {
 	return n
 }
 
-// decompress returns the size bytes that packed holds. size must be between 1 and maxCompressBytes.
+// decompress returns the size bytes that packed holds, in a buffer that the caller must release. c must be codecS2 or
+// codecZstd, and size must be between 1 and maxCompressBytes.
 func decompress(c codec, packed []byte, size int) (*buffer, error) {
 	plain := getBuffer(size)
 	var n int
@@ -167,7 +176,7 @@ func decompress(c codec, packed []byte, size int) (*buffer, error) {
 		var out []byte
 		out, err = zstdDecoder().DecodeAll(packed, plain.bytes[:0])
 		n = len(out)
-		if n == size && &out[0] != &plain.bytes[0] {
+		if n == size && &out[0] != &plain.bytes[0] { // the decoder has used a buffer of its own
 			copy(plain.bytes, out)
 		}
 	} else if n, err = s2.DecodedLen(packed); err == nil && n == size {

@@ -1,6 +1,11 @@
 // Package stream carries replication messages and record batches between brokers. It is the transport that package isr
 // describes, and knows replicas only through the interfaces [Broker] and [Replica].
 //
+// Followers do not fetch, as they do in Kafka. A follower subscribes to a partition from an offset on. The leader either
+// refuses the subscription (Diverged or OutOfRange), or pushes frames until the subscription ends. A frame is a message with
+// the leader's offsets and zero or more record batches. The follower answers with progress reports, which say what it
+// has stored.
+//
 // # Streams
 //
 // A stream joins one follower to one leader, and carries all partitions that this follower copies from it. The two
@@ -32,10 +37,11 @@
 // moves to another log dir keeps its lane until it subscribes again.
 //
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
-// through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs only while it writes them.
+// through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs, the buffers in which a log
+// keeps its recent batches, only while it writes them.
 //
-// With a [Memory], the windows shrink with the number of leaders. Frames beyond a window, and leaders that join later, can
-// still exhaust the memory of a log dir. A reader then waits, and so do the other lanes of its connection.
+// With a [Memory], the windows shrink as the number of leaders grows. Frames beyond a window, and leaders that join later, can
+// still exhaust the memory of a log dir. The connection's reader then waits, which holds up all lanes of that connection.
 //
 // # Throttles
 //
@@ -45,7 +51,8 @@
 // # Format
 //
 // A connection carries records. Each is a type byte, a length byte and that many bytes of fields, mostly varints. The
-// batches of a frame follow its record. The file record.go lists the types.
+// batches of a frame follow its record. The file record.go lists the types. These records are not Kafka's records, which
+// this package sees only as whole batches.
 //
 // # Failure detection
 //

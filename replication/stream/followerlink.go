@@ -19,42 +19,50 @@ import (
 // smallBytes is the size below which the reader appends a frame itself, instead of waking the goroutine of its lane.
 const smallBytes = inputBufferBytes / 2
 
-// followerLink is the follower's end of one connection.
+// followerLink is the follower's end of one connection. Three kinds of goroutine use it:
+//
+//   - The reader (read) receives frames and queues them by lane, that is, by log dir.
+//   - One goroutine for each lane (runLane) delivers the queued frames to their replicas, which append them.
+//   - The writer (write) sends the replicas' messages, and returns the credit of the delivered frames to the leader.
+//
+// The reader never waits for an append, so a hung disk stops only its own lane.
 type followerLink struct {
 	link
 	subscriber *subscriber
-	ctx        context.Context
-	fail       context.CancelCauseFunc
-	window     int64
+	ctx        context.Context         // ends with the stream
+	fail       context.CancelCauseFunc // ends the stream
+	window     int64                   // bytes of credit for each lane
 
 	memoryOfLane *laneMemory // shared by the two connections of the stream
 
 	mu    sync.Mutex     // guards lanes and their queues
 	lanes []*receiveLane // those that have had a frame; only the reader adds to it
 
-	// scope is open while the reader appends frames that have arrived together, so that they share a commit group.
+	// scope is open while the reader appends frames that have arrived together, and is otherwise nil. An open scope
+	// defers the wake-up of the log dir's writer, so that these frames share a commit group.
 	scope *handoff.Scope
 
 	// Owned by the writer.
-	messages  []envelope
-	laneOfDir map[any]uint8
+	messages  []envelope    // reused by addMessages
+	laneOfDir map[any]uint8 // keyed by Replica.LogDir
 }
 
 // receiveLane is the follower's queue of frames for one log dir. Its counters are running totals of credit.
 // Invariant: returned <= processed <= received.
 type receiveLane struct {
 	id   uint8
-	wake signal
+	wake signal // wakes runLane
 
 	queue wait.Queue[receivedFrame]
 
-	finishing sync.WaitGroup // counts a delivery that deliverInPlace could not finish; the queue waits for it
+	finishing sync.WaitGroup // counts a delivery that deliverInPlace could not finish; runLane waits for that delivery
 
 	received            int64 // belongs to the reader
 	processed, returned atomic.Int64
 	requested           atomic.Int64 // the leader is waiting for the credit up to here
 }
 
+// receivedFrame is a frame in the queue of a lane.
 type receivedFrame struct {
 	record
 	batches *buffer // as on the wire; nil if there are none
@@ -66,6 +74,7 @@ func (l *followerLink) read() error {
 	defer l.endScope()
 	var r record
 	for {
+		// readRecord may wait for the socket unless a whole record is buffered.
 		if !l.socket.input.hasRecord() {
 			l.endScope()
 		}
@@ -97,15 +106,17 @@ func (l *followerLink) endScope() {
 // receiveFrame reads the batches of r, and queues them for their lane. It delivers a small frame itself if the lane is idle.
 func (l *followerLink) receiveFrame(r *record) (err error) {
 	lane := l.lane(r.lane)
+	// The leader may start a frame of any size while some credit is left, so the cost of r is not part of this check.
 	if lane.received-lane.returned.Load() >= l.window {
 		return fmt.Errorf("%w: a frame without credit", errProtocol)
 	}
+	// Only in an idle lane can the reader deliver a frame without overtaking an earlier one.
 	laneIdle := lane.processed.Load() == lane.received
 	lane.received += r.cost()
 	if laneIdle && r.codec == codecNone && r.size < smallBytes {
 		return l.deliverInPlace(lane, r)
 	}
-	l.endScope()
+	l.endScope() // readBatches may wait for memory or for the socket
 	f := receivedFrame{record: *r}
 	if r.wireSize > 0 {
 		if f.batches, err = l.readBatches(r); err != nil {
@@ -123,7 +134,7 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 // it with a copy of the batches. A lane has at most one such copy, so the copy needs no memory reservation.
 func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 	if l.socket.input.reader.Buffered() < r.size {
-		l.endScope()
+		l.endScope() // next will wait for the rest of the batches
 	}
 	batches, err := l.socket.input.next(r.size)
 	if err != nil {
@@ -133,6 +144,7 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 		l.scope = handoff.Begin()
 	}
 	l.socket.counters.payloadReceived.Add(int64(r.size))
+	// finish stays nil if TryStep has done everything, or if the frame is dropped because there is no replica.
 	var finish func([]byte)
 	if replica := l.recipient(r); replica != nil {
 		finish = replica.TryStep(r.message, batches)
@@ -152,19 +164,19 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 
 // readBatches waits until the lane's log dir has memory for the batches of r, and reads them.
 func (l *followerLink) readBatches(r *record) (*buffer, error) {
-	c := reservation{l.memoryOfLane[r.lane].Load(), bufferBytes(r.wireSize)}
+	reserved := reservation{of: l.memoryOfLane[r.lane].Load(), bytes: bufferBytes(r.wireSize)}
 	if r.codec != codecNone {
-		c.bytes += int64(r.size)
+		reserved.bytes += int64(r.size) // for the decompressed copy
 	}
-	if err := c.acquire(l.ctx); err != nil {
+	if err := reserved.acquire(l.ctx); err != nil {
 		return nil, err
 	}
 	b, err := l.socket.input.readBatches(r.wireSize)
 	if err != nil {
-		c.release()
+		reserved.release()
 		return nil, err
 	}
-	b.memory = c
+	b.memory = reserved
 	return b, nil
 }
 
@@ -184,7 +196,7 @@ func (l *followerLink) lane(id uint8) *receiveLane {
 }
 
 // requestCredit handles a creditRequestRecord: the credit of the frames received so far is returned as soon as they are
-// processed.
+// processed. The leader asks for this before it moves a subscription to the other connection.
 func (l *followerLink) requestCredit(id uint8) {
 	lane := l.lane(id)
 	lane.requested.Store(lane.received)
@@ -193,7 +205,7 @@ func (l *followerLink) requestCredit(id uint8) {
 	}
 }
 
-// dropFrames frees the waiting frames, which a lane with a hung disk would hold for ever.
+// dropFrames frees the queued frames when the connection has failed. A lane with a hung disk would hold them for ever.
 func (l *followerLink) dropFrames() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -209,7 +221,7 @@ func (l *followerLink) dropFrames() {
 func (l *followerLink) runLane(lane *receiveLane) {
 	for lane.wake.await(l.ctx) {
 		for f, ok := l.nextFrame(lane); ok; f, ok = l.nextFrame(lane) {
-			lane.finishing.Wait()
+			lane.finishing.Wait() // an earlier frame from deliverInPlace must be appended first
 			if err := l.deliverFrame(&f); err != nil {
 				l.fail(err)
 				return
@@ -232,11 +244,14 @@ func (l *followerLink) nextFrame(lane *receiveLane) (receivedFrame, bool) {
 // keep-alive, which saves a message for each frame.
 func (l *followerLink) endDelivery(lane *receiveLane, cost int64) {
 	processed := lane.processed.Add(cost)
+	// Wake the writer only if the leader has asked for this credit, or if a quarter of the window is ready to be
+	// returned.
 	if processed <= lane.requested.Load() || processed-lane.returned.Load() >= l.window/4 {
 		l.wake.raise()
 	}
 }
 
+// deliverFrame decompresses a queued frame if necessary, delivers it and releases its buffer. It waits for the append.
 func (l *followerLink) deliverFrame(f *receivedFrame) error {
 	defer f.batches.Release()
 	var batches []byte
@@ -261,7 +276,8 @@ func (l *followerLink) deliver(r *record, batches []byte) {
 	}
 }
 
-// recipient completes the message in r, and returns its replica, or nil.
+// recipient returns the local replica that r is for, or nil if there is none. The caller then drops the message.
+// recipient also fills in the message's From and To, which are not on the wire.
 func (l *followerLink) recipient(r *record) Replica {
 	opts := &l.subscriber.transport.opts
 	r.message.From, r.message.To = l.subscriber.leader, opts.ID
@@ -280,12 +296,16 @@ func (l *followerLink) writeDue() error {
 	if l.out.empty() {
 		return nil
 	}
+	// Report how long the reader has waited for the network, from which the leader chooses its compression. The report is
+	// added only to a write that happens anyway.
 	if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
 		l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
 	}
 	return l.socket.flush(&l.out)
 }
 
+// addMessages adds the unsent messages of the replicas to l.out. A Subscribe names the lane in which the leader must send
+// the frames of that subscription.
 func (l *followerLink) addMessages() {
 	l.messages = l.subscriber.takeMessages(l.messages)
 	for _, e := range l.messages {
@@ -297,9 +317,10 @@ func (l *followerLink) addMessages() {
 	}
 }
 
-// laneOf returns the lane of a partition's log dir. Log dirs share lanes only if there are more than 255.
+// laneOf returns the lane of a partition's log dir, and assigns one at the first use of that log dir. Lanes are numbered
+// from 1, because 0 is noLane. Log dirs share lanes only if there are more than 255.
 func (l *followerLink) laneOf(id election.PartitionID) uint8 {
-	var dir any
+	var dir any // nil if the replica is gone, which counts as a log dir of its own
 	if replica := l.subscriber.transport.opts.Broker.Replica(id); replica != nil {
 		dir = replica.LogDir()
 	}

@@ -12,7 +12,8 @@ const inputBufferBytes = 64 << 10
 // input reads records and batches from a connection.
 type input struct {
 	reader *bufio.Reader
-	// midRecord is set while the rest of a record, or its batches, have yet to arrive.
+	// midRecord is set from the first byte of a record until the next call of readRecord, and so also while the record's
+	// batches are read. The socket passes it to its starvationMeter whenever a read has to wait.
 	midRecord bool
 }
 
@@ -47,11 +48,12 @@ func (in *input) next(n int) ([]byte, error) {
 // hasRecord reports whether readRecord can return without a read from the connection.
 func (in *input) hasRecord() bool {
 	buffered, _ := in.reader.Peek(in.reader.Buffered()) // cannot fail
+	// A record is a type byte, a length byte and that many further bytes.
 	return len(buffered) >= 2 && len(buffered) >= 2+int(buffered[1])
 }
 
-// readBatches reads n bytes. Above the size of pooled buffers it allocates only as the bytes arrive, so a peer cannot
-// cause a large allocation by claiming a size.
+// readBatches reads n bytes into a buffer that the caller must release. n must be positive. Above the size of pooled
+// buffers it allocates only as the bytes arrive, so a peer cannot cause a large allocation by claiming a size.
 func (in *input) readBatches(n int) (*buffer, error) {
 	b := getBuffer(min(n, maxPooledBytes))
 	for have := 0; ; {
@@ -62,7 +64,7 @@ func (in *input) readBatches(n int) (*buffer, error) {
 		if have = len(b.bytes); have == n {
 			return b, nil
 		}
-		more := min(n-have, have)
+		more := min(n-have, have) // at most double the buffer
 		b.bytes = slices.Grow(b.bytes, more)[:have+more]
 	}
 }

@@ -21,26 +21,35 @@ const (
 
 var errNoBatches = errors.New("no batches below the log end offset")
 
-// segmentFile is the Ref of a file range.
+// segmentFile is implemented by the Ref of a segment.Range that refers to a file.
 type segmentFile interface {
+	// LoadForReplica brings n bytes at off into the page cache.
 	LoadForReplica(off int64, n int) error
+	// Unreadable records that the disk has failed to read a part of the file.
 	Unreadable()
 }
 
-// leaderLink is the leader's end of one connection.
+// leaderLink is the leader's end of one connection. Its reader (read) handles the follower's messages and returned
+// credit. Its writer (write) asks the stream's scheduler for turns, each of which permits one subscription to send one
+// frame.
+//
+// A frame is read from the log, prepared (its record is built and its batches are compressed), committed (its credit is
+// charged) and written. On the tail connection the writer does all of that itself, for batches that are in memory. On the
+// catch-up connection each frame gets a goroutine, which may wait for the disk.
 type leaderLink struct {
 	link
 	stream     *leaderStream
-	queue      *sendQueue
+	queue      *sendQueue // the scheduler's queue for this connection
 	compressor compressor
 
 	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
 	// its write, so frames are written in the order of their credit.
 	writeMu sync.Mutex
 	coldOut output          // for catch-up frames; guarded by writeMu
-	ranges  []segment.Range // belongs to the writer
+	ranges  []segment.Range // reused for the batches of each tail frame; belongs to the writer
 }
 
+// newLeaderLink returns the link for a new connection of s. The follower's hello sets the window and the compression.
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
 	l := &leaderLink{link: link{socket: sock, wake: newWriterSignal()}, stream: s, queue: queue}
 	queue.wake = l.wake
@@ -52,11 +61,13 @@ func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *recor
 
 func (l *leaderLink) isTail() bool { return l.queue == &l.stream.scheduler.tail }
 
+// tick lets the compressor choose its codec, and then checks the time limits of the connection as link.tick does.
 func (l *leaderLink) tick(silence int) error {
 	l.compressor.tick(time.Duration(l.socket.writer.delay.Swap(0)))
 	return l.link.tick(silence)
 }
 
+// read handles the follower's records until the connection fails.
 func (l *leaderLink) read() error {
 	var r record
 	for {
@@ -72,7 +83,7 @@ func (l *leaderLink) read() error {
 // handleBuffered handles r and the records that have arrived with it. Their progress reports may commit many appends,
 // and each event loop is woken only once for all of them.
 func (l *leaderLink) handleBuffered(r *record) error {
-	defer handoff.Begin().Wake()
+	defer handoff.Begin().Wake() // the scope begins now, and holds back all wake-ups until the return
 	for {
 		if err := l.handle(r); err != nil || !l.socket.input.hasRecord() {
 			return err
@@ -83,6 +94,7 @@ func (l *leaderLink) handleBuffered(r *record) error {
 	}
 }
 
+// handle handles one record of the follower. Messages are valid only on the tail connection.
 func (l *leaderLink) handle(r *record) error {
 	switch {
 	case r.typ == messageRecord && fromFollower(r.message.Kind) && l.isTail():
@@ -127,11 +139,11 @@ func (l *leaderLink) addTailFrames() {
 			return
 		}
 		f := frame{turn: t, batches: l.ranges}
-		f.read(false)
+		f.read(false) // without waiting for the disk
 		notInMemory := errors.Is(f.err, segment.ErrWouldBlock) || slices.ContainsFunc(f.batches, isFileRange)
 		startsFarBehind := t.first && f.err == nil && f.end < t.logEndOffset
 		if notInMemory || startsFarBehind {
-			scheduler.divert(t)
+			scheduler.divert(t) // ends the turn, and moves the subscription to the catch-up connection
 		} else if l.prepare(&f) {
 			l.commit(&f, &l.out)
 		}
@@ -148,6 +160,8 @@ func (l *leaderLink) startCatchUpFrames() {
 	}
 }
 
+// sendCatchUpFrame reads, prepares and writes the frame of one turn. If readThrottled or prepare reports false, that
+// method has already ended the turn.
 func (l *leaderLink) sendCatchUpFrame(t turn) {
 	f := frame{turn: t}
 	defer func() { release(f.batches) }()
@@ -168,18 +182,19 @@ func (l *leaderLink) sendCatchUpFrame(t turn) {
 	}
 }
 
-// prepare builds the record of a frame that has been read. It reports false if the subscription has ended. After a
-// failed read the frame is empty, or becomes an OutOfRange message.
+// prepare builds the record of a frame that has been read, and compresses its batches. If the subscription has ended,
+// prepare ends the turn and reports false. After a failed read the frame is empty, or becomes an OutOfRange message.
 func (l *leaderLink) prepare(f *frame) bool {
 	s := f.sender
+	// Frame must be called after the read. Only then does its success prove that the log was not truncated meanwhile.
 	m, ok := s.replica.Frame(l.stream.follower, s.subscription, f.offset, f.end)
 	if !ok {
 		l.stream.scheduler.stop(s)
 		return false
 	}
-	if m.Kind != isr.Frame {
+	if m.Kind != isr.Frame { // OutOfRange: the offset is below the log start offset
 		f.batches = release(f.batches)
-	} else if f.err != nil && f.readErrors == 0 {
+	} else if f.err != nil && f.readErrors == 0 { // log only the first of consecutive failures
 		l.stream.transport.opts.Logger.Warn("failed to read the log for a follower; retrying", "follower", l.stream.follower,
 			"topic_id", fmt.Sprintf("%x", s.partition.Topic), "partition", s.partition.Index, "offset", f.offset, "err", f.err)
 	}
@@ -193,6 +208,7 @@ func (l *leaderLink) prepare(f *frame) bool {
 func (l *leaderLink) commit(f *frame, out *output) {
 	if l.stream.scheduler.commit(f.turn, &f.record, f.err != nil) {
 		out.add(&f.record, f.batches)
+		// out owns the references now, so the caller must not find them in f.batches and release them.
 		clear(f.batches)
 		f.batches = f.batches[:0]
 	}
@@ -202,15 +218,17 @@ func (l *leaderLink) commit(f *frame, out *output) {
 type frame struct {
 	turn
 	batches []segment.Range
-	end     int64
+	end     int64 // the offset after the batches; turn.offset if there are none
 	err     error // of the read; if set, there are no batches
 	record  record
 }
 
+// read sets batches, end and err from the log. If block is false and the read would wait for the disk, err is
+// segment.ErrWouldBlock.
 func (f *frame) read(block bool) {
 	f.end = f.offset
 	if f.offset >= f.logEndOffset {
-		return
+		return // an empty frame, which only carries the leader's offsets
 	}
 	var err error
 	f.batches, f.end, err = f.sender.replica.Read(f.batches, f.offset, frameBytes, block)

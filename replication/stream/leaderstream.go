@@ -20,37 +20,42 @@ var (
 	errIncomplete = errors.New("the follower has opened only one of two connections")
 )
 
-// leaderStream is the leader's end of a stream.
+// leaderStream is the leader's end of a stream. The follower dials the two connections separately, and begins each with a
+// helloRecord that has the stream's ID. The first connection to arrive creates the leaderStream, and the second completes
+// it.
+//
+// At most one stream of a follower is served at a time. A new stream starts only after the loss of the previous one was
+// reported, because a late Broker.FollowerLost would end the subscriptions of the new stream.
 type leaderStream struct {
 	transport *Transport
 	follower  isr.BrokerID
 	id        uint64 // chosen by the follower; pairs the two connections
 	scheduler scheduler
 
-	ctx      context.Context
-	fail     context.CancelCauseFunc
-	complete chan struct{} // closed when both connections have arrived
-	done     chan struct{} // closed after Broker.FollowerLost, of this stream and of all earlier ones
+	ctx      context.Context         // ends with the stream
+	fail     context.CancelCauseFunc // ends the stream
+	complete chan struct{}           // closed when both connections have arrived
+	done     chan struct{}           // closed when this stream and all earlier ones have ended and reported any loss
 
 	// The connections are set under Transport.mu, and only before ctx has ended.
 	tail, catchUp *leaderLink
 
-	mu       sync.Mutex
-	refusals outbox
+	mu       sync.Mutex // guards refusals
+	refusals outbox     // sent by the writer of the tail connection
 }
 
 // admit reads the hello of a new connection, and adds the connection to its stream.
 func (t *Transport) admit(c *peer.Conn) {
 	sock, err := newSocket(c, &t.counters)
 	if err != nil {
-		return
+		return // newSocket has closed c
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, setupTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, sock.interrupt)
 	var hello record
 	err = sock.input.readRecord(&hello)
-	if !stop() {
+	if !stop() { // ctx has ended and interrupts the socket, which is then unusable even if the hello has arrived
 		err = context.Cause(ctx)
 	}
 	if err == nil {
@@ -73,6 +78,7 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	defer t.mu.Unlock()
 	s := t.newest[follower]
 	previous := s
+	// The first connection of a stream creates the stream.
 	if s == nil || s.id != hello.streamID {
 		s = &leaderStream{transport: t, follower: follower, id: hello.streamID, complete: make(chan struct{}), done: make(chan struct{})}
 		s.ctx, s.fail = context.WithCancelCause(t.ctx)
@@ -83,6 +89,7 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	if purpose == peer.ReplicaCatchUp {
 		slot, queue = &s.catchUp, &s.scheduler.catchUp
 	}
+	// A stream that has ended takes no connection, because run may already have collected the sockets to close.
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
@@ -110,6 +117,7 @@ func (s *leaderStream) run(previous *leaderStream) {
 	case <-time.After(setupTimeout):
 		s.fail(errIncomplete)
 	}
+	// The stream has ended. Let its successor start, and close the connections that have arrived.
 	t := s.transport
 	t.mu.Lock()
 	if t.newest[s.follower] == s {
@@ -125,6 +133,8 @@ func (s *leaderStream) run(previous *leaderStream) {
 	}
 }
 
+// serve runs a complete stream until it fails, and then reports the loss to the Broker. While the stream is in
+// Transport.serving, Transport.Send and Transport.StartSending use it.
 func (s *leaderStream) serve() {
 	t := s.transport
 	s.scheduler.announceDelay = t.limits.announceDelay
@@ -148,6 +158,7 @@ func (s *leaderStream) refuse(id election.PartitionID, m isr.Message) {
 	s.tail.wake.raise()
 }
 
+// addRefusals moves the messages that refuse has queued to out.
 func (s *leaderStream) addRefusals(out *output) {
 	s.mu.Lock()
 	refusals := s.refusals.take(nil)
@@ -162,9 +173,11 @@ func (s *leaderStream) deliver(r *record) {
 	opts := &s.transport.opts
 	replica := opts.Broker.Replica(r.partition)
 	if replica == nil {
-		return
+		return // this broker may not have the partition yet; the follower repeats its subscription
 	}
 	if r.message.Kind == isr.Subscribe {
+		// If the replica accepts the subscription, it calls Transport.StartSending during Step. isr.Message has no lane,
+		// so the scheduler is told the lane beforehand.
 		s.scheduler.expectSubscription(r.lane)
 	}
 	r.message.From, r.message.To = s.follower, opts.ID

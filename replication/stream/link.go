@@ -11,8 +11,8 @@ import (
 type link struct {
 	socket       *socket
 	wake         *writerSignal
-	keepAliveDue atomic.Bool
-	out          output // belongs to the writer
+	keepAliveDue atomic.Bool // set by tick, and cleared by addKeepAlive
+	out          output      // belongs to the writer
 }
 
 // writerSignal wakes the writer of a connection. It implements handoff.Target.
@@ -23,20 +23,21 @@ type writerSignal struct {
 
 func newWriterSignal() *writerSignal { return &writerSignal{signal: newSignal()} }
 
-// notify wakes the writer when the caller's handoff.Scope ends. All frames of a request, or all reports of a commit group,
-// then share one write.
+// notify wakes the writer when the calling goroutine's handoff.Scope ends, or at once if it has none. A scope collects
+// the wake-ups of a piece of work, so all frames of a produce request, or all reports of a commit group, share one write.
 func (s *writerSignal) notify() {
 	if !s.notified.Load() && s.notified.CompareAndSwap(false, true) {
 		handoff.Notify(s)
 	}
 }
 
+// Wake wakes the writer at once. Package handoff calls it.
 func (s *writerSignal) Wake() { s.raise() }
 
 // runWriter calls write after each signal, until ctx ends or write fails.
 func (l *link) runWriter(ctx context.Context, write func() error) error {
 	for l.wake.await(ctx) {
-		l.wake.notified.Store(false)
+		l.wake.notified.Store(false) // before write, so that work that arrives during write causes another wake-up
 		if err := write(); err != nil {
 			return err
 		}
@@ -47,6 +48,7 @@ func (l *link) runWriter(ctx context.Context, write func() error) error {
 // tick checks the connection's time limits, and asks for a keep-alive if nothing was written since the last tick. silence
 // is Options.SilenceTimeout in ticks.
 func (l *link) tick(silence int) error {
+	// wait.tick returns for how many ticks the reader or the writer has been blocked on the socket.
 	switch {
 	case l.socket.reader.wait.tick() >= silence:
 		return errSilent
@@ -59,6 +61,7 @@ func (l *link) tick(silence int) error {
 	return nil
 }
 
+// addKeepAlive adds a keep-alive to l.out if one is due and there is nothing else to write.
 func (l *link) addKeepAlive() {
 	if l.keepAliveDue.Swap(false) && l.out.empty() {
 		l.out.add(&record{typ: keepAliveRecord}, nil)

@@ -11,7 +11,8 @@ import (
 
 // Memory bounds the buffers of all streams together. Sizes are in bytes. The zero Memory means no bounds.
 type Memory struct {
-	// ReceivedPerDir bounds the frames that wait for one log dir. A larger frame is received when no other one waits.
+	// ReceivedPerDir bounds the frames that a follower has received and not yet appended to one log dir. A frame that
+	// exceeds the bound by itself is received when no other frame waits for that log dir.
 	ReceivedPerDir int64
 	// Leaders returns the number of brokers that this one may follow, among which ReceivedPerDir is divided. Nil means 1.
 	Leaders func() int
@@ -22,7 +23,7 @@ type Memory struct {
 // minWindow keeps small frames flowing however many leaders there are.
 const minWindow = 128 << 10
 
-// memory applies a Memory.
+// memory enforces the bounds of a Memory with semaphores that count bytes.
 type memory struct {
 	Memory
 	compressed *fair.Semaphore // nil without a bound
@@ -39,8 +40,9 @@ func (m *memory) init(bounds Memory) {
 	}
 }
 
-// windows returns the windows of a new stream. They are small enough that a reader seldom has to wait for memory, although
-// a buffer can be twice as large as its frame.
+// windows returns the credit that each lane of a new stream gets on the two connections. Normally the windows of all
+// leaders add up to at most half of ReceivedPerDir, because a buffer can be twice as large as its frame. A reader
+// therefore seldom has to wait for memory. l gives the largest windows.
 func (m *memory) windows(l limits) (tail, catchUp int64) {
 	if m.ReceivedPerDir == 0 {
 		return l.tailWindow, l.catchUpWindow
@@ -65,7 +67,8 @@ func (m *memory) receivedFor(dir any) *fair.Semaphore {
 	return m.received[dir]
 }
 
-// reservation is the memory that a buffer has taken from a semaphore. If the semaphore is nil, there is no bound.
+// reservation is the memory that a buffer takes from a semaphore. If the semaphore is nil, there is no bound. Package
+// fair shares a semaphore among users, but all reservations here belong to one user, fair.Node.
 type reservation struct {
 	of    *fair.Semaphore
 	bytes int64
@@ -88,5 +91,6 @@ func (c *reservation) release() {
 	}
 }
 
-// laneMemory holds the result of receivedFor for each lane of a stream.
+// laneMemory holds the result of receivedFor for each lane of a stream, indexed by lane ID. The writer of the tail
+// connection sets an entry when it assigns the lane, and the readers of both connections use it.
 type laneMemory [math.MaxUint8 + 1]atomic.Pointer[fair.Semaphore]

@@ -15,7 +15,7 @@ type envelope struct {
 // partition obsolete, so the outbox keeps only the newest and is bounded by the number of partitions.
 type outbox struct {
 	queue    []envelope
-	position map[election.PartitionID]int
+	position map[election.PartitionID]int // the index in queue of each partition's message
 }
 
 func (o *outbox) put(id election.PartitionID, m isr.Message) {

@@ -2,12 +2,14 @@ package stream
 
 import "millrace/segment"
 
-// output collects records and references to batches, so that one system call can write many of them.
+// output collects records and references to batches, so that one system call can write many of them. Records are encoded
+// into one buffer. Batches are not copied: ranges alternates between pieces of that buffer and the batches that follow
+// them.
 type output struct {
 	ranges  []segment.Range // those that hold records have no Ref
-	records []byte
-	cut     int // records[cut:] is not in ranges yet
-	payload int // bytes of batches before compression
+	records []byte          // all records, encoded
+	cut     int             // records[cut:] is not in ranges yet
+	payload int             // bytes of batches before compression
 }
 
 func (o *output) empty() bool { return len(o.records) == 0 }
@@ -21,7 +23,8 @@ func (o *output) add(r *record, batches []segment.Range) {
 	}
 }
 
-// finish returns everything that was added, in order.
+// finish appends the remaining records to o.ranges, and returns everything that was added, in order. More may be added
+// afterwards.
 func (o *output) finish() []segment.Range {
 	if rest := o.records[o.cut:]; len(rest) > 0 {
 		o.ranges = append(o.ranges, segment.Range{Mem: rest, Len: len(rest)})

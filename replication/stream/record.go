@@ -11,7 +11,8 @@ import (
 	"millrace/replication/isr"
 )
 
-// recordType says what a record means, and which of its fields are set.
+// recordType says what a record means, and which of its fields are set. A record is the unit of this package's wire
+// format, and not a Kafka record.
 type recordType uint8
 
 const (
@@ -40,10 +41,10 @@ const (
 	maxCreditBytes = 1 << 40
 	// maxStarvedReport bounds the time in a starvedRecord for the same reason.
 	maxStarvedReport = time.Hour
-	// progressSlowDisk is an optional last field of a Progress message, and sets Disk.Slow.
+	// progressSlowDisk is the value of an optional last field of a Progress message. Its presence means Disk.Slow.
 	progressSlowDisk = 1
-	// progressNearlyFull sets Disk.NearlyFull. It takes the place of the high watermark, which a Progress message does not
-	// have, because version 1.0 refuses a further field.
+	// progressNearlyFull in the high watermark field of a Progress message means Disk.NearlyFull. Progress has no other
+	// use for that field, and a further field is not possible because a broker of version 1.0 would refuse the record.
 	progressNearlyFull = 1
 )
 
@@ -56,12 +57,13 @@ type record struct {
 	codec          codec
 	partition      election.PartitionID
 	message        isr.Message
-	size, wireSize int // of the batches, before and after compression
-	streamID       uint64
-	bytes          int64
+	size, wireSize int    // of the batches, before and after compression
+	streamID       uint64 // the same in the hellos of both connections of a stream
+	bytes          int64  // the window in a helloRecord, or the returned credit in a creditRecord
 	starved        time.Duration
 }
 
+// fromFollower reports whether messages of kind k go from a follower to its leader.
 func fromFollower(k isr.MessageKind) bool {
 	return k == isr.Subscribe || k == isr.Progress || k == isr.Unsubscribe || k == isr.Corrupt
 }
@@ -73,8 +75,9 @@ func (r *record) unexpected() error {
 	return fmt.Errorf("%w: unexpected record of type %d (%v) in lane %d", errProtocol, r.typ, r.message.Kind, r.lane)
 }
 
+// appendTo appends the encoded record to b. The batches of a frame are not part of it.
 func (r *record) appendTo(b []byte) []byte {
-	b = append(b, byte(r.typ), 0)
+	b = append(b, byte(r.typ), 0) // the length byte is filled in at the end
 	start := len(b)
 	switch r.typ {
 	case helloRecord:
@@ -101,7 +104,7 @@ func (r *record) appendTo(b []byte) []byte {
 	case starvedRecord:
 		b = appendVarints(b, int64(r.starved))
 	}
-	b[start-1] = byte(len(b) - start) // at most 16 bytes and 14 varints
+	b[start-1] = byte(len(b) - start) // fits: the longest record has a topic ID of 16 bytes and 14 varints
 	return b
 }
 
@@ -132,7 +135,7 @@ func (r *record) parse(typ recordType, body []byte) error {
 	case starvedRecord:
 		r.starved = time.Duration(f.between(0, int64(maxStarvedReport)))
 	default:
-		f.require(false)
+		f.require(false) // an unknown type
 	}
 	if f.invalid || len(f.rest) > 0 {
 		return fmt.Errorf("%w: malformed record of type %d", errProtocol, typ)
@@ -140,6 +143,7 @@ func (r *record) parse(typ recordType, body []byte) error {
 	return nil
 }
 
+// parseMessage reads the fields of a messageRecord, and marks f as invalid if they are out of bounds or inconsistent.
 func (r *record) parseMessage(f *fields) {
 	m, s := &r.message, &r.message.Subscription
 	f.rest = f.rest[copy(r.partition.Topic[:], f.rest):] // if the topic ID is cut short, reading the next field fails
@@ -157,6 +161,7 @@ func (r *record) parseMessage(f *fields) {
 	if m.Kind == isr.Subscribe || m.Kind == isr.Frame {
 		f.require(r.lane != noLane)
 	}
+	// Decode the condition of the follower's disk; see progressNearlyFull and progressSlowDisk.
 	if m.Kind == isr.Progress {
 		m.Disk.NearlyFull = m.HighWatermark == progressNearlyFull
 		if m.Disk.NearlyFull {
@@ -167,6 +172,8 @@ func (r *record) parseMessage(f *fields) {
 	if m.Kind != isr.Frame {
 		return
 	}
+	// A frame has three more fields. It covers offsets if and only if it has batches, and is compressed only if that has
+	// made it smaller.
 	r.codec = codec(f.between(0, int64(codecZstd)))
 	r.size = int(f.between(0, maxFrameBytes))
 	r.wireSize = int(f.between(0, maxFrameBytes))
@@ -185,13 +192,13 @@ type fields struct {
 	invalid bool
 }
 
+// require marks the record as invalid unless the condition holds.
 func (f *fields) require(holds bool) { f.invalid = f.invalid || !holds }
 
-// between reads the next varint, which must lie from least to most. Otherwise it marks the record as invalid and
-// returns 0.
-func (f *fields) between(least, most int64) int64 {
+// between reads the next varint, which must lie in [lo, hi]. Otherwise it marks the record as invalid and returns 0.
+func (f *fields) between(lo, hi int64) int64 {
 	v, n := binary.Varint(f.rest)
-	if n <= 0 || v < least || v > most {
+	if n <= 0 || v < lo || v > hi {
 		f.invalid = true
 		return 0
 	}

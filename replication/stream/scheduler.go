@@ -21,7 +21,7 @@ const (
 type sendLane struct {
 	id             uint8
 	queue          *sendQueue
-	ready, moving  senderList
+	ready, moving  senderList // the lane's senders in these two states
 	sent, returned int64
 	reserved       int64 // credit that is set aside for the senders in state sending
 	requestCredit  bool  // a creditRequestRecord is due
@@ -29,12 +29,13 @@ type sendLane struct {
 
 // sendQueue holds the senders of one connection.
 type sendQueue struct {
-	wake     *writerSignal
-	window   int64
-	lanes    []*sendLane // by ID, from 1
-	nextLane int         // the index at which the search for a ready sender begins
+	wake     *writerSignal // wakes the connection's writer
+	window   int64         // bytes of credit for each lane
+	lanes    []*sendLane   // by ID, from 1
+	nextLane int           // the index at which the search for a ready sender begins
 }
 
+// lane returns the lane with the given ID, which must be at least 1. It creates lanes as needed.
 func (q *sendQueue) lane(id uint8) *sendLane {
 	for len(q.lanes) < int(id) {
 		q.lanes = append(q.lanes, &sendLane{id: uint8(len(q.lanes) + 1), queue: q})
@@ -43,22 +44,32 @@ func (q *sendQueue) lane(id uint8) *sendLane {
 }
 
 // scheduler decides which subscription of a stream sends next, and on which connection. It does no I/O.
+//
+// Each subscription has a Sender, whose states are listed in sender.go. A sender with something to send waits in the
+// ready list of its lane. The connection's writer calls next to get a turn, which reserves frameBytes of the lane's
+// credit. The frame is then read without the lock, and commit replaces the reservation by the frame's real cost.
+//
+// A sender starts on the tail connection. It moves to the catch-up connection if it is diverted or falls behind by
+// maxTailBacklog, and moves back when it has reached the log end offset.
+//
+// The methods schedule, resume, backOff and move require mu to be held. The others take it. A writer is woken either at
+// once (raise), or when the caller has finished its current batch of work (notify); see writerSignal.
 type scheduler struct {
 	mu            sync.Mutex
 	tail, catchUp sendQueue
-	delayed       senderList
-	announceDelay time.Duration
-	timerSet      bool  // endDelay will be called
-	subscribeLane uint8 // the lane of the Subscribe message that is being delivered
+	delayed       senderList    // senders whose only news is the high watermark
+	announceDelay time.Duration // the longest time that a sender stays in delayed
+	timerSet      bool          // endDelay will be called
+	subscribeLane uint8         // the lane of the Subscribe message that is being delivered
 }
 
 // turn is a sender's permission to prepare one frame. It must end with commit, divert, postpone or stop.
 type turn struct {
 	sender       *Sender
-	offset       int64
-	logEndOffset int64
-	first        bool // the subscription has had no frame yet
-	readErrors   int
+	offset       int64 // where the frame begins
+	logEndOffset int64 // the leader's, when the turn began
+	first        bool  // the subscription has had no frame yet
+	readErrors   int   // consecutive failed reads before this turn
 }
 
 // expectSubscription sets the lane for the senders that are added from now on.
@@ -68,17 +79,20 @@ func (c *scheduler) expectSubscription(lane uint8) {
 	c.subscribeLane = lane
 }
 
+// add starts the sender of a new subscription on the tail connection, in the lane that expectSubscription has set.
 func (c *scheduler) add(s *Sender) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.scheduler = c
-	s.lane = c.tail.lane(max(c.subscribeLane, 1))
+	s.lane = c.tail.lane(max(c.subscribeLane, 1)) // subscribeLane is 0 until the first Subscribe
 	s.leader = s.notified
-	s.announced = Offsets{HighWatermark: -1}
+	s.announced = Offsets{HighWatermark: -1} // no frame was sent yet
 	s.backlog.target = s.notified.LogEndOffset
 	c.schedule(s)
 }
 
+// notify records the leader's new offsets. Senders that are neither idle nor delayed pick them up when they next take a
+// turn or are scheduled.
 func (c *scheduler) notify(s *Sender, now Offsets) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,6 +102,7 @@ func (c *scheduler) notify(s *Sender, now Offsets) {
 	}
 }
 
+// stop ends a sender in any state. A frame that is being prepared for it is dropped by commit.
 func (c *scheduler) stop(s *Sender) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +114,9 @@ func (c *scheduler) stop(s *Sender) {
 	}
 }
 
-// schedule queues an idle or delayed sender if it has something to send.
+// schedule queues an idle or delayed sender if it has something to send. A new high watermark alone waits up to
+// announceDelay for batches to carry it, unless consumers read from followers. The first frame is sent even if it is
+// empty, because it tells the follower that the subscription was accepted.
 func (c *scheduler) schedule(s *Sender) {
 	newBatches := s.offset < s.leader.LogEndOffset
 	newLogStart := s.leader.LogStartOffset > s.announced.LogStartOffset
@@ -129,7 +146,7 @@ func (c *scheduler) endDelay() {
 	}
 }
 
-// next returns the turn of the next sender in q that is ready and has credit.
+// next returns the turn of the next sender in q that is ready and has credit. It serves the lanes round-robin.
 func (c *scheduler) next(q *sendQueue) (turn, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -138,7 +155,10 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 		q.nextLane = (q.nextLane + 1) % len(q.lanes)
 		if s := lane.ready.First; s != nil && lane.sent-lane.returned+lane.reserved < q.window {
 			s.enter(sending, nil)
-			return turn{s, s.offset, s.leader.LogEndOffset, !s.hasSentFrame(), s.readErrors}, true
+			return turn{
+				sender: s, offset: s.offset, logEndOffset: s.leader.LogEndOffset,
+				first: !s.hasSentFrame(), readErrors: s.readErrors,
+			}, true
 		}
 	}
 	return turn{}, false
@@ -155,18 +175,23 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 		return false
 	}
 	if lane.queue == &c.catchUp {
-		lane.queue.wake.raise() // the frame may cost less than was reserved
+		// The frame may cost less than was reserved, which frees credit for another turn. On the tail connection the
+		// caller is the writer itself, which needs no wake-up.
+		lane.queue.wake.raise()
 	}
-	if lane.sent-lane.returned >= lane.queue.window { // an oversized batch of another sender has used the reservation
+	if lane.sent-lane.returned >= lane.queue.window {
+		// Another sender's frame cost more than was reserved for it, and has used up the window. The follower would
+		// refuse r, so the sender queues again and repeats its read later.
 		c.resume(s)
 		return false
 	}
 	r.lane = lane.id
 	lane.sent += r.cost()
-	if m.Kind != isr.Frame {
+	if m.Kind != isr.Frame { // OutOfRange, the last message of the subscription
 		s.enter(stopped, nil)
 		return true
 	}
+	// Record the frame, and decide what the sender does next.
 	s.position = lane.sent
 	s.offset = m.EndOffset
 	s.announced = Offsets{LogStartOffset: m.LogStartOffset, HighWatermark: m.HighWatermark}
@@ -206,11 +231,13 @@ func (c *scheduler) postpone(t turn, pause time.Duration) {
 	}
 }
 
+// resume makes a sender idle, and queues it again if it has something to send.
 func (c *scheduler) resume(s *Sender) {
 	s.enter(idle, nil)
 	c.schedule(s)
 }
 
+// backOff resumes a sender after a pause, unless it is stopped meanwhile.
 func (c *scheduler) backOff(s *Sender, pause time.Duration) {
 	s.enter(backingOff, nil)
 	time.AfterFunc(pause, func() {
@@ -222,7 +249,9 @@ func (c *scheduler) backOff(s *Sender, pause time.Duration) {
 	})
 }
 
-// move changes the sender's connection as soon as the follower has processed its frames on the current one.
+// move changes the sender's connection as soon as the follower has processed its frames on the current one. The leader
+// knows that from the returned credit: s.position is the value of lane.sent after the sender's last frame. If that credit
+// is still outstanding, move asks the follower for it, and returnCredit calls move again.
 func (c *scheduler) move(s *Sender) {
 	if lane := s.lane; lane.returned < s.position {
 		s.enter(moving, &lane.moving)
@@ -236,11 +265,12 @@ func (c *scheduler) move(s *Sender) {
 		other = &c.catchUp
 	}
 	s.lane = other.lane(s.lane.id)
-	s.position = 0
+	s.position = 0 // the sender has no outstanding frame on the new connection
 	c.schedule(s)
 }
 
-// returnCredit handles a creditRecord.
+// returnCredit handles a creditRecord for lane id of q. It completes the moves that were waiting for this credit, and
+// wakes the writer if a sender is ready.
 func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -250,7 +280,7 @@ func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
 	}
 	lane.returned += bytes
 	for s := lane.moving.First; s != nil; {
-		next := s.Next
+		next := s.Next // move unlinks s
 		if s.position <= lane.returned {
 			c.move(s)
 		}

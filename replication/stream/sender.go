@@ -20,6 +20,7 @@ const (
 	stopped                       // final
 )
 
+// senderTransitions lists the states that may follow each state.
 var senderTransitions = invariant.Transitions[senderState]{
 	idle:       {delayed, ready, stopped},
 	delayed:    {ready, stopped},
@@ -36,24 +37,24 @@ type Sender struct {
 	subscription isr.Subscription
 	scheduler    *scheduler // nil if the stream had already ended
 	notified     Offsets    // the argument of the last Notify; guarded by the replica's lock
-	exemption    exemption  // belongs to the goroutine that has the sender's turn
+	exemption    exemption  // see throttle.go; belongs to the goroutine that prepares the sender's frame
 
 	// The remaining fields are guarded by scheduler.mu.
 	state senderState
-	lane  *sendLane // on the connection that the sender uses now
-	list  *senderList
+	lane  *sendLane   // on the connection that the sender uses now
+	list  *senderList // the list that the sender is in, or nil
 	wait.Links[Sender]
 
 	leader     Offsets // the scheduler's copy of notified
 	offset     int64   // of the next frame
-	announced  Offsets // the high watermark and log start offset in the last frame, or -1 before the first
-	position   int64   // lane.sent after the last frame
+	announced  Offsets // those in the last frame; HighWatermark is -1 before the first frame
+	position   int64   // lane.sent after the last frame, which is processed once lane.returned gets there
 	backlog    backlog
-	readErrors int // in a row
+	readErrors int // consecutive failed reads of the log
 }
 
-// Notify tells the sender the leader's offsets. Call it after every event that may have changed one. It takes no
-// lock if none has.
+// Notify tells the sender the leader's offsets. Call it after every event that may have changed an offset. It takes no
+// lock if they are unchanged.
 func (s *Sender) Notify(now Offsets) {
 	if now != s.notified && s.scheduler != nil {
 		s.notified = now
@@ -68,7 +69,8 @@ func (s *Sender) Stop() {
 	}
 }
 
-// enter changes the state, and moves the sender to the end of list, which may be nil.
+// enter changes the state, and moves the sender to the end of list, which may be nil. While a sender is in state sending,
+// its lane reserves the credit for a full frame. scheduler.mu must be held.
 func (s *Sender) enter(state senderState, list *senderList) {
 	if s.state == sending {
 		s.lane.reserved -= frameBytes
@@ -88,14 +90,15 @@ func (s *Sender) enter(state senderState, list *senderList) {
 
 func (s *Sender) hasSentFrame() bool { return s.announced.HighWatermark >= 0 }
 
-// backlog measures how far a sender is behind. target is a log end offset that the leader had earlier, and bytes is how
-// much the sender has sent since then without reaching it. When it reaches the target, the count begins again with the
-// current log end offset.
+// backlog measures in bytes how far a sender is behind, so that the scheduler can move it to the catch-up connection.
+// target is a log end offset that the leader had earlier, and bytes is how much the sender has sent since then without
+// reaching target. When the sender reaches target, the count begins again with the current log end offset.
 type backlog struct {
 	target int64
 	bytes  int
 }
 
+// sent counts a frame of the given size that ends at offset.
 func (b *backlog) sent(bytes int, offset, logEndOffset int64) {
 	b.bytes += bytes
 	if offset >= b.target {

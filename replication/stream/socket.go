@@ -20,8 +20,11 @@ const maxIovecs = 1024
 
 var errShortFile = errors.New("a segment file was truncated while it was being sent")
 
-// socket is one connection of a stream. One goroutine may read while another writes. It makes its own system calls,
-// because it must know when they wait, and because package net cannot send from a shared file descriptor.
+// socket is one connection of a stream. One goroutine may read while another writes.
+//
+// It makes its own system calls, for two reasons. It must know when a call waits, because failure detection and the
+// choice of compression depend on those waits. And package net cannot use sendfile with a file descriptor that other
+// readers share.
 type socket struct {
 	conn     *peer.Conn
 	raw      syscall.RawConn
@@ -52,7 +55,7 @@ func newSocket(c *peer.Conn, n *counters) (*socket, error) {
 	return s, nil
 }
 
-// interrupt makes all current and future reads and writes fail.
+// interrupt makes all current and future reads and writes fail, by setting a deadline in the past.
 func (s *socket) interrupt() { _ = s.conn.TCP.SetDeadline(time.Unix(1, 0)) }
 
 // close must be called exactly once.
@@ -61,7 +64,8 @@ func (s *socket) close() {
 	s.counters.connections.Add(-1)
 }
 
-// Read implements io.Reader for s.input.
+// Read implements io.Reader for s.input. On an encrypted connection it reads from crypto/tls, which gets its ciphertext
+// from receive by way of the tlsLayer.
 func (s *socket) Read(p []byte) (int, error) {
 	if s.tls != nil {
 		return s.conn.Read(p)
@@ -73,6 +77,7 @@ func (s *socket) Read(p []byte) (int, error) {
 func (s *socket) receive(p []byte) (int, error) {
 	r := &s.reader
 	r.dst = p
+	// RawConn.Read calls r.try, and waits for the socket and calls it again for as long as it reports false.
 	err := s.raw.Read(r.attempt)
 	r.dst = nil
 	switch {
@@ -102,7 +107,7 @@ func (s *socket) flush(out *output) (err error) {
 	return err
 }
 
-// send writes to the TCP connection. It modifies ranges.
+// send writes all of ranges to the TCP connection, and waits while the socket is full. It modifies ranges.
 func (s *socket) send(ranges []segment.Range) error {
 	w := &s.writer
 	w.rest = ranges
@@ -123,10 +128,11 @@ func (s *socket) send(ranges []segment.Range) error {
 // socketReader is the state of a read.
 type socketReader struct {
 	attempt    func(fd uintptr) bool // try, bound once so that a read does not allocate
-	input      *input
-	wait       waitMarker
-	starvation starvationMeter
+	input      *input                // tells whether a wait begins in the middle of a record
+	wait       waitMarker            // shows the supervisor how long the peer has been silent
+	starvation starvationMeter       // measures the waits that are due to a slow network
 
+	// The argument and the results of try.
 	dst []byte
 	n   int
 	err error
@@ -138,7 +144,7 @@ func (r *socketReader) try(fd uintptr) bool {
 		r.n, r.err = unix.Read(int(fd), r.dst)
 	}
 	if r.err == unix.EAGAIN {
-		if r.wait.begin() {
+		if r.wait.begin() { // false if an earlier attempt of this read has already begun the wait
 			r.starvation.drained(time.Now(), r.input.midRecord)
 		}
 		return false
@@ -153,13 +159,15 @@ func (r *socketReader) try(fd uintptr) bool {
 // socketWriter is the state of a write.
 type socketWriter struct {
 	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
-	wait    waitMarker
-	active  atomic.Bool // set by each write, and cleared by each tick
-	// delay sums the time in writes during which the socket may have had nothing to send. The writer itself, and not
-	// the link, may have kept the peer waiting for that long.
+	wait    waitMarker            // shows the supervisor how long the socket has been full
+	active  atomic.Bool           // set by each write, and cleared by each tick
+	// delay sums the nanoseconds in writes during which the socket may have had nothing to send. The writer itself, and
+	// not the network, may have kept the peer waiting for that long. The leader subtracts delay from the waits that the
+	// follower reports.
 	delay atomic.Int64
 
-	rest       []segment.Range
+	// The state of the write in progress.
+	rest       []segment.Range // not written yet
 	iovecs     []unix.Iovec
 	written    int
 	err        error
@@ -169,6 +177,8 @@ type socketWriter struct {
 
 // try writes as much as possible, and reports false if the socket is full.
 func (w *socketWriter) try(fd uintptr) bool {
+	// SIOCOUTQNSD returns the number of bytes that the kernel has not sent yet. If some are left after a wait, the socket
+	// had data to send throughout, so the wait was not this writer's delay.
 	if w.wait.end() {
 		if unsent, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD); err == nil && unsent > 0 {
 			w.backlogged += time.Since(w.waitBegan)
@@ -178,7 +188,7 @@ func (w *socketWriter) try(fd uintptr) bool {
 		switch n, err := w.writeSome(fd); err {
 		case nil:
 			w.advance(n)
-		case unix.EINTR:
+		case unix.EINTR: // retry
 		case unix.EAGAIN:
 			w.wait.begin()
 			w.waitBegan = time.Now()

@@ -19,19 +19,22 @@ const subscriptionExpiry = 2 * time.Second
 // The pause between two dials doubles within these bounds.
 var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
-// subscriber is the follower's side of the streams to one leader, of which at most one exists at a time.
+// subscriber is the follower's side of the streams to one leader, of which at most one exists at a time. It connects on
+// demand: a Subscribe message starts the goroutine run, which ends when there is no stream and no recent Subscribe.
 type subscriber struct {
 	transport *Transport
 	leader    isr.BrokerID
 	wake      *writerSignal // wakes the writer of the tail connection
 
-	mu          sync.Mutex
+	mu          sync.Mutex // guards outbox, running and wantedUntil
 	outbox      outbox
 	running     bool      // run is dialing or serving
 	wantedUntil time.Time // when run stops dialing
 	unreachable bool      // a failed dial was logged; owned by run
 }
 
+// send queues m for the leader, and does not block. Only a Subscribe starts dialing. Any other message is dropped unless
+// run is running, because without a stream there is no subscription that it could belong to.
 func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,6 +59,7 @@ func (s *subscriber) takeMessages(spare []envelope) []envelope {
 // run dials and serves streams for as long as there are subscriptions to send.
 func (s *subscriber) run() {
 	t := s.transport
+	// n counts the pauses since the last stream, and determines the length of the next pause.
 	for n := 0; s.keepRunning(); n++ {
 		tail, catchUp, err := s.dial()
 		switch {
@@ -63,7 +67,7 @@ func (s *subscriber) run() {
 			s.serve(tail, catchUp)
 			n = 0
 			s.unreachable = false
-		case !s.unreachable && t.ctx.Err() == nil:
+		case !s.unreachable && t.ctx.Err() == nil: // log only the first failure, and none during a shutdown
 			s.unreachable = true
 			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
 		}
@@ -71,6 +75,8 @@ func (s *subscriber) run() {
 	}
 }
 
+// keepRunning reports whether run should dial again. If not, it drops the unsent messages, and the next Subscribe starts
+// a new run.
 func (s *subscriber) keepRunning() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,6 +115,7 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	ctx, fail := context.WithCancelCause(t.ctx)
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
 	memoryOfLane := new(laneMemory)
+	// newLink also queues the hello, which must be the first record on the connection.
 	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
 		l.laneOfDir = make(map[any]uint8)
@@ -129,6 +136,8 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	// The writer of the tail connection must not take the messages or the signal that are meant for the next stream.
 	writers.Wait()
 
+	// The subscriptions have ended with the stream, so their unsent messages are obsolete. LeaderLost makes the replicas
+	// that still follow this leader subscribe again, which renews wantedUntil.
 	s.mu.Lock()
 	s.outbox = outbox{}
 	s.wantedUntil = time.Time{}

@@ -9,10 +9,11 @@ import (
 	"millrace/net/wait"
 )
 
-// The default time limits of a connection, in ticks. wait.Ticks skips the ticks that a paused process has missed.
+// The default time limits of a connection, in ticks of 250 ms (limits.tick). wait.Ticks skips the ticks that a paused
+// process has missed, so a pause of this process does not count against the other broker.
 const (
-	silenceTicks    = 8
-	writeStallTicks = 20
+	silenceTicks    = 8  // how long a read may wait for data
+	writeStallTicks = 20 // how long a write may wait for room in the socket
 )
 
 var (
@@ -32,13 +33,14 @@ func (s signal) await(ctx context.Context) bool {
 	return wait.Receive(ctx.Done(), s) && ctx.Err() == nil
 }
 
-// waitMarker lets the supervisor see for how long a goroutine has been waiting for a socket.
+// waitMarker lets the supervisor, the goroutine in Transport.supervise, see for how long another goroutine has been
+// waiting for a socket. The waiting goroutine calls begin and end, and the supervisor calls tick.
 type waitMarker struct {
-	changes atomic.Uint64 // odd during a wait
+	changes atomic.Uint64 // counts the starts and ends of waits, and so is odd during a wait
 
 	// Owned by the supervisor.
-	seen  uint64
-	ticks int
+	seen  uint64 // changes at the last tick
+	ticks int    // the last result of tick
 }
 
 // begin marks the start of a wait, and reports false if one is already in progress.
@@ -59,7 +61,7 @@ func (m *waitMarker) end() bool {
 	return true
 }
 
-// tick returns the number of ticks that the current wait has lasted.
+// tick counts one tick, and returns the number of ticks that the current wait has lasted, or 0 if none is in progress.
 func (m *waitMarker) tick() int {
 	now := m.changes.Load()
 	if now != m.seen {
@@ -75,13 +77,17 @@ type endpoint interface {
 	// read and write run until the stream fails.
 	read() error
 	write() error
+	// tick returns an error if the connection has exceeded a time limit. silence is the limit for a read, in ticks.
 	tick(silence int) error
+	// interrupt makes all reads and writes of the socket fail.
 	interrupt()
 }
 
-// supervise runs the connections of a stream until one fails or ctx ends, and returns the reason. When it returns, the
-// readers have stopped. The writers have been interrupted, and the caller must wait for them: a writer of the leader
-// may be held up by a disk, and that must not delay the report of the loss.
+// supervise runs the connections of a stream until one fails or ctx ends, and returns the reason. fail must cancel ctx.
+//
+// When supervise returns, the readers have stopped. The writers have only been interrupted, and the caller must wait for
+// them with the WaitGroup that it has passed. supervise does not do so, because a writer of the leader may be held up by
+// a disk, and that must not delay the report that the stream is lost.
 func (t *Transport) supervise(ctx context.Context, fail context.CancelCauseFunc, writers *sync.WaitGroup, ends ...endpoint) error {
 	var readers sync.WaitGroup
 	for _, e := range ends {

@@ -9,8 +9,13 @@ import (
 	"millrace/segment"
 )
 
+// This file limits the rate of catch-up frames on the leader. Each rate has a budget, whose debt grows with every frame
+// and is paid off at that rate. A sender may read its next frame when its budgets have almost no debt. The size of a
+// frame is not known before the read, so a full frame is charged first, and the charge is corrected afterwards.
+
 const (
-	// throttleRecheck is the longest time for which a throttled sender acts on an old Throttle.
+	// throttleRecheck is the longest pause of a throttled sender. It then asks its replica for the Throttle again, and so
+	// notices a changed rate.
 	throttleRecheck = 100 * time.Millisecond
 	// throttleBurst is how far senders may run ahead of a rate. Shorter pauses are not worth their overhead.
 	throttleBurst = 5 * time.Millisecond
@@ -38,6 +43,7 @@ type budget struct {
 	awaitedUntil time.Time
 }
 
+// budgetKey identifies a budget. Subscriptions with Throttle.BacklogOnly have budgets of their own.
 type budgetKey struct {
 	follower    isr.BrokerID // anyFollower for the leader's rate
 	backlogOnly bool
@@ -45,8 +51,9 @@ type budgetKey struct {
 
 const anyFollower isr.BrokerID = -1
 
-// wait returns how long a sender must pause before it asks again, or 0 if it may send. A new rate also applies to the
-// debt, so that a rate that was set too low by mistake has no effect once it is corrected.
+// wait returns how long a sender must pause before it asks again, or 0 if it may send. rate is in bytes per second, and a
+// rate of 0 lets nothing through. The debt is paid off at the current rate, so a rate that was set too low by mistake has
+// no effect once it is corrected.
 func (b *budget) wait(now time.Time, rate float64) time.Duration {
 	b.debt = max(0, b.debt-rate*now.Sub(b.at).Seconds())
 	b.at = now
@@ -54,14 +61,16 @@ func (b *budget) wait(now time.Time, rate float64) time.Duration {
 	case rate > 0 && b.debt <= rate*throttleBurst.Seconds():
 		return 0
 	case b.debt >= rate*throttleRecheck.Seconds() || now.Before(b.awaitedUntil):
+		// The debt outlasts the longest pause, or another sender is already waiting for its end.
 		return throttleRecheck
 	}
+	// This sender becomes the one that returns exactly when the debt is paid off.
 	wait := time.Duration(b.debt / rate * float64(time.Second))
 	b.awaitedUntil = now.Add(wait - throttleBurst)
 	return wait
 }
 
-// budgets holds the accounts of a Transport.
+// budgets holds all budgets of a Transport. mu also guards their fields.
 type budgets struct {
 	mu    sync.Mutex
 	byKey map[budgetKey]*budget
@@ -70,7 +79,8 @@ type budgets struct {
 // charge names the budgets that have paid for a frame: the follower's and the leader's. Either may be nil.
 type charge [2]*budget
 
-// take charges a full frame to the budgets of a throttle, or returns how long to wait.
+// take charges a full frame to the follower's and the leader's budget. If either has too much debt, take charges
+// neither, and returns how long to wait.
 func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c charge, wait time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -106,13 +116,15 @@ func (c charge) add(bytes int) {
 	}
 }
 
-// exemption counts the offsets that a subscription may send in spite of a Throttle with BacklogOnly.
+// exemption counts the offsets that a subscription may send in spite of a Throttle with BacklogOnly. Each offset that is
+// appended after the subscription began earns one exempt offset, so logEndOffset-usedUpTo of them are available.
 type exemption struct {
-	usedUpTo     int64 // the appends below this offset have been matched by frames without a limit
-	frameOffsets int64 // the number of offsets in the last catch-up frame
+	usedUpTo     int64 // the log end offset when the subscription began, plus the offsets sent as exempt
+	frameOffsets int64 // the number of offsets in the last catch-up frame, or 0 before the first
 }
 
-// coversFrame reports whether enough records have been appended since usedUpTo to send the next frame without a limit.
+// coversFrame reports whether enough exempt offsets are available to send the next frame without a limit. It assumes that
+// the next frame has as many offsets as the last one.
 func (e *exemption) coversFrame(logEndOffset int64) bool {
 	return e.frameOffsets > 0 && logEndOffset-e.usedUpTo >= e.frameOffsets
 }
@@ -124,7 +136,7 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 	budgets := &l.stream.transport.budgets
 	throttle, throttled := s.replica.Throttle(l.stream.follower)
 	exempt := throttle.BacklogOnly && s.exemption.coversFrame(f.logEndOffset)
-	var paid charge
+	var paid charge // stays empty if no limit applies
 	if throttled && !exempt {
 		var wait time.Duration
 		if paid, wait = budgets.take(time.Now(), l.stream.follower, throttle); wait > 0 {
@@ -132,7 +144,7 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 			return false
 		}
 	}
-	f.read(true)
+	f.read(true) // may wait for the disk
 	budgets.chargeActualBytes(paid, segment.BytesIn(f.batches))
 	s.exemption.frameOffsets = f.end - f.offset
 	if exempt {

@@ -19,21 +19,25 @@ const (
 	// tlsSendBytes is how much ciphertext is collected for one system call. Copying it within the CPU cache costs much less
 	// than a system call and a packet for each TLS record.
 	tlsSendBytes = 2 * tlsPieceBytes
-	// maxCiphertext bounds the unsent ciphertext. Only answers to key updates can reach it.
+	// maxCiphertext bounds the unsent ciphertext. encrypt sends long before that, so only a peer can cause it to be
+	// reached, by requesting TLS key updates whose answers pile up.
 	maxCiphertext = 4 * tlsSendBytes
 )
 
 var errCiphertextFull = errors.New("the peer requests too many TLS key updates")
 
-// tlsLayer encrypts what a socket sends. It is also the connection below TLS, which passes the TLS records through the
-// socket's own system calls, so that waits and bytes are measured as on a plaintext connection.
+// tlsLayer encrypts what a socket sends. It is also the net.Conn below crypto/tls, and passes the TLS records through the
+// socket's own system calls, so that waits and bytes are measured as on a plaintext connection:
+//
+//	writing   encrypt -> plain -> crypto/tls -> Write -> ciphertext -> send -> socket.send
+//	reading   socket.receive -> Read -> crypto/tls -> socket.Read
 type tlsLayer struct {
-	net.Conn
-	socket *socket
+	net.Conn // the TCP connection, for all methods but Read and Write
+	socket   *socket
 	// Owned by the writing goroutine.
-	plain    *bufio.Writer // lets small ranges share a TLS record
-	fromFile []byte        // the current piece of a file range
-	sending  [1]segment.Range
+	plain    *bufio.Writer    // lets small ranges share a TLS record
+	fromFile []byte           // the current piece of a file range
+	sending  [1]segment.Range // the argument of socket.send, kept here to save an allocation
 
 	// mu guards ciphertext, to which crypto/tls also adds on the reading goroutine: alerts, and answers to key updates.
 	// Those are sent with the next flush.
@@ -41,6 +45,7 @@ type tlsLayer struct {
 	ciphertext []byte
 }
 
+// newTLSLayer inserts a tlsLayer between the established TLS connection of s and its TCP connection.
 func newTLSLayer(s *socket) *tlsLayer {
 	t := &tlsLayer{Conn: s.conn.TCP, socket: s, plain: bufio.NewWriterSize(s.conn, tlsconf.RecordBytes)}
 	s.conn.Intercept(t)
@@ -73,7 +78,7 @@ func (t *tlsLayer) send(minBytes int) error {
 	return t.socket.send(t.sending[:])
 }
 
-// encrypt sends ranges through TLS.
+// encrypt sends ranges through TLS. When it returns nil, all of their ciphertext has been written to the socket.
 func (t *tlsLayer) encrypt(ranges []segment.Range) error {
 	for _, r := range ranges {
 		for done := 0; done < r.Len; {
@@ -93,10 +98,10 @@ func (t *tlsLayer) encrypt(ranges []segment.Range) error {
 	if err := t.plain.Flush(); err != nil {
 		return err
 	}
-	return t.send(1)
+	return t.send(1) // whatever is left
 }
 
-// piece returns the next bytes of r, from position from on. They are valid until the next call.
+// piece returns up to tlsPieceBytes of r, starting at its byte number from. They are valid until the next call.
 func (t *tlsLayer) piece(r segment.Range, from int) ([]byte, error) {
 	size := min(r.Len-from, tlsPieceBytes)
 	if r.Mem != nil {
@@ -107,7 +112,7 @@ func (t *tlsLayer) piece(r segment.Range, from int) ([]byte, error) {
 	}
 	switch n, err := unix.Pread(r.Fd, t.fromFile[:size], r.Off+int64(from)); {
 	case err == unix.EINTR:
-		return nil, nil
+		return nil, nil // an empty piece makes encrypt retry at the same position
 	case err != nil:
 		return nil, fmt.Errorf("read a segment file: %w", err)
 	case n == 0:

@@ -15,31 +15,39 @@ import (
 	"millrace/segment"
 )
 
+// The replication protocol is in package isr. There, an isr.Replica is a state machine without I/O: it takes events, such
+// as Step for a message, and returns actions, such as Send, StartSending and Append, for its owner to carry out. The
+// owner implements Broker and Replica, through which a Transport delivers events, and calls the Transport for the actions
+// that use the network.
+
 // Broker is the set of replicas that a Transport serves. The Transport holds none of its locks when it calls a Broker
 // or a Replica.
 type Broker interface {
 	// Replica returns the local replica of a partition, or nil. It is called for each message, and must not wait for I/O.
 	Replica(id election.PartitionID) Replica
-	// LeaderLost calls isr.Replica.StreamLost(leader) on the replicas whose role is Follower, and on no others: the
-	// stream in the opposite direction is still intact, and its follower would not subscribe again.
+	// LeaderLost reports the end of the stream from leader. It must call isr.Replica.StreamLost(leader) on the replicas
+	// whose role is Follower. It must leave out the replicas that lead: they use the stream in the opposite direction,
+	// which is still intact, so the other broker would not know that it has to subscribe again.
 	LeaderLost(leader isr.BrokerID)
-	// FollowerLost calls isr.Replica.StreamLost(follower) on the replicas whose role is Leader, and on no others.
+	// FollowerLost reports the end of the stream to follower. It must call isr.Replica.StreamLost(follower) on the
+	// replicas whose role is Leader, and on no others.
 	FollowerLost(follower isr.BrokerID)
 }
 
 // Replica is the local replica of one partition. Its methods may be called concurrently.
 type Replica interface {
 	// Step passes m to isr.Replica.Step and starts the resulting actions. If one of them is Append, Step appends the
-	// batches and returns after LogOperationDone. Otherwise it must not wait for I/O. The batches are valid only
-	// during the call.
+	// batches, and returns only after it has reported the result with isr.Replica.LogOperationDone. Otherwise it must
+	// not wait for I/O. The batches are valid only during the call.
 	Step(m isr.Message, batches []byte)
-	// TryStep is Step that does not wait. If it would have to, it returns a function that does the rest. The caller must call
-	// that with the batches or a copy of them, before it delivers another frame.
+	// TryStep is like Step, but never waits. It returns nil if it has done everything. Otherwise the caller must call
+	// finish, which may wait, with the batches or a copy of them, before it delivers another frame.
 	TryStep(m isr.Message, batches []byte) (finish func(batches []byte))
 	// Read appends to dst the whole batches from offset on, up to about maxBytes but at least one, and returns the
 	// offset after the last of them. If block is false, it returns segment.ErrWouldBlock instead of waiting for the disk.
 	Read(dst []segment.Range, offset int64, maxBytes int, block bool) (_ []segment.Range, end int64, _ error)
-	// Frame calls isr.Replica.Frame.
+	// Frame calls isr.Replica.Frame, which returns the message for the batches from offset to end, or false if the
+	// subscription has ended.
 	Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool)
 	// Throttle returns the limits on a follower's next catch-up frame, or false if there are none.
 	Throttle(follower isr.BrokerID) (Throttle, bool)
@@ -49,7 +57,7 @@ type Replica interface {
 
 // Options configures a Transport.
 type Options struct {
-	ID     isr.BrokerID
+	ID     isr.BrokerID // of this broker
 	Broker Broker
 	// Dial connects to another broker. It must return soon after ctx has ended.
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
@@ -87,9 +95,9 @@ type counters struct {
 
 // limits are the sizes and times that tests shorten.
 type limits struct {
-	tailWindow, catchUpWindow int64 // bytes of credit for each lane
-	tick                      time.Duration
-	silenceTicks              int
+	tailWindow, catchUpWindow int64         // bytes of credit for each lane
+	tick                      time.Duration // how often a stream's supervisor checks its connections
+	silenceTicks              int           // Options.SilenceTimeout in ticks
 	announceDelay             time.Duration // how long a new high watermark waits for a frame with batches, before it is sent alone
 }
 
@@ -105,14 +113,14 @@ type Transport struct {
 	compression codec
 	limits      limits
 	counters    counters
-	budgets     budgets
+	budgets     budgets // of the replication throttles
 	memory      memory
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
 	wg     sync.WaitGroup
 
-	mu      sync.RWMutex
+	mu      sync.RWMutex                 // guards the three maps
 	leaders map[isr.BrokerID]*subscriber // never shrinks
 	// newest holds each follower's latest stream, and serving the one whose messages are being delivered. They differ
 	// while a new stream waits for the end of its predecessor.
@@ -145,7 +153,8 @@ func (t *Transport) Accept(c *peer.Conn) {
 }
 
 // Send carries out the action isr.Send. It does not block, and may be called under the replica's lock. A message
-// replaces an unsent one for the same partition and broker, which it makes obsolete.
+// replaces an unsent one for the same partition and broker, which it makes obsolete. A leader's refusal is dropped if
+// the follower has no stream.
 func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 	if fromFollower(m.Kind) {
 		t.subscriberTo(m.To).send(id, m)
@@ -155,10 +164,12 @@ func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 }
 
 // StartSending carries out the action isr.StartSending, whose message is m, and returns the sender of the subscription.
-// Call it during the Replica.Step that delivered the subscription. It does not block.
+// Call it during the Replica.Step that delivered the subscription, because only then is the subscription's lane known.
+// now holds the leader's current offsets. If the stream has already ended, the sender does nothing.
+// StartSending does not block.
 func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, now Offsets) *Sender {
 	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, offset: m.Offset, notified: now}
-	sender.exemption.usedUpTo = now.LogEndOffset
+	sender.exemption.usedUpTo = now.LogEndOffset // where the follower's backlog ends; see Throttle.BacklogOnly
 	if s := t.streamTo(m.To); s != nil {
 		s.scheduler.add(sender)
 	}
@@ -195,12 +206,14 @@ func (t *Transport) spawn(f func()) bool {
 	return true
 }
 
+// streamTo returns the stream that is being served to a follower, or nil.
 func (t *Transport) streamTo(follower isr.BrokerID) *leaderStream {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.serving[follower]
 }
 
+// subscriberTo returns the subscriber for a leader, and creates it at the first use.
 func (t *Transport) subscriberTo(leader isr.BrokerID) *subscriber {
 	t.mu.RLock()
 	s := t.leaders[leader]
@@ -216,7 +229,8 @@ func (t *Transport) subscriberTo(leader isr.BrokerID) *subscriber {
 	return t.leaders[leader]
 }
 
-// noteLost counts and logs the end of a stream. role is that of the other broker.
+// noteLost counts and logs the end of a stream, unless Close has caused it. role is that of the other broker: "leader" or
+// "follower".
 func (t *Transport) noteLost(role string, broker isr.BrokerID, err error) {
 	if !errors.Is(err, errClosed) {
 		t.counters.streamsLost.Add(1)
