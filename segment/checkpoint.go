@@ -8,9 +8,17 @@ import (
 	"millrace/segment/vfs"
 )
 
+// A checkpoint flushes the segment files of all logs of a log dir. That has two purposes. Each log's recovery point
+// advances, which shortens recovery after a crash. And the journal's files can be recycled, because they no longer hold
+// the only durable copy of any data. Dir.runCheckpoint has the steps, and checkpoint_loop.go has the goroutine that calls
+// it.
+//
+// Appends continue during a checkpoint, and a log may be truncated, closed or deleted between any two steps. The steps
+// therefore check the state of the log again whenever they take Log.mu.
+
 // checkpointState is the recovery point of one log, and its progress towards the next. Guarded by Log.mu.
 type checkpointState struct {
-	recoveryPoint        int64
+	recoveryPoint        int64       // everything below this offset is on disk in the segment files
 	pending              *checkpoint // the checkpoint in progress, or nil
 	bytesSinceCheckpoint int64       // appended since the last checkpoint began
 	bytesSinceSnapshot   int64       // appended since the last producer snapshot; recovery scans these for producers
@@ -50,7 +58,9 @@ const (
 // 1/checkpointShare of CheckpointBytes on average.
 const checkpointShare = 128
 
-// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint.
+// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint. That takes twice
+// CheckpointBytes in all logs together, and also the average that checkpointShare demands. The count then starts again
+// from zero, and only one of several concurrent callers gets true.
 func (d *Dir) checkpointDue(n int) bool {
 	sum := d.uncheckpointed.Add(int64(n))
 	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
@@ -70,13 +80,17 @@ type checkpoint struct {
 	epochs   int    // version of the leader epoch file to flush; 0 for none
 }
 
-// runCheckpoint takes one checkpoint of all logs. It reports whether the journal files that were full at its start were recycled.
-// With rotate, the current file counts as full.
+// runCheckpoint takes one checkpoint of all logs. It reports whether the journal files that were full at its start were
+// recycled, which is also true if it succeeds and there were none. With rotate, the current file counts as full.
 func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
+	// The writer paces its commit groups during a checkpoint, which will make room in the journal only at its end.
 	d.writer.CheckpointStarted()
 	defer d.writer.CheckpointEnded()
+	// Journal files are numbered by generation. generation is that of the newest full file, or 0 if no file is full.
 	generation := d.journal.Rotate(rotate)
-	recyclable := true
+	recyclable := true // cleared if some log still needs the journal after this checkpoint
+
+	// Choose each log's new recovery point, start its write-back, and write its producer snapshot.
 	var points []*checkpoint
 	for _, l := range d.Logs() {
 		c, ok := l.beginCheckpoint()
@@ -87,6 +101,8 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 			points = append(points, c)
 		}
 	}
+
+	// Wait for the write-back. A log that will not complete it drops out of the checkpoint.
 	written := points[:0]
 	for _, c := range points {
 		if c.awaitWritten() {
@@ -98,8 +114,10 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	points = written
 	d.fileWorker.Drain() // a recovery point must not pass a rolled segment that is not sealed
 	if d.offline() != nil {
-		return false // a failed flush is reported only once, so a later success proves nothing
+		return false // the kernel reports a failed flush only once, so a successful flush below would prove nothing
 	}
+
+	// Flush the files. Running out of file descriptors is temporary. Any other error takes the log dir offline.
 	logs := make([]*Log, len(points))
 	for i, c := range points {
 		logs[i] = c.log
@@ -107,7 +125,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	d.replaceStaleEpochFiles(logs)
 	if err := d.flushWritten(points); vfs.IsOutOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
-		d.housekeeping.wake()
+		d.housekeeping.wake() // it closes idle logs if too many are open
 		return false
 	} else if err != nil {
 		d.fail(err)
@@ -116,19 +134,24 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	if d.offline() != nil {
 		return false
 	}
+
+	// Advance the recovery points, first in memory and then on disk. Recovery derives leader epochs and aborted
+	// transactions only from the batches above the recovery point, so syncDerivedState must make those durable first.
 	for _, c := range points {
 		if c.log.syncDerivedState() {
 			c.end()
 		}
 	}
 	err := d.recoveryPoints.Write()
-	if vfs.IsNoSpace(err) && d.space.Release() {
+	if vfs.IsNoSpace(err) && d.space.Release() { // giving up the disk space reserve has made room
 		err = d.recoveryPoints.Write()
 	}
 	if err != nil {
 		d.log.Warn("failed to write recovery points; the next startup will take longer",
 			"dir", d.opts.Path, "err", err)
 	}
+
+	// Remove what the checkpoint has made unnecessary: the previous snapshots, and the full journal files.
 	for _, c := range points {
 		if c.obsolete != "" {
 			_ = d.disk.Remove(c.obsolete)
@@ -145,20 +168,22 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	return true
 }
 
-// beginCheckpoint starts the write-back of the log's data. c is nil if there is nothing to do.
-// ok is false if the journal must be kept for this log.
+// beginCheckpoint chooses the log's next recovery point, and starts the write-back of its data. c is nil if the log takes
+// no part in this checkpoint. ok is false if the journal must be kept for this log.
 func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.closed() {
-		return nil, l.lifecycle != logAbandoned // the journal has the only copy of an abandoned log's data
+		// An abandoned log was closed while it waited for disk space, so the journal has the only copy of some of its
+		// data.
+		return nil, l.lifecycle != logAbandoned
 	}
 	if l.truncation == truncationCutting {
-		return nil, true // the journal holds nothing of the log
+		return nil, true // Truncate is changing the files, and has first emptied the journal of the log's data
 	}
 	end := l.end.Load()
 	if l.recovery.needsSync {
-		return nil, true // the recovery point must not move yet; see recovery_sync.go
+		return nil, true // what recovery found may not be on disk yet, so the recovery point must stay (recovery_sync.go)
 	}
 	if l.segments.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
 		return nil, true // nothing is new since the last checkpoint
@@ -166,6 +191,8 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	c = &checkpoint{log: l, offset: end}
 	if unnamed := l.segments.first(func(s *segment) bool { return !s.named }); unnamed != nil {
 		// Nothing in this segment is committed until its file has its final name, which can take long on a full disk.
+		// The checkpoint therefore ends where the segment begins. It gets no snapshot, because the producer state is that
+		// at the log end offset.
 		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
 			return nil, true
 		}
@@ -177,7 +204,7 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 	}
 	l.checkpoint.pending = c
 	l.checkpoint.bytesSinceCheckpoint = 0
-	l.write.submit()
+	l.write.submit() // the writer sees the pending checkpoint, and writes the log's data back
 	return c, true
 }
 
@@ -186,9 +213,11 @@ func (s *checkpointState) snapshotDue(producers *producer.State) bool {
 	return s.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(producers.SnapshotBytes()))
 }
 
-// writeSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated
-// since. Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may
-// use the same path. Recovery ignores a snapshot whose records are not on disk.
+// writeSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated since the
+// checkpoint began. Afterwards c.path is set only if the file was written.
+//
+// Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may use the
+// same path. The snapshot may be written before its records are on disk, because recovery ignores such a snapshot.
 func (c *checkpoint) writeSnapshot() {
 	l := c.log
 	if c.snapshot == nil {
@@ -212,7 +241,9 @@ func (c *checkpoint) writeSnapshot() {
 	l.changed.Broadcast()
 }
 
-// awaitWritten waits until everything below c.offset is in the segment files. It returns false if that will not happen.
+// awaitWritten waits until everything below c.offset is in the segment files. It returns false if that will not happen,
+// because the log was abandoned, c is no longer the log's pending checkpoint, or the log dir is offline. A log that was
+// closed cleanly or deleted has nothing left to write.
 func (c *checkpoint) awaitWritten() bool {
 	l := c.log
 	l.mu.Lock()
@@ -235,12 +266,13 @@ func (c *checkpoint) awaitWritten() bool {
 type unflushed struct {
 	log *Log
 	seg *segment
-	out *file
-	pos int64
+	out *file // holds a reference, which flushWritten releases
+	pos int64 // seg.written before the flush, and so how far the flush is certain to reach
 }
 
 // flushWritten flushes the segment files, time indexes, producer snapshots and leader epoch files of a checkpoint.
 func (d *Dir) flushWritten(points []*checkpoint) error {
+	// Collect the files of all logs.
 	var files []unflushed
 	var times []unsyncedTimeIndex
 	var paths []string // flushed together with their directories
@@ -262,12 +294,15 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	for _, t := range times {
 		paths = append(paths, t.seg.path+timeSuffix)
 	}
+	// Flush them together. flushAll either calls the function for each file, or syncs the whole file system if there are
+	// many.
 	err := d.flushAll(len(files)+len(paths), func(i int) error {
 		if i < len(files) {
 			return files[i].out.flush(files[i].log, files[i].seg.path)
 		}
 		return flushIfThere(d.disk, paths[i-len(files)])
 	})
+	// Release the references, and record the flush if all of it has succeeded.
 	for _, f := range files {
 		f.out.Release()
 		if err == nil {
@@ -287,9 +322,10 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	return err
 }
 
-// timestampScanBytes is how far before the recovery point recovery looks for a segment's largest timestamp, because the
-// time index may reach the disk later than the log. Retention depends on that timestamp. If its batch is more than half
-// of this distance back, the time index is flushed before the recovery point advances.
+// timestampScanBytes is how far before the recovery point recovery looks for a segment's largest timestamp, on which
+// retention depends. Recovery has to look because the time index may reach the disk later than the log. If the batch with
+// that timestamp is more than half of this distance from the segment's end, a checkpoint flushes the time index before it
+// advances the recovery point.
 const timestampScanBytes = 1 << 20
 
 // unsyncedTimeIndex is a time index that must be flushed. at is the position of the batch with the largest timestamp.
@@ -305,13 +341,17 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
+		// timesAt is the position of the batch with the largest timestamp, or -1 if its index entry is already on disk. A
+		// batch near the end needs no flush, because recovery finds it by scanning.
 		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
-		indexed := s.idle() // whether the index file has an entry for the largest timestamp
+		// A flush is of use only if the index file has an entry for the largest timestamp. That holds for an idle segment,
+		// whose indexes are closed. An index that is only in memory has no file, and recovery then reads the whole segment.
+		indexed := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
-			indexed = ok && ts == s.maxTimestamp && !x.times.InMemory() // without an index file, recovery reads it all
+			indexed = ok && ts == s.maxTimestamp && !x.times.InMemory()
 		}
 		if indexed {
 			times = append(times, unsyncedTimeIndex{l, s, s.timesAt})
@@ -320,7 +360,7 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 	return times
 }
 
-// flushed records that the time index is on disk.
+// flushed records that the time index is on disk, unless a batch with a larger timestamp was appended meanwhile.
 func (t *unsyncedTimeIndex) flushed() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
@@ -354,7 +394,7 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 	return files
 }
 
-// flushed records that the file is on disk.
+// flushed records that the file is on disk up to f.pos.
 func (f *unflushed) flushed() {
 	l := f.log
 	l.mu.Lock()
@@ -365,7 +405,8 @@ func (f *unflushed) flushed() {
 	}
 }
 
-// end advances the recovery point to c.offset. The data below it must be on disk.
+// end advances the recovery point to c.offset in memory, unless the log was closed or truncated meanwhile. The data below
+// c.offset must be on disk.
 func (c *checkpoint) end() {
 	l := c.log
 	l.mu.Lock()
@@ -378,6 +419,8 @@ func (c *checkpoint) end() {
 	if c.path == "" {
 		return
 	}
+	// The new snapshot makes the previous one obsolete, unless both are the same file. A snapshot at the base offset of a
+	// segment also stays; queueSnapshot says why it is needed.
 	c.obsolete = l.checkpoint.snapshotPath
 	l.checkpoint.snapshotPath = c.path
 	beginsSegment := slices.ContainsFunc(l.segments, func(s *segment) bool { return c.obsolete == s.path+snapshotSuffix })
@@ -386,8 +429,8 @@ func (c *checkpoint) end() {
 	}
 }
 
-// abandon forgets c unless it has ended. Otherwise the log could not become idle, and on a full disk retention needs it
-// to.
+// abandon clears the log's pending checkpoint if c has not reached end. A log with a pending checkpoint cannot become
+// idle, and on a full disk retention needs the log to become idle.
 func (c *checkpoint) abandon() {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
@@ -415,6 +458,7 @@ func (l *Log) isClosed() bool {
 	return l.lifecycle.closed()
 }
 
+// isClosing reports whether the log is closing or already closed.
 func (l *Log) isClosing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,7 +25,7 @@ type checkpointer struct {
 	waiting []chan<- bool // callers of recycle, who receive its result
 }
 
-// request asks for a checkpoint.
+// request asks for a checkpoint, and does not wait for it.
 func (r *checkpointer) request() {
 	if !r.due.Swap(true) {
 		r.wake()
@@ -52,10 +52,12 @@ func (r *checkpointer) recycle() bool {
 	}
 }
 
+// run takes a checkpoint whenever one was requested, a caller of recycle waits, or the journal is nearly full.
 func (r *checkpointer) run() {
 	defer close(r.done)
 	for r.wait() {
 		r.mu.Lock()
+		// Callers of recycle that arrive after this point need the next checkpoint, because this one may miss their data.
 		waiting := r.waiting
 		r.waiting = nil
 		r.mu.Unlock()
@@ -68,21 +70,23 @@ func (r *checkpointer) run() {
 		for _, c := range waiting {
 			c <- ok
 		}
-		next := func() {
+		// If the journal is still nearly full, take another checkpoint: at once after a success, and otherwise after a pause.
+		wakeIfNeeded := func() {
 			if r.needed() && r.dir.offline() == nil {
 				r.wake()
 			}
 		}
 		if ok {
-			next()
+			wakeIfNeeded()
 			r.dir.preallocator.wake()
 		} else {
-			time.AfterFunc(checkpointRetryDelay, next)
+			time.AfterFunc(checkpointRetryDelay, wakeIfNeeded)
 		}
 	}
 }
 
-// needed reports whether the journal is so full that files must be recycled.
+// needed reports whether the journal is so full that files must be recycled. Journal files that do not exist yet count as
+// free space only while the preallocator can create them.
 func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.preallocator.canAllocate()) }
 
 // checkpointRetryDelay is the pause after a checkpoint that could not recycle the journal.

@@ -11,14 +11,22 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Compaction is the part of a log through which package compact works. A pass calls Cleanable, Begin, NewCleaned for each group
-// of segments, and End. Only sealed segments below the recovery point are replaced, by one that covers the same offsets.
+// This file records how far each log is compacted, in checkpoint files of the log dir.
+//
+// The same files tell recovery whether a gap between two segments is legal. Millrace's compaction leaves no such gaps, so
+// a gap normally means that a file was lost. Kafka's compaction does leave them. A log that Kafka may have compacted is
+// therefore allowed gaps until Millrace has compacted that part of it again.
+
+// Compaction is the part of a log through which package compact works. A pass calls Cleanable and Begin, then NewCleaned
+// for each group of adjacent segments, and finally End. Each group is replaced by one segment that covers the same
+// offsets. Only sealed segments below the recovery point are replaced.
 type Compaction struct {
 	log *Log // its mu guards the other fields
 	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
+	// It is 0 if there may be none.
 	gapsBelow int64
-	// validBelow is the lowest offset to which the log was truncated since Begin. The pass in progress knows
-	// nothing about the records from there on.
+	// validBelow is the lowest offset to which the log was truncated since Begin, or MaxInt64. The pass in progress
+	// knows nothing about the records from there on.
 	validBelow int64
 	pauses     int            // calls of PauseCompaction without a matching ResumeCompaction
 	queue      *iosched.Queue // nil until the first pass
@@ -52,7 +60,8 @@ const NoHorizon = math.MaxInt64
 // replaced, so a log without an entry has lost no records to its own compaction.
 //
 // horizons holds the earliest delete horizon that the last pass left in a log. A log gets an entry only when Millrace
-// has recompacted everything that Kafka may have compacted, because only Kafka leaves gaps between segments.
+// has recompacted everything that Kafka may have compacted. An entry therefore also says that the log has no legal gaps
+// between segments.
 type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
 	afterKafka           bool // afterKafkaFile exists
@@ -61,6 +70,7 @@ type compactionState struct {
 // Compaction returns the operations by which the log is compacted.
 func (l *Log) Compaction() *Compaction { return &l.compaction }
 
+// load reads the state from the files of d. A corrupt checkpoint file only causes a warning.
 func (c *compactionState) load(d *Dir) (err error) {
 	const corrupt = "compaction checkpoint is corrupt; logs will be compacted from their start"
 	if c.firstDirty, err = d.loadCheckpoint(firstDirtyFile, d.log.Warn, corrupt); err != nil {
@@ -74,18 +84,18 @@ func (c *compactionState) load(d *Dir) (err error) {
 	return nil
 }
 
-// legalGapsBelow returns the offset below which a log may have gaps between segments, or 0. last is the base offset of its
-// last segment. Kafka may have been stopped during a pass that its checkpoint does not record, so gaps may reach that
-// far.
-func (r *logRecovery) legalGapsBelow(last int64) int64 {
+// legalGapsBelow returns the offset below which a log may have gaps between segments, or 0 if it may have none. lastBase
+// is the base offset of its last segment.
+func (r *logRecovery) legalGapsBelow(lastBase int64) int64 {
 	c := &r.dir.compaction
 	if _, recompacted := c.horizons.Get(r.topic, r.partition); recompacted {
 		return 0
 	}
 	if c.afterKafka && r.cfg.Compact {
-		return last
+		// Kafka may have been stopped during a pass that its checkpoint does not record, so gaps may reach the last segment.
+		return lastBase
 	}
-	offset, _ := c.firstDirty.Get(r.topic, r.partition)
+	offset, _ := c.firstDirty.Get(r.topic, r.partition) // 0 if the log was never compacted
 	return offset
 }
 
@@ -95,14 +105,17 @@ func (c *compactionState) invalidateAfterKafka(d *Dir) error {
 	if !c.afterKafka {
 		c.afterKafka = true
 		err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, afterKafkaFile), nil)
-		if err != nil && !vfs.IsNoSpace(err) { // without the file, the next start may take Kafka's gaps for corruption
+		// A full disk does not fail this start. The price is that the next start, without the file, may take Kafka's gaps
+		// for corruption.
+		if err != nil && !vfs.IsNoSpace(err) {
 			return err
 		}
 	}
 	return c.horizons.Delete()
 }
 
-// offsetFile is a file with one offset for each log. Changes are in memory until Write.
+// offsetFile is a file with one offset for each log. Set and Remove change only memory, until Write. Forget removes an
+// entry durably.
 type offsetFile interface {
 	Get(topic string, partition int32) (int64, bool)
 	Set(topic string, partition int32, offset int64)
@@ -126,14 +139,15 @@ func (d *Dir) removeCheckpointEntries(topic string, partition int32) {
 	}
 }
 
-// copyEntries serves a move between log dirs. It gives the copy l the entries of the original log, other. from is the
-// compaction state of the original's log dir.
-func (c *compactionState) copyEntries(l *Log, from *compactionState, other *Log) {
-	dirty, ok := from.firstDirty.Get(other.topic, other.partition)
+// copyEntries is called when a log moves to the log dir of c. It gives l, the copy, the entries of the original log, in
+// memory only. from is the compaction state of the original's log dir. If the original was never compacted, l gets no
+// entries.
+func (c *compactionState) copyEntries(l *Log, from *compactionState, original *Log) {
+	dirty, ok := from.firstDirty.Get(original.topic, original.partition)
 	if !ok {
 		return
 	}
-	horizon, ok := from.horizons.Get(other.topic, other.partition)
+	horizon, ok := from.horizons.Get(original.topic, original.partition)
 	if !ok {
 		horizon = NoHorizon
 	}
@@ -165,7 +179,8 @@ func (c *compactionState) forget(l logID) error {
 	return errors.Join(c.firstDirty.Forget(l.topic, l.partition), c.horizons.Forget(l.topic, l.partition))
 }
 
-// truncateFromEnd records that the log was truncated to offset.
+// truncateFromEnd records in memory that the log was truncated to offset. The records that are appended from there on have
+// not been compacted.
 func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
 	l.compaction.validBelow = min(l.compaction.validBelow, offset)
 	if o, ok := c.firstDirty.Get(l.topic, l.partition); ok && o > offset {
@@ -181,8 +196,9 @@ func (c *compactionState) write() error {
 // SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// Begin durably records that the log may have gaps in its offsets from now on. It must be called before
-// Replace, and writes only the first time.
+// Begin starts a pass. It durably records that the log may have gaps in its offsets from now on, and must be called
+// before Cleaned.Replace. firstDirty is the first offset that has never been compacted. Only the first pass of a log
+// stores it, and so has to write.
 func (p *Compaction) Begin(firstDirty int64) error {
 	l := p.log
 	c := &l.dir.compaction
@@ -194,7 +210,7 @@ func (p *Compaction) Begin(firstDirty int64) error {
 	p.validBelow = math.MaxInt64
 	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
 		c.firstDirty.Set(l.topic, l.partition, firstDirty)
-		if p.gapsBelow == 0 {
+		if p.gapsBelow == 0 { // the entry tells recovery that the log has no gaps between segments
 			c.horizons.Set(l.topic, l.partition, NoHorizon)
 		}
 	}
@@ -210,6 +226,8 @@ func (l *Log) MayBeCompactedFrom(offset int64) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Compaction never reads the active segment, so no record in it has caused a removal. A truncation at or above the
+	// log end offset removes nothing.
 	seg := l.segments.active()
 	beforeActiveSegment := seg == nil || offset < seg.baseOffset
 	return offset < l.end.Load() && beforeActiveSegment
@@ -231,8 +249,9 @@ func (p *Compaction) End(firstDirty, horizonMs int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
+	// If the log was truncated during the pass, only the part below the truncation counts as compacted.
 	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, p.validBelow, l.end.Load()))
-	if firstDirty >= p.gapsBelow {
+	if firstDirty >= p.gapsBelow { // the pass has rewritten all segments between which Kafka may have left gaps
 		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
 		p.gapsBelow = 0
 	}

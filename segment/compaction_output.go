@@ -34,23 +34,24 @@ const (
 	cleanedSyncBytes = 8 << 20
 )
 
-// Cleaned is a compacted segment that is being written to replace a group of segments. One goroutine uses it, and ends
-// with Replace or Discard.
+// Cleaned is a compacted segment that is being written to replace a group of segments. Package compact appends the
+// batches that it keeps. They go to files with the suffix .cleaned, which are not part of the log until Replace
+// (compaction_swap.go) renames them. One goroutine uses a Cleaned, and ends with Replace or Discard.
 type Cleaned struct {
-	swap
-	cfg LogConfig
+	swap // the log, the group, and the new segment seg
+	cfg  LogConfig
 
-	fd         int
+	fd         int    // of the .log.cleaned file; -1 while it is not open
 	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
-	fill       int
-	written    int64
-	synced     int64
-	allocated  int64
-	groupBytes int64 // total size of the group
+	fill       int    // bytes in buf
+	written    int64  // bytes written to the file
+	synced     int64  // written at the last fsync
+	allocated  int64  // bytes preallocated
+	groupBytes int64  // total size of the group
 
-	x     *indexes
-	txns  index.Txns
-	epoch int32
+	x     *indexes   // the offset and time indexes of the new segment
+	txns  index.Txns // its aborted transactions, which finish writes
+	epoch int32      // the leader epoch of the last call of Passed, or -1
 }
 
 // NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
@@ -68,14 +69,17 @@ func (p *Compaction) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, erro
 	return c, nil
 }
 
+// open allocates the buffer, and creates the .cleaned files of the batches and of the two indexes.
 func (c *Cleaned) open(bufferBytes int) (err error) {
 	l, path := c.log, c.seg.path
 	size := int(alignUp(int64(max(bufferBytes, blockSize)), blockSize))
 	if c.buf, err = unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
 		return fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
+	// If the log was deleted, the path may belong to a re-created partition by now. Deletion marks each segment under its
+	// openMu, so the result of checkPathValid holds while the files are created.
 	first := c.group[0].seg
-	first.openMu.Lock() // the path may belong to a re-created partition by now
+	first.openMu.Lock()
 	defer first.openMu.Unlock()
 	if err := first.checkPathValid(); err != nil {
 		return err
@@ -86,16 +90,21 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	for _, s := range c.group {
 		c.groupBytes += s.Size
 	}
+	// Size the offset index for the case that the whole group is kept, with two entries to spare, within segment.index.bytes.
+	const entryBytes = 8
 	entries := c.groupBytes/c.cfg.IndexStride() + 2
-	indexBytes := int(min(entries*8, int64(max(c.cfg.SegmentIndexBytes, 8))))
+	indexBytes := int(min(entries*entryBytes, int64(max(c.cfg.SegmentIndexBytes, entryBytes))))
 	if c.x, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {
 		return err
 	}
 	c.seg.indexes.Store(c.x)
+	// finish writes a transaction index only if there are aborted transactions, so one that an earlier attempt left must
+	// go.
 	return removeFiles(l.dir.disk, path, txnSuffix+cleanedSuffix, txnChecksumSuffix+cleanedSuffix)
 }
 
-// wrapError adds the file name to err, and wraps ErrNoSpace if the disk is full.
+// wrapError adds the file name to err. The result wraps ErrNoSpace if the disk is full, and ErrSegmentGone if the group's
+// first segment has left the log meanwhile.
 func (c *Cleaned) wrapError(err error) error {
 	if vfs.IsNoSpace(err) {
 		c.log.dir.stats.NoSpace.Add(1)
@@ -104,8 +113,8 @@ func (c *Cleaned) wrapError(err error) error {
 	return fmt.Errorf("write %s: %w", c.seg.path+logSuffix+cleanedSuffix, c.group[0].wrapIfGone(err))
 }
 
-// Passed records the leader epoch of a batch that was read, whether or not any of it is retained. The padding at the
-// end of the segment gets the last such epoch.
+// Passed records the leader epoch of a batch that was read, whether or not any of the batch is kept. If finish has to pad
+// the segment with an empty batch, that batch gets the last such epoch.
 func (c *Cleaned) Passed(epoch int32) { c.epoch = epoch }
 
 // Append adds a batch unchanged. Offsets must increase.
@@ -114,7 +123,7 @@ func (c *Cleaned) Append(b batch.Batch) error {
 	if b.BaseOffset() < seg.nextOffset || b.LastOffset() >= c.group[len(c.group)-1].NextOffset {
 		return fmt.Errorf("append %s: %w: offsets %d to %d after %d", seg.path, ErrInvalidBatch, b.BaseOffset(), b.LastOffset(), seg.nextOffset)
 	}
-	if seg.size+int64(len(b)) > math.MaxInt32 {
+	if seg.size+int64(len(b)) > math.MaxInt32 { // positions in the offset index have 32 bits
 		return fmt.Errorf("append %s: %w: %d bytes", seg.path, ErrBatchTooLarge, seg.size+int64(len(b)))
 	}
 	if err := c.write(b); err != nil {
@@ -125,7 +134,9 @@ func (c *Cleaned) Append(b batch.Batch) error {
 	}
 	seg.countTimestamp(b)
 	seg.addIndexEntry(b.LastOffset(), seg.size, len(b), c.cfg.IndexIntervalBytes)
-	seg.pendingEntries = nil // a full index only makes lookups scan further
+	// addIndexEntry queues an entry that does not fit, until the index has grown. This index never grows, and a missing
+	// entry only makes lookups scan further.
+	seg.pendingEntries = nil
 	seg.size += int64(len(b))
 	seg.nextOffset = b.NextOffset()
 	return nil
@@ -140,6 +151,7 @@ func (c *Cleaned) AppendAborted(t AbortedTxn) error {
 	return nil
 }
 
+// write copies b to the buffer, and writes the buffer to the file whenever it is full.
 func (c *Cleaned) write(b []byte) error {
 	for len(b) > 0 {
 		n := copy(c.buf[c.fill:], b)
@@ -154,7 +166,8 @@ func (c *Cleaned) write(b []byte) error {
 	return nil
 }
 
-// flush writes the first n bytes of the buffer, which are whole blocks, and empties it.
+// flush writes the first n bytes of the buffer, which are whole blocks, and empties the buffer. Each piece waits its turn
+// among the background work of the disk.
 func (c *Cleaned) flush(n int) error {
 	if err := c.allocate(c.written + int64(n)); err != nil {
 		return fmt.Errorf("allocate at %d: %w", c.allocated, err)
@@ -170,6 +183,7 @@ func (c *Cleaned) flush(n int) error {
 	return nil
 }
 
+// writePiece appends piece to the file, and syncs the file after every cleanedSyncBytes.
 func (c *Cleaned) writePiece(piece []byte) error {
 	disk := c.log.dir.disk
 	if err := disk.WriteAt(c.fd, piece, c.written); err != nil {
@@ -182,8 +196,9 @@ func (c *Cleaned) writePiece(piece []byte) error {
 	return disk.Fsync(c.fd)
 }
 
-// allocate preallocates the file up to at least need bytes, in steps that are capped by the size of the group. It never
-// uses the reserve.
+// allocate makes sure that the first need bytes of the file are preallocated. It allocates cleanedStep at a time, but
+// does not allocate ahead beyond the size of the group. It never uses the log dir's disk space reserve, and fails on a
+// full disk.
 func (c *Cleaned) allocate(need int64) error {
 	if need <= c.allocated {
 		return nil
@@ -202,12 +217,15 @@ func (c *Cleaned) allocate(need int64) error {
 func (c *Cleaned) finish() error {
 	seg, disk := c.seg, c.log.dir.disk
 	if end := c.group[len(c.group)-1].NextOffset; seg.nextOffset < end {
-		// A batch spans at most 2^31 offsets. Any gap before it lies inside the segment, where gaps are allowed.
+		// The padding is a batch without records, which can span at most 2^31 offsets. If more are missing, the rest
+		// remains as a gap inside the segment, where gaps are allowed.
 		from := max(seg.nextOffset, end-1-math.MaxInt32)
 		if err := c.Append(batch.Filler(nil, from, end-1, c.epoch)); err != nil {
 			return err
 		}
 	}
+	// Direct I/O writes whole blocks, so fill the last block with zeros, and then cut them off with the preallocated
+	// space.
 	if c.fill > 0 {
 		n := int(alignUp(int64(c.fill), blockSize))
 		clear(c.buf[c.fill:n])
@@ -218,7 +236,8 @@ func (c *Cleaned) finish() error {
 	if err := disk.Truncate(c.fd, seg.size); err != nil {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
-	_ = c.x.addLargestTimestamp(seg) // the index keeps a slot free for this entry
+	// Complete the indexes, and sync all files.
+	_ = c.x.addLargestTimestamp(seg) // the time index keeps a slot free for this entry
 	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
 	}
@@ -263,11 +282,13 @@ func (c *Cleaned) close() {
 	}
 }
 
-// shrink frees the blocks of an unfinished file in steps. Freeing a large file at once stalls all commits on the disk, and every
-// rewrite that has changed nothing is discarded. On a disk that is short of space, the blocks are needed at once.
+// shrink frees the blocks of an unfinished file in steps, before Discard removes it. Freeing a large file at once stalls
+// all commits on the disk. The case is common, because every rewrite that has changed nothing is discarded.
 func (c *Cleaned) shrink() {
 	d := c.log.dir
-	if c.fd < 0 || d.space.Low() { // Replace closes the file before it renames it
+	// A closed file must be left alone, because Replace closes the file before it renames it. On a disk that is short of
+	// space, the blocks are needed at once.
+	if c.fd < 0 || d.space.Low() {
 		return
 	}
 	var err error
@@ -281,7 +302,9 @@ func (c *Cleaned) Discard() {
 	c.shrink()
 	c.close()
 	l := c.log
-	if c.committed || l.isClosed() { // the path may belong to a re-created partition; the next start cleans up
+	// Once a swap has begun to rename, recovery needs all remaining files to tell how far it got. The path of a closed log
+	// may belong to a re-created partition, so its files are left for the next start to remove.
+	if c.committed || l.isClosed() {
 		return
 	}
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {

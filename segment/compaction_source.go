@@ -12,7 +12,8 @@ import (
 	"millrace/segment/producer"
 )
 
-// This file is the view of a log that package compact uses.
+// This file is the view of a log that package compact reads. Cleanable lists the segments that may be compacted, and a Sealed
+// reads one of them. Nothing keeps a listed segment in the log: retention or a truncation may remove it at any time.
 
 // Sealed describes a sealed segment. Its fields do not change. Its methods return ErrSegmentGone if the segment has
 // been deleted, truncated or replaced.
@@ -22,7 +23,7 @@ type Sealed struct {
 
 	log         *Log
 	seg         *segment
-	truncations int64 // Log.truncations when the segment was listed
+	truncations int64 // Log.truncations when the segment was listed; Replace fails if that has changed
 }
 
 // Cleanable describes the part of a log that may be compacted.
@@ -50,8 +51,9 @@ func (l *Log) Config() LogConfig {
 	return l.cfg
 }
 
-// Cleanable returns the sealed segments that lie below bound, the high watermark, the first open transaction and the
-// recovery point. It returns none if the log is not compacted, is paused or cannot be written.
+// Cleanable returns the sealed segments that lie wholly below all of these offsets: the argument bound, the high
+// watermark, the durable offset, the first open transaction and the recovery point. It returns no segments if the log's
+// cleanup policy does not include compaction, compaction is paused, or the log cannot be written.
 func (p *Compaction) Cleanable(bound int64) Cleanable {
 	l := p.log
 	l.mu.Lock()
@@ -60,6 +62,7 @@ func (p *Compaction) Cleanable(bound int64) Cleanable {
 	if !l.cfg.Compact || p.pauses > 0 || !l.canMaintain() {
 		return c
 	}
+	// Continue where the last pass has ended. A recorded offset beyond the end of the log is ignored.
 	start := l.start.Load()
 	c.FirstDirty = start
 	if o, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition); ok && o <= l.end.Load() {
@@ -78,7 +81,10 @@ func (p *Compaction) Cleanable(bound int64) Cleanable {
 			break
 		}
 		if s.nextOffset > start {
-			c.Segments = append(c.Segments, Sealed{s.baseOffset, s.nextOffset, s.size, l, s, l.truncations.Load()})
+			c.Segments = append(c.Segments, Sealed{
+				BaseOffset: s.baseOffset, NextOffset: s.nextOffset, Size: s.size,
+				log: l, seg: s, truncations: l.truncations.Load(),
+			})
 		}
 	}
 	return c
@@ -118,6 +124,7 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 		return 0, s.wrapIfGone(err)
 	}
 	defer scan.Close()
+	// Read only the header of the first batch, accept any leader epoch, and remember the result for the next call.
 	b, err := scan.BatchAt(0, s.BaseOffset, math.MinInt32, false)
 	if err != nil || b == nil {
 		return -1, s.wrapIfGone(err)
@@ -140,9 +147,10 @@ func (s Sealed) Scan(from int64, f func(batch.Batch) error) error {
 
 func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	l, seg := s.log, s.seg
-	if _, bad := seg.badAt(0); bad {
+	if _, bad := seg.badAt(0); bad { // a known corrupt range anywhere in the segment
 		return fmt.Errorf("%w: the segment has a corrupt range", ErrCorrupt)
 	}
+	// The index is needed only to start in the middle of the segment.
 	var x *indexes
 	if from > s.BaseOffset {
 		var err error
@@ -156,17 +164,18 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	}
 	defer scan.Close()
 	scheduleReads(scan, l.compaction.diskQueue())
-	pos, least := seg.seek(scan, x, from)
+	// pos is the position of the next batch, and minOffset is the lowest base offset that this batch may have.
+	pos, minOffset := seg.seek(scan, x, from)
 	for pos < s.Size {
-		b, err := scan.BatchAt(pos, least, math.MinInt32, true)
+		b, err := scan.BatchAt(pos, minOffset, math.MinInt32, true) // accepts any leader epoch, and checks the CRC
 		if err != nil {
 			return err
 		}
 		if b == nil || b.LastOffset() >= s.NextOffset {
 			l.dir.scrubber.suspect(l, seg) // the scrubber logs the corrupt range and marks it for readers
-			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, least)
+			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, minOffset)
 		}
-		pos, least = pos+int64(b.Size()), b.NextOffset()
+		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 		if b.LastOffset() < from {
 			continue
 		}
@@ -174,27 +183,32 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 			return err
 		}
 	}
+	// The segment must end where the next one begins, except up to gapsBelow, where Kafka's compaction may have left
+	// gaps.
 	l.mu.Lock()
 	gapsBelow := l.compaction.gapsBelow
 	l.mu.Unlock()
-	if least != s.NextOffset && s.NextOffset > gapsBelow {
-		return fmt.Errorf("%w: the segment ends before offset %d, but the next one begins at %d", ErrCorrupt, least, s.NextOffset)
+	if minOffset != s.NextOffset && s.NextOffset > gapsBelow {
+		return fmt.Errorf("%w: the segment ends before offset %d, but the next one begins at %d",
+			ErrCorrupt, minOffset, s.NextOffset)
 	}
 	return nil
 }
 
-// Aborted appends the aborted transactions that may have records in the segment.
+// Aborted appends to dst the aborted transactions that may have records in the segment. It may wait for the disk.
 func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
 	dst, err := s.log.Aborted(dst, s.BaseOffset, s.NextOffset, true)
 	return dst, s.wrapIfGone(err)
 }
 
-// wrapIfGone wraps err in ErrSegmentGone if the segment was deleted, truncated or closed in the meantime.
+// wrapIfGone classifies an error from the segment's files. It wraps err in ErrSegmentGone if the segment has left the
+// log, or the log is closed or being truncated. Otherwise a missing file was lost, and the result wraps ErrCorrupt.
+// Log.mu must not be held.
 func (s Sealed) wrapIfGone(err error) error {
 	if err == nil || errors.Is(err, ErrSegmentGone) {
 		return err
 	}
-	s.log.integrity.checkFilesAfter(err)
+	s.log.integrity.checkFilesAfter(err) // finds segments whose files can no longer be opened
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	if !s.log.canModify() || s.seg.dropped {

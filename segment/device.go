@@ -9,7 +9,9 @@ import (
 	"millrace/segment/space"
 )
 
-// Device is what the log dirs on one file system share.
+// Device is what the log dirs on one file system share: the scheduler that keeps background I/O from delaying commits, and
+// the accounting of free space. Each kind of background I/O waits in its own queue of the scheduler, so that one kind
+// cannot hold up another.
 type Device struct {
 	scheduler iosched.Scheduler
 	// These two queues load records into the page cache: reads for consumers and the uploads of tiering, and replicaReads for
@@ -35,9 +37,10 @@ func (d *Device) NewQueue() *iosched.Queue { return d.scheduler.NewQueue() }
 // is on the file system of its nearest parent that does.
 func Devices(paths []string) []*Device {
 	devices := make([]*Device, len(paths))
-	byNumber := map[uint64]*Device{}
+	byNumber := map[uint64]*Device{} // by the device number of the file system
 	for i, path := range paths {
 		var st unix.Stat_t
+		// Walk up to the nearest path that exists. The root is its own parent, which ends the loop.
 		for unix.Stat(path, &st) != nil && path != filepath.Dir(path) {
 			path = filepath.Dir(path)
 		}

@@ -62,7 +62,7 @@ type Dir struct {
 
 	// From meta.properties.
 	id          string // directory.id
-	missingID   bool   // the file had no directory.id
+	missingID   bool   // the log dir has partitions, but no stored directory.id; see MissingID
 	metadataDir string // the log dir that holds the metadata log, if it is another one
 
 	// The write path.
@@ -84,26 +84,29 @@ type Dir struct {
 	segmentCount   segmentCount
 	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
 	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
-	// checkpoints wait for the worker, so a job must never wait for either of them. A read of a log may, so no job reads one.
+	// checkpoints wait for the worker, so a job must never wait for either of them. A job must not read a log either,
+	// because a read may wait for a truncation.
 	fileWorker *workQueue
-	// locator runs appendLimiter.locateStart for queues with queue.max.bytes. That reads a log, so fileWorker cannot do it.
+	// locator runs appendLimiter.locateStart for queues with queue.max.bytes. That job reads a log, so it cannot run on
+	// fileWorker.
 	locator *workQueue
 	syncing sync.Mutex // held by syncAll
 
-	// State for recovery at startup.
+	// State for recovery at startup. The checkpoint files hold one offset for each log. A change takes effect in memory,
+	// and reaches the disk with the next call of Write.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
 	highWatermarks *checkpointfile.File
-	ends           durableEnds
-	damage         *checkpointfile.File
+	ends           durableEnds          // how far each log is on disk
+	damage         *checkpointfile.File // the first damaged offset of each damaged log
 	compaction     compactionState
-	manifest       manifestCache // left by the last clean shutdown
-	brokerEpochs   markerEpochs
-	replayed       replayedOffsets
-	unsyncedLogs   unsyncedLogs
+	manifest       manifestCache   // the state of the logs at the last clean shutdown
+	brokerEpochs   markerEpochs    // the broker epochs in the clean-shutdown marker
+	replayed       replayedOffsets // how far the journal held records of the logs that are not open yet
+	unsyncedLogs   unsyncedLogs    // logs whose recovery is not on disk yet; see SyncRecovered
 
 	// Health and maintenance.
-	failure      atomic.Pointer[error]
+	failure      atomic.Pointer[error] // why the log dir is offline, or nil
 	stalls       stallDetector
 	housekeeping *housekeeping
 	scrubber     *scrubber
@@ -116,7 +119,7 @@ type Dir struct {
 	truncationSlots chan struct{} // calls of Truncate and Restart that work on their own files
 
 	mu   sync.Mutex
-	logs map[topicPartition]*Log // nil while the log is being opened
+	logs map[topicPartition]*Log // an entry is nil while its log is being opened
 	// deletedInJournal lists the deleted logs that still have data in the journal. The value is the generation of the last
 	// journal file with such data.
 	deletedInJournal map[topicPartition]uint64
@@ -144,7 +147,9 @@ func OpenDir(o DirOptions) (*Dir, error) {
 	return d, nil
 }
 
+// open does the work of OpenDir. If it fails, OpenDir closes the files that it has opened.
 func (d *Dir) open() (err error) {
+	// Lock the directory, and check that it belongs to this node.
 	if err := os.MkdirAll(d.opts.Path, 0o755); err != nil {
 		return err
 	}
@@ -160,6 +165,8 @@ func (d *Dir) open() (err error) {
 	if d.linkedDisks, err = vfs.OpenLinkedFileSystems(d.opts.Path); err != nil {
 		return err
 	}
+	// Choose how to write. The engine gets the lock file because io_uring writes go on after the process is killed. The log
+	// dir then stays locked until they have completed.
 	if err := d.chooseIO(); err != nil {
 		return err
 	}
@@ -168,6 +175,7 @@ func (d *Dir) open() (err error) {
 		return err
 	}
 	d.engineName = fmt.Sprintf("%s (%s)", engine.Name(), why)
+	// Load what the last process has left, and replay its journal into the segments.
 	if err := d.loadState(); err != nil {
 		return err
 	}
@@ -176,9 +184,11 @@ func (d *Dir) open() (err error) {
 	if err := d.openJournal(); err != nil {
 		return err
 	}
+	// If all commits are to use the journal, create a journal file now. Otherwise the first small commit asks for one.
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()
 	}
+	// Set the limits on memory, open files and concurrent work.
 	d.pool = d.newPool()
 	maxOpen, maxReading := fileLimits(d.opts.Dirs)
 	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.Device().reads, d.Device().replicaReads)
@@ -191,6 +201,7 @@ func (d *Dir) open() (err error) {
 	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
 	d.segmentCreator.dir = d
+	// Start the goroutines. Only the writer can fail to start.
 	if err := d.startWriter(engine); err != nil {
 		return err
 	}
@@ -199,6 +210,8 @@ func (d *Dir) open() (err error) {
 		AppendedBytes: d.stats.AppendedBytes.Load, OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
 	d.stalls.worker = newWorker()
 	go d.stalls.run(d)
+	// The stall detector watches the jobs of the file worker. Whenever the worker becomes idle, it saves the recovery
+	// points, which sealing a segment advances.
 	d.fileWorker = startWorkQueue(func(job func()) {
 		defer d.stalls.track()()
 		job()
@@ -212,7 +225,7 @@ func (d *Dir) open() (err error) {
 	return nil
 }
 
-// loadState reads the checkpoint files, consumes the clean-shutdown marker and creates the reserve.
+// loadState reads the checkpoint files, reads and removes the clean-shutdown marker, and creates the disk space reserve.
 func (d *Dir) loadState() (err error) {
 	d.recoveryPoints, err = d.loadCheckpoint(recoveryPointFile, d.log.Warn,
 		"recovery point checkpoint is corrupt; recovery will read all logs from their start")
@@ -266,6 +279,8 @@ func (d *Dir) OpenLog(topic string, partition int32, o LogOptions) (*Log, error)
 	return d.openLog(tp, d.logPath(tp), o)
 }
 
+// openLog opens the log in the directory path under the name tp. If it fails only to sync the recovered log, it returns
+// both the log and the error, and the log dir is offline.
 func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error) {
 	d.mu.Lock()
 	if d.closed.Load() {
@@ -280,13 +295,14 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
-	d.keepHeadroom(&o.Config)
+	d.keepHeadroom(&o.Config) // producers must leave free space if the log gets dead letters or delayed messages
 	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
+	// Recover the log, without d.mu. On a full disk, recovery starts over after space was released from the reserve.
 	var r *logRecovery
 	err := d.space.RetryWithReserve(func() (err error) {
 		r = newRecovery(files, o.Config)
 		if err = r.open(); err != nil {
-			r.producers.SetBudget(nil)
+			r.producers.SetBudget(nil) // the producers of this attempt no longer count against the node's budget
 		}
 		return err
 	})
@@ -295,6 +311,8 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	<-d.openSlots
+
+	// Publish the log, or free its name again.
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil && d.closed.Load() {
@@ -309,7 +327,11 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	}
 	l := newLog(files, o, &r.recoveredLog)
 	d.logs[tp] = l
-	d.replayed.forget(l.name) // the log may be truncated from now on
+	// The log may be truncated from now on, so a later recovery must not expect it to reach the offset that was replayed.
+	d.replayed.forget(l.name)
+	// A sync makes the result of recovery durable. If the replayed offsets are stored in a file, it also takes the log out
+	// of that file. During startup, add keeps the log for SyncRecovered, which syncs all logs together. Later, add returns
+	// true and the log is synced here.
 	mustSync := l.recovery.needsSync || d.replayed.persisted.Load()
 	if mustSync && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()
@@ -319,13 +341,15 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	return l, err
 }
 
-// AwaitName waits until the journal holds nothing of a deleted log of that name. After a crash, such entries would be
-// replayed into the next log of that name. The wait takes at most one checkpoint. OpenLog and Promote wait too; call
-// AwaitName first if you will hold a lock across them.
+// AwaitName waits until the journal holds no data of a deleted log with this topic and partition. After a crash, such data
+// would be replayed into the next log of that name. The wait takes at most one checkpoint. OpenLog and Promote call
+// AwaitName themselves; call it beforehand if you will hold a lock while they run.
 func (d *Dir) AwaitName(topic string, partition int32) {
 	d.mu.Lock()
 	generation := d.deletedInJournal[topicPartition{topic, partition}]
 	d.mu.Unlock()
+	// Journal files are numbered by generation, and Live is the oldest one whose data is still needed. A generation of 0
+	// means that the map has no entry.
 	for generation != 0 && generation >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
 		d.checkpointer.recycle()
 	}
@@ -336,6 +360,7 @@ func (d *Dir) logPath(tp topicPartition) string {
 	return filepath.Join(d.opts.Path, fmt.Sprintf("%s-%d", tp.topic, tp.partition))
 }
 
+// forget removes l from the log dir, which frees its name. It leaves another log of the same name alone.
 func (d *Dir) forget(tp topicPartition, l *Log) {
 	d.openLogs.remove(l)
 	d.mu.Lock()
@@ -345,7 +370,8 @@ func (d *Dir) forget(tp topicPartition, l *Log) {
 	}
 }
 
-// noteDeletedInJournal records which of the deleted logs still have data in the journal.
+// noteDeletedInJournal records which of the deleted logs still have data in the journal. It also drops the entries whose
+// journal files have been recycled since.
 func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -393,7 +419,8 @@ func (d *Dir) ID() string { return d.id }
 // WasClean reports whether the last process that used the log dir shut down cleanly.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// Usage returns what space.Usage reports for the log dir's file system. Both results are 0 after an error.
+// Usage returns the size of the log dir's file system, and how much of it an unprivileged process can still use. Both
+// results are 0 after an error.
 func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.opts.Path, &st); err != nil {
@@ -404,7 +431,8 @@ func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 
 func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }
 
-// NewSlot returns a slot for the node's own work on stored batches.
+// NewSlot returns a batch.Slot, which bounds the memory that the node uses to copy and decompress stored batches for its
+// own work.
 func (d *Dir) NewSlot() batch.Slot {
 	if d.opts.NewSlot == nil {
 		return batch.Unlimited{}

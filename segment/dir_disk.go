@@ -21,21 +21,25 @@ func IsTransient(err error) bool {
 
 // chooseIO decides between direct and buffered I/O.
 func (d *Dir) chooseIO() error {
-	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, d.lock.Name()) // it always exists, and its content is unused
+	// If the disk is too full for a new file, the probe writes to the lock file, which always exists and whose content is
+	// unused.
+	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, d.lock.Name())
 	d.directFlag, d.align, d.ioName = mode.Flag, mode.Align, mode.Name
 	return err
 }
 
-// flushAll makes n files or logs durable: by calling each for every one, or by syncAll if there are many.
-func (d *Dir) flushAll(n int, each func(i int) error) error {
+// flushAll makes n files or logs durable. It calls flushOne for each of them in parallel, or syncs the whole file system
+// instead if there are many.
+func (d *Dir) flushAll(n int, flushOne func(i int) error) error {
 	if vfs.PreferSyncfs(d.disk, n) {
 		return d.syncAll()
 	}
-	return vfs.Parallel(n, each)
+	return vfs.Parallel(n, flushOne)
 }
 
-// syncAll calls syncfs. The kernel reports a failure only once, so the failure takes the log dir offline before the
-// next caller can sync and see success (see also file.flush). ENOSPC is left to the caller.
+// syncAll calls syncfs, one caller at a time. The kernel reports a failure only once, so a second sync would succeed
+// although data is lost. A failure therefore takes the log dir offline before the next caller can sync (see also
+// file.flush). ENOSPC is the exception: it is only returned.
 func (d *Dir) syncAll() error {
 	d.syncing.Lock()
 	defer d.syncing.Unlock()

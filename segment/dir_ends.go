@@ -10,8 +10,9 @@ import (
 	"millrace/segment/endfile"
 )
 
-// A log that has lost its newest records still looks valid, and its recovery point is too old by several seconds to reveal the
-// loss. So the log dir also stores each log's durable offset, a moment after each commit. Commits do not wait for that.
+// A log that has lost its newest records still looks valid. Its recovery point cannot reveal the loss either, because it lags
+// by several seconds. So the log dir also stores each log's durable offset, a moment after each commit, and recovery
+// compares the log with that offset. Commits do not wait for it to be stored.
 
 const (
 	// endsFile exists from the first commit until a clean shutdown. See package endfile.
@@ -30,11 +31,11 @@ type durableEnds struct {
 	dir *Dir
 
 	mu      sync.Mutex
-	changed []*Log // those with Log.endChanged set
+	changed []*Log // logs whose entry must be updated; each has Log.endChanged set
 }
 
-// load reads the file. After a clean shutdown it removes the file first: Close leaves none, so the file is stale, and Kafka or
-// an older Millrace has used the log dir since.
+// load reads the file. If the last shutdown was clean, it removes the file first. Close leaves no such file, so one that
+// exists is stale: it dates from a crash after which Kafka or an older Millrace used the log dir.
 func (e *durableEnds) load(d *Dir) (err error) {
 	e.dir = d
 	e.worker = newWorker()
@@ -53,6 +54,7 @@ func (e *durableEnds) remove() error {
 
 // markChanged queues a log whose durable offset has advanced. It does not block.
 func (e *durableEnds) markChanged(l *Log) {
+	// The log may be queued already. The Load saves an atomic write in that case.
 	if l.endChanged.Load() || l.endChanged.Swap(true) {
 		return
 	}
@@ -62,6 +64,8 @@ func (e *durableEnds) markChanged(l *Log) {
 	e.wake()
 }
 
+// run is the goroutine. It writes the durable offsets of the queued logs to the page cache, without a flush. It pauses
+// after each update, so that many commits share the next one.
 func (e *durableEnds) run() {
 	defer close(e.done)
 	var logs []*Log
@@ -74,8 +78,8 @@ func (e *durableEnds) run() {
 			l.noteDurableEnd()
 		}
 		clear(logs)
-		// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the damage is written
-		// before a lower offset replaces the entry.
+		// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged
+		// logs must be on disk before a lower offset replaces the entry.
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
 			_ = e.Update() // housekeeping tries again, and reports a failure
 		}
@@ -83,13 +87,15 @@ func (e *durableEnds) run() {
 	}
 }
 
-// Write and Forget take the log dir offline if the flush fails.
+// Write makes all entries durable. It takes the log dir offline if the flush fails.
 func (e *durableEnds) Write() error { return e.check(e.File.Write()) }
 
+// Forget durably removes the entry of a log. It takes the log dir offline if the flush fails.
 func (e *durableEnds) Forget(topic string, partition int32) error {
 	return e.check(e.File.Forget(topic, partition))
 }
 
+// check returns err. If err is a failed flush, after which the file's content is unknown, it takes the log dir offline.
 func (e *durableEnds) check(err error) error {
 	if errors.Is(err, endfile.ErrFlush) {
 		e.dir.failSoon(err)
@@ -102,7 +108,11 @@ func (l *Log) noteDurableEnd() {
 	l.endChanged.Store(false)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A truncation that has taken the log dir offline may have removed records below the durable offset.
+	// The entry is left alone whenever it could come to exceed what is on disk:
+	//   - The entry of a closed log may belong to a re-created partition.
+	//   - A truncation is removing records below the durable offset.
+	//   - What recovery found has not been synced yet.
+	//   - The log dir is offline, perhaps because a truncation failed after it had removed records.
 	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync && l.dir.Err() == nil {
 		l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
 	}

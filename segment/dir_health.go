@@ -15,7 +15,7 @@ import (
 
 // A log dir can be unhealthy in three ways. It is offline after an I/O error, or after its files were removed; that
 // lasts until the next start. It is stalled while its disk neither completes nor fails operations, and slow while the
-// disk keeps pausing; both end by themselves.
+// disk keeps pausing; both end by themselves. This file detects those states, and also tracks whether the disk is full.
 
 // Err returns why the log dir is offline, or nil.
 func (d *Dir) Err() error {
@@ -48,6 +48,8 @@ func (d *Dir) failSoon(err error) {
 	}
 }
 
+// notifyFailed logs that the log dir is offline, wakes the goroutines that wait on its logs, and calls OnFailed of each log
+// and then OnOffline.
 func (d *Dir) notifyFailed(err error) {
 	d.log.Error("log dir is offline; its partitions are unavailable until the broker restarts",
 		"dir", d.opts.Path, "err", err)
@@ -65,7 +67,8 @@ func (d *Dir) notifyFailed(err error) {
 // errRemoved means that a path no longer leads to the file that is being written.
 var errRemoved = errors.New("removed, renamed or replaced while the broker was using it")
 
-// checkPath returns errRemoved unless path names the open file fd. Other errors prove nothing and are ignored.
+// checkPath returns errRemoved if path does not exist, or names a file other than the open file fd. Any other failure to
+// examine the files proves nothing, and is ignored.
 func checkPath(path string, fd int) error {
 	var open, named unix.Stat_t
 	if unix.Fstat(fd, &open) != nil {
@@ -81,9 +84,9 @@ func checkPath(path string, fd int) error {
 	return nil
 }
 
-// checkFilesExist takes the log dir offline if the dir itself, or a segment that is being appended to, has lost its
-// name. Writes to such a file still succeed, but their records would be gone after a restart. Housekeeping calls
-// checkFilesExist every second.
+// checkFilesExist takes the log dir offline if the dir itself, or a segment that is being appended to, was removed, renamed
+// or replaced by another program. Writes to such a file still succeed, but their records would be gone after a restart.
+// Housekeeping calls checkFilesExist every second.
 func (d *Dir) checkFilesExist() {
 	if d.Err() != nil {
 		return
@@ -98,11 +101,13 @@ func (d *Dir) checkFilesExist() {
 			}
 		}
 	}
+	// This is fail, with one more step between going offline and telling the owners.
 	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
 		return
 	}
-	// The next start treats missing records below a recovery point as lost, and does not assign their offsets again.
-	// This comes before notifyFailed, because OnOffline may end the process.
+	// The records of a deleted file are gone, so move the recovery point past them. The next start treats missing records
+	// below a recovery point as lost, and does not assign their offsets again. This must come before notifyFailed, because
+	// OnOffline may end the process.
 	for _, l := range unlinked {
 		l.mu.Lock()
 		l.advanceRecoveryPoint(l.end.Load())
@@ -112,8 +117,9 @@ func (d *Dir) checkFilesExist() {
 	d.notifyFailed(err)
 }
 
-// checkActiveFile returns errRemoved if the active segment has lost its name, and then reports whether its file was
-// deleted rather than renamed. It skips a log that was not appended to since the last check.
+// checkActiveFile returns errRemoved if the path of the active segment no longer leads to its open file. deleted then
+// reports whether the file was deleted rather than renamed. It skips a log that was not appended to since the last check,
+// and a new segment whose file does not have its final name yet.
 func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
 	seg := l.segments.active()
@@ -141,9 +147,9 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 	return deleted, err
 }
 
-// checkDirectoryExists takes the log dir offline if err, the result of opening one of the log's files, shows that the
-// partition directory has been removed. checkFilesExist does not notice that for a log whose files are closed. No lock
-// may be held.
+// checkDirectoryExists takes the log dir offline if the partition directory has been removed. err is the result of opening
+// one of the log's files; the directory is examined only if that file was missing. This covers logs whose files are closed,
+// which checkFilesExist does not visit. No lock may be held.
 func (l *Log) checkDirectoryExists(err error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return
@@ -151,7 +157,8 @@ func (l *Log) checkDirectoryExists(err error) {
 	l.mu.Lock()
 	created := !l.directory.absent()
 	l.mu.Unlock()
-	// A log that the broker deletes is closed before its directory is renamed.
+	// The broker closes a log before it renames the directory to delete it. So if the log is still open after the Stat, the
+	// broker is not the cause.
 	if _, err := os.Stat(l.path); created && errors.Is(err, fs.ErrNotExist) && !l.isClosed() {
 		l.dir.failSoon(&os.PathError{Op: "check", Path: l.path, Err: errRemoved})
 	}
@@ -180,14 +187,15 @@ func (d *Dir) Full() bool {
 	return at != nil && time.Since(*at) < fullPeriod
 }
 
-// spaceAgainAfter is how long a log dir must have refused nothing before its free space is believed. Clients and
-// followers repeat a refused write sooner.
+// spaceAgainAfter is how much time must pass after the last refusal before HasSpaceAgain trusts the free space of the file
+// system. Clients and followers repeat a refused write sooner, so a disk that is still full would have refused again.
 const spaceAgainAfter = 5 * time.Second
 
 // HasSpaceAgain reports whether a log dir that is still Full appears to have space, and for how much longer it will
 // count as full. It does not block.
 func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
 	at := d.stats.lastNoSpace.Load()
+	// The pointers are equal if checkSpaceAgain has seen space since the last refusal.
 	if at == nil || at != d.stats.spaceSince.Load() {
 		return 0, false
 	}
@@ -195,7 +203,9 @@ func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
 	return left, left > 0
 }
 
-// checkSpaceAgain examines the file system for HasSpaceAgain. Housekeeping calls it every second.
+// checkSpaceAgain examines the file system for HasSpaceAgain. If there is ample space, it copies the pointer lastNoSpace to
+// spaceSince. The next refusal replaces lastNoSpace, so the two are equal only while nothing was refused since the check.
+// Housekeeping calls checkSpaceAgain every second.
 func (d *Dir) checkSpaceAgain() {
 	at := d.stats.lastNoSpace.Load()
 	if !d.Full() || at == nil || time.Since(*at) < spaceAgainAfter || !d.space.Ample() {
@@ -204,6 +214,7 @@ func (d *Dir) checkSpaceAgain() {
 	d.stats.spaceSince.Store(at)
 }
 
+// noteFull records that something was just refused for lack of space, which makes the log dir Full.
 func (d *Dir) noteFull() {
 	d.stats.lastNoSpace.Store(new(time.Now()))
 }
@@ -227,6 +238,8 @@ func (s *stallDetector) track() (end func()) {
 // of the whole process is not taken for a stall.
 const stallSamples = 10
 
+// run is the goroutine. It marks the log dir as stalled after stallSamples samples in a row without progress, until the
+// next sample with progress. A log dir that has nothing to do counts as making progress.
 func (s *stallDetector) run(d *Dir) {
 	defer close(s.done)
 	interval := d.opts.StallTimeout / stallSamples
@@ -256,6 +269,7 @@ func (s *stallDetector) run(d *Dir) {
 	}
 }
 
+// reviewPauses updates whether the log dir is Slow, and logs a change.
 func (s *stallDetector) reviewPauses(d *Dir) {
 	switch changed := s.pauses.sample(d.opts.StallTimeout); {
 	case changed && d.Slow():

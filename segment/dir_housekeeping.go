@@ -13,7 +13,8 @@ const (
 	housekeepingInterval = time.Second
 	// slabIdleTimeout is how long a log without unwritten data keeps its current slab.
 	slabIdleTimeout = 10 * time.Second
-	// hotTailTimeout is how long written slabs stay within the slab budget, if the memory is not needed earlier.
+	// hotTailTimeout is how long a slab stays in the pool for readers after its data was written, unless the memory is
+	// needed earlier.
 	hotTailTimeout = time.Minute
 	// checkpointInterval is how long appended bytes wait for a checkpoint.
 	checkpointInterval = 5 * time.Second
@@ -63,26 +64,31 @@ func (h *housekeeping) run() {
 	}
 }
 
+// close stops the goroutine, and waits for a retention pass or a write of offsets that it has started.
 func (h *housekeeping) close() {
 	h.stop()
-	h.retaining <- struct{}{} // waits for the last pass
+	h.retaining <- struct{}{}
 	h.saving <- struct{}{}
 }
 
 // tick does what is due.
 //
-// On a full disk, deleted files are removed without their delay. Readers keep the files they use open, and serving
-// producers matters more than the chance to restore a deleted file.
+// On a full disk, deleted files are removed without waiting for file.delete.delay.ms. That is safe, because readers keep
+// the files that they use open. Serving producers matters more than the chance to restore a deleted file.
 func (h *housekeeping) tick(now time.Time) {
 	h.dir.checkFilesExist()
-	diskFull := h.dir.space.ClearFull()
+	diskFull := h.dir.space.ClearFull() // the disk is full, or was since the last tick
 	if diskFull {
 		h.dir.deleter.Expedite()
 	}
+	// Space may have become free. Retry the new segments that found none, and recreate the reserve if it was released.
 	h.dir.segmentCreator.retry()
 	h.dir.space.Restore()
 	h.dir.checkSpaceAgain()
 	h.dir.pool.Trim(hotTailTimeout)
+
+	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a pass does not start
+	// while the previous one is running.
 	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)
 	expire := due(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval
@@ -90,7 +96,9 @@ func (h *housekeeping) tick(now time.Time) {
 		interval = min(interval, diskFullRetentionInterval)
 	}
 	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
-	h.dir.evictIdle()
+	h.dir.evictIdle() // closes the files of some logs if too many are open
+
+	// Most ticks visit only the logs whose active segment is open. Producer expiry and retention concern idle logs too.
 	logs := h.dir.openLogs.list()
 	if expire || retain {
 		logs = h.dir.Logs()
@@ -101,6 +109,8 @@ func (h *housekeeping) tick(now time.Time) {
 			h.dir.checkpointer.request()
 		}
 	}
+
+	// Start the work that waits for the disk, each kind on its own goroutine.
 	if retain {
 		h.retaining <- struct{}{}
 		go h.applyRetention(logs)
@@ -113,8 +123,9 @@ func (h *housekeeping) tick(now time.Time) {
 	}
 }
 
-// saveOffsets runs Dir.saveOffsets. It has its own goroutine, because housekeeping must go on while the disk hangs. A
-// full disk is reported elsewhere.
+// saveOffsets writes the checkpoint files that have changed. It has its own goroutine, because housekeeping must go on
+// while the disk hangs. It does not log a lack of space or file descriptors: a full disk is reported elsewhere, and the
+// next tick tries again.
 func (h *housekeeping) saveOffsets(withHighWatermarks bool) {
 	defer func() { <-h.saving }()
 	if err := h.dir.saveOffsets(withHighWatermarks); err != nil && !IsTransient(err) {
@@ -154,7 +165,8 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 }
 
 // maintain does the periodic work of one log: it rolls an old segment, expires producers if expire is set, and closes the
-// files of an idle log. It reports whether the log has data for a checkpoint.
+// files of an idle log. It reports whether the log has data for a checkpoint. It does not wait for a log that is busy with
+// a file operation (see log_fileop.go), but skips it.
 func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,6 +175,9 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	}
 	now := l.dir.nowMs()
 	l.tail.releaseIdle(slabIdleTimeout)
+	// Roll a segment that is open for writing once it has reached segment.ms. An idle segment, whose files are closed,
+	// rolls only if its records are overdue for compaction, and not while other work is replacing or removing segments
+	// (swapping). In both cases mayRollEarly postpones the roll of a small segment if there are too many segments.
 	seg := l.segments.active()
 	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.roller.maxAgeMs(&l.cfg)
 	var err error
@@ -174,18 +189,21 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	if err != nil {
 		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
+	// Free memory: cached aborted transactions, and with expire also the entries of recycled slabs and inactive producers.
 	l.aborts.evictUnused(now)
 	if expire {
 		l.tail.prune()
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
+	// Close an idle log. On a full disk an ordinary log is closed sooner, because other logs may need its preallocated
+	// space.
 	idle := idleTimeout
 	if diskFull && !l.cfg.SpacePriority.UsesReserve() {
 		idle = idleTimeoutDiskFull
 	}
 	if elapsedMs(&l.roller.lastAppendMs, now) > idle.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
-			l.dir.checkpointer.request() // so that a start after a crash need not read it
+			l.dir.checkpointer.request() // a checkpoint first, so that recovery after a crash need not read the log
 		} else {
 			l.closeIdle()
 		}
@@ -208,7 +226,8 @@ const (
 	recheckPeriod   = time.Minute
 )
 
-// retentionRechecks schedules those checks. Its methods may be called with Log.mu held.
+// retentionRechecks schedules the extra retention checks of logs whose limits have changed. Its methods may be called with
+// Log.mu held.
 type retentionRechecks struct {
 	mu   sync.Mutex
 	logs map[*Log]recheck

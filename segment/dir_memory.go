@@ -9,8 +9,13 @@ import (
 	"millrace/segment/slab"
 )
 
+// Appended batches stay in slabs until they are written to their segments. When the slabs use up the log dir's memory
+// budget, appends return ErrBusy. This file frees memory in that case (reclaimMemory), and lets appenders wait for it
+// (AwaitMemory). Once memory has been exhausted for memoryWaitTimeout, appenders are refused at once instead of waiting.
+
 func (d *Dir) newPool() *slab.Pool {
-	if d.opts.Cache == nil || d.directFlag == 0 { // buffered writes leave recent data in the page cache
+	// Buffered I/O (directFlag == 0) needs no cache of its own, because its writes leave recent data in the page cache.
+	if d.opts.Cache == nil || d.directFlag == 0 {
 		return slab.New(d.opts.SlabBytes)
 	}
 	return slab.NewWithCache(d.opts.SlabBytes, d.opts.Cache)
@@ -25,8 +30,8 @@ type memoryWaiters struct {
 
 	mu        sync.Mutex
 	available wait.Event
-	since     time.Time // when the first waiter arrived, or zero
-	timedOut  bool      // since is more than memoryWaitTimeout ago
+	since     time.Time // when the first waiter arrived; zero if memory has been available since
+	timedOut  bool      // a waiter has found memory exhausted for memoryWaitTimeout
 }
 
 // memoryWaitTimeout is how long memory may be exhausted before appenders stop waiting for it.
@@ -82,6 +87,7 @@ const (
 func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	d := l.dir
 	if !d.memoryFull() {
+		// Memory is free again, or ErrBusy had a cause that signals no waiter; see busyRetryDelay.
 		time.Sleep(min(busyRetryDelay, timeout))
 		return true
 	}
@@ -93,10 +99,10 @@ func (l *Log) AwaitMemory(timeout time.Duration) bool {
 		// Memory may have been freed before this waiter was registered.
 		d.memoryWaiters.wakeIfAvailable(d.memoryFull)
 		if !d.memoryFull() || d.offline() != nil {
-			return true
+			return true // if the log dir is offline, the next attempt returns that error
 		}
 		if available == nil {
-			return false
+			return false // memory has been exhausted for too long
 		}
 		if !time.Now().Before(end) {
 			d.memoryWaiters.giveUp()
@@ -109,7 +115,8 @@ func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	}
 }
 
-// reclaimMemory has the file worker take slabs back from logs that do not need them. Any lock may be held.
+// reclaimMemory has the file worker free slabs. The job takes back each log's current slab if all of it is written, and
+// starts the write-backs that are due. reclaimMemory does not wait for the job, and any lock may be held.
 func (d *Dir) reclaimMemory() {
 	if d.memoryWaiters.reclaimPending.Swap(true) {
 		return

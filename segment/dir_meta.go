@@ -23,8 +23,8 @@ const (
 	manifestFile      = ".millrace_stopped"
 )
 
-// DamagedMetaAdvice ends every error about the contents of meta.properties. The file has no checksum, so damage cannot
-// be told from a log dir of another node or cluster.
+// DamagedMetaAdvice ends every error about the contents of meta.properties. The file has no checksum, so a damaged file
+// looks the same as the file of another node or cluster.
 const DamagedMetaAdvice = "if the file is damaged and other nodes have copies of the partitions, empty the log dir"
 
 // checkMeta checks that meta.properties names this node and cluster, or writes the file for a new log dir.
@@ -65,6 +65,7 @@ func CheckIdentity(dir, clusterID string, nodeID int32) error {
 	return nil
 }
 
+// matchIdentity returns ErrForeignDir unless the properties have version 1 and name this cluster and node.
 func matchIdentity(props map[string]string, clusterID string, nodeID int32) error {
 	if v := props["version"]; v != "1" {
 		return fmt.Errorf("%w: %s has version %q, and only version 1 is supported; %s", ErrForeignDir, metaFile, v, DamagedMetaAdvice)
@@ -80,6 +81,9 @@ func matchIdentity(props map[string]string, clusterID string, nodeID int32) erro
 	return nil
 }
 
+// writeMeta writes meta.properties for a log dir that has no directory.id, and gives the log dir a new ID. If the log dir
+// already has partitions, the new ID is not stored. The cluster's metadata may assign those partitions to a former ID,
+// which the caller can restore with SetID.
 func (d *Dir) writeMeta(path string) error {
 	d.id = dirmeta.NewDirectoryID()
 	entries, err := os.ReadDir(d.opts.Path)
@@ -91,7 +95,7 @@ func (d *Dir) writeMeta(path string) error {
 }
 
 // MissingID reports whether the log dir has partitions but had no directory.id, because its meta.properties was lost or
-// written by an old Kafka. ID then returns a new ID, which is not stored until SetID is called.
+// written by an old Kafka. The method ID then returns a new value, which is not stored until SetID is called.
 func (d *Dir) MissingID() bool { return d.missingID }
 
 // SetID stores the directory.id of a log dir that had none. Call it before other goroutines use the log dir.
@@ -107,6 +111,7 @@ func (d *Dir) Holds(topic string, partition int32, id [16]byte) bool {
 	return err == nil && found == id
 }
 
+// meta returns the content of meta.properties.
 func (d *Dir) meta() []byte {
 	b := fmt.Appendf(nil, "version=1\nnode.id=%d\ncluster.id=%s\n", d.opts.NodeID, d.opts.ClusterID)
 	if !d.missingID {
@@ -139,11 +144,12 @@ func (d *Dir) SetMetadataDir(path string) error {
 //
 //	7 IDzEhX8TQl2zAWKZ0Xh5Lw Wc0vVh0sQ3yY0nYb1E3h4A
 //
-// An old copy of a log dir is recognized by a number that is lower than the other dirs and the cluster remember.
+// The file reveals a log dir that was restored from an old backup: its number is lower than the one that the node's other
+// log dirs or the cluster's metadata have recorded for it.
 const startsFile = ".millrace_starts"
 
-// Starts returns what RecordStart has stored last, or 0 if the file is missing or corrupt.
-func (d *Dir) Starts() (n int64, others []string) {
+// Starts returns the arguments of the last RecordStart, or 0 and nil if the file is missing or corrupt.
+func (d *Dir) Starts() (n int64, dirIDs []string) {
 	b, err := os.ReadFile(d.StartsFile())
 	if err != nil {
 		return 0, nil
@@ -159,10 +165,11 @@ func (d *Dir) Starts() (n int64, others []string) {
 }
 
 // RecordStart durably stores that this is start n of the node, and the IDs of the log dirs that take part in it.
-func (d *Dir) RecordStart(n int64, others []string) error {
-	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, others...), " "))
+func (d *Dir) RecordStart(n int64, dirIDs []string) error {
+	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, dirIDs...), " "))
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })
 }
 
-// StartsFile returns the path of the file that RecordStart writes. A log dir without that file is accepted as it is.
+// StartsFile returns the path of the file that RecordStart writes. The node does not refuse a log dir without that file as
+// an old copy.
 func (d *Dir) StartsFile() string { return filepath.Join(d.opts.Path, startsFile) }

@@ -10,7 +10,7 @@ import (
 
 // DirStats holds a log dir's gauges, and its counters since it was opened.
 type DirStats struct {
-	commit.Stats // AppendedBatches/Writes measures group commit
+	commit.Stats // the writer's counters; AppendedBatches divided by Writes shows the effect of group commit
 
 	IdleCloses       atomic.Int64 // times that an idle log closed its files
 	AppendedBatches  atomic.Int64
@@ -36,8 +36,8 @@ type DirStats struct {
 	ScrubPasses      atomic.Int64 // completed passes over all sealed segments
 	ScrubPassEndMs   atomic.Int64 // when the last pass ended, in ms since the epoch; 0 if none has
 
-	lastNoSpace atomic.Pointer[time.Time] // see Dir.Full
-	spaceSince  atomic.Pointer[time.Time] // lastNoSpace, if space was seen since then
+	lastNoSpace atomic.Pointer[time.Time] // when a log was last refused for lack of space, or nil; see Dir.Full
+	spaceSince  atomic.Pointer[time.Time] // equals lastNoSpace if space was seen since then; see Dir.HasSpaceAgain
 }
 
 // Stats returns the statistics, which keep changing. The caller must only read them.

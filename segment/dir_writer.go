@@ -14,9 +14,9 @@ type Engine = uring.Engine
 // DirOptions.Engine.
 func WriterThreads(engine string) int {
 	if uring.UsesRing(engine) {
-		return 2
+		return 2 // io_uring needs no thread for each operation
 	}
-	return commit.EngineDepth + 1
+	return commit.EngineDepth + 1 // one for each operation in flight, and the writer itself
 }
 
 // startWriter starts the commit pipeline of the log dir.
@@ -28,7 +28,8 @@ func (d *Dir) startWriter(engine Engine) (err error) {
 	return err
 }
 
-// writerEvents implements commit.Dir.
+// writerEvents implements commit.Dir, through which the writer asks about the log dir and reports to it. No method may
+// block.
 type writerEvents struct{ dir *Dir }
 
 func (e writerEvents) Err() error           { return e.dir.offline() }
@@ -36,6 +37,8 @@ func (e writerEvents) Fail(err error)       { e.dir.fail(err) }
 func (e writerEvents) JournalMayGrow() bool { return e.dir.preallocator.canAllocate() }
 func (e writerEvents) MemoryFreed()         { e.dir.memoryWaiters.wakeIfAvailable(e.dir.memoryFull) }
 
+// GroupWritten is called after each commit group. The group has used up room in the journal, which may now need another
+// file, or a checkpoint to recycle its full files.
 func (e writerEvents) GroupWritten() {
 	if e.dir.journal.NeedsFile() {
 		e.dir.preallocator.wake()
@@ -45,6 +48,7 @@ func (e writerEvents) GroupWritten() {
 	}
 }
 
+// WriteEnded passes the times of a write to the meter that detects a slow disk.
 func (e writerEvents) WriteEnded(begun, ended time.Time) {
 	e.dir.stalls.pauses.completed(begun, ended, e.dir.opts.StallTimeout)
 }

@@ -17,8 +17,8 @@ var (
 	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.
 	ErrNoSpace = errors.New("no space in log dir")
 	ErrClosed  = errors.New("log closed")
-	// ErrBusy means that batches waiting for the disk use up the slab budget, or other logs use up the open files. A
-	// later retry succeeds.
+	// ErrBusy means that batches waiting for the disk use up the slab budget, that other logs use up the open files, or
+	// that the log rolls faster than its segments are sealed. A later retry succeeds.
 	ErrBusy = errors.New("write buffers exhausted")
 	// ErrCorrupt means that the requested range of the log is corrupt. It is wrapped with the file and positions.
 	ErrCorrupt = errors.New("corrupt log")
@@ -33,6 +33,7 @@ var (
 	// ErrSegmentGone means that a segment was deleted, truncated or closed during its compaction.
 	ErrSegmentGone = errors.New("segment no longer exists")
 
+	// These errors come from the checks of idempotent and transactional producers.
 	ErrOutOfOrderSequence   = producer.ErrOutOfOrderSequence
 	ErrTooManyProducers     = producer.ErrTooManyProducers
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch

@@ -12,9 +12,10 @@ import (
 	"millrace/net/fair"
 )
 
-// One disk fault must not flood the broker's log output. A full disk fails the same operation for every partition, again and again.
+// A full disk fails the same operation for every partition, again and again. This file has a slog.Handler that keeps such a
+// fault from flooding the broker's log output.
 
-// faultRate applies to the lines with the same message and fault.
+// faultRate allows one line a minute. Each faultLine has its own limiter, so a limiter sees only one key, the empty struct.
 var faultRate = fair.LogRate{Interval: time.Minute, Keys: 1, LinesPerKey: 1}
 
 // diskFaults are the faults of a disk, and the lack of file descriptors.
@@ -22,9 +23,11 @@ var diskFaults = []error{
 	ErrNoSpace, ErrDirOffline, ErrBusy, unix.ENOSPC, unix.EDQUOT, unix.EIO, unix.EROFS, unix.EACCES, unix.EPERM, unix.EMFILE, unix.ENFILE,
 }
 
-// LimitDiskFaults returns a logger that limits the warnings and errors whose attribute "err" wraps one of diskFaults. The first line
-// with a message passes. Its repetitions are logged at level Debug for a minute, and the next line that passes has their
-// number in "repeated". If logger is itself such a logger, the new limit replaces its limit, so each log dir has its own.
+// LimitDiskFaults returns a logger that limits the warnings and errors whose attribute "err" wraps one of diskFaults. The
+// first line with a given message and fault passes. For the next minute, its repetitions are logged at level Debug. The
+// next line that passes has their number in the attribute "repeated".
+//
+// If logger came from LimitDiskFaults, the result does not share its limit, but replaces it. So each log dir has its own.
 func LimitDiskFaults(logger *slog.Logger) *slog.Logger {
 	next := logger.Handler()
 	if h, ok := next.(faultHandler); ok {
@@ -33,6 +36,7 @@ func LimitDiskFaults(logger *slog.Logger) *slog.Logger {
 	return slog.New(faultHandler{next, new(sync.Map)})
 }
 
+// faultHandler is the handler of LimitDiskFaults. It passes records on to the embedded Handler.
 type faultHandler struct {
 	slog.Handler
 	limits *sync.Map // a fair.LogLimit for each faultLine; bounded, because messages are constants
@@ -65,6 +69,7 @@ func (h faultHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
+// faultLine identifies the log lines that count as repetitions of each other.
 type faultLine struct {
 	message string
 	fault   error

@@ -6,13 +6,15 @@ import (
 	"millrace/net/wait"
 )
 
-// journalPreallocator is the goroutine that creates journal files before they are needed.
+// journalPreallocator is the goroutine that creates journal files before they are needed, so that no commit waits for one.
+// The writer and the checkpointer wake it. A failure is not fatal: while the journal has no room, logs commit directly to
+// their segments.
 type journalPreallocator struct {
 	*worker
 	dir *Dir
 
 	failed wait.Moment // when creating a file last failed
-	warned bool        // that failure was logged
+	warned bool        // the last attempt failed, so a further failure is not logged
 	hasDir bool        // the directory of the journal is durable
 }
 
@@ -28,7 +30,8 @@ func (s *journalPreallocator) run() {
 // allocateRetryDelay is the pause after a failure to create a journal file.
 const allocateRetryDelay = 5 * time.Second
 
-// canAllocate reports whether the journal may grow: there was no recent failure, and the disk is not full.
+// canAllocate reports whether the journal may grow: there was no recent failure, and the disk is not full. A full disk
+// shows in space.Released, which means that the only free space is that of the released reserve.
 func (s *journalPreallocator) canAllocate() bool {
 	return s.failed.Age() >= allocateRetryDelay && !s.dir.space.Released()
 }
@@ -39,7 +42,7 @@ func (s *journalPreallocator) allocate() {
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
 		err := d.createJournalDir()
 		if err == nil {
-			err = d.journal.Prepare(d.space.HasRoom) // the last free space is left to the logs
+			err = d.journal.Prepare(d.space.HasRoom) // HasRoom keeps the journal from taking the last free space
 		}
 		if err != nil {
 			if !s.warned {
@@ -51,6 +54,6 @@ func (s *journalPreallocator) allocate() {
 		s.warned = err != nil
 	}
 	if d.journal.NeedsFile() {
-		d.checkpointer.wake() // recycle the existing files instead
+		d.checkpointer.wake() // no file was added, so have the existing ones recycled
 	}
 }

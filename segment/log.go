@@ -23,18 +23,20 @@ type Log struct {
 	durable atomic.Int64 // one past the last offset known to be on disk
 	end     atomic.Int64 // one past the last appended offset
 
+	// These are read without mu too. An append stores flushEnd and plainFrom before end, so they already cover every batch
+	// that a reader can see. The owner is the user of the log, usually package replication.
 	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
-	unstable      unstableTxn
-	integrity     integrity
+	unstable      unstableTxn  // where the first transaction begins that is not stable yet
+	integrity     integrity    // what is lost or corrupt
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
-	failed      atomic.Bool  // OnFailed was called
-	replicated  atomic.Bool  // see SetReplicated
-	flushEnd    atomic.Int64 // one past the last batch that countsOnlyOnDisk, or 0 if none was appended yet; set before end
-	plainFrom   atomic.Int64 // see PlainFrom; set before end
-	tookHidden  atomic.Bool  // see TookHidden
-	endChanged  atomic.Bool  // the log is queued in Dir.ends
+	failed      atomic.Bool  // LogOptions.OnFailed was called
+	replicated  atomic.Bool  // the log has other replicas; see SetReplicated
+	flushEnd    atomic.Int64 // end of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush
+	plainFrom   atomic.Int64 // end of the last empty batch or reset marker; see PlainFrom
+	tookHidden  atomic.Bool  // a batch with records that consumers must not see was appended; see TookHidden
+	endChanged  atomic.Bool  // the log is queued in Dir.ends, which will store its durable offset
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -47,13 +49,13 @@ type Log struct {
 	directory  partitionDirectory
 	cfg        LogConfig
 	segments   segmentList
-	tail       tail
+	tail       tail // the slabs that hold the newest bytes
 	producers  *producer.State
 	epochs     epoch.Cache
-	fileOp     fileOpState
-	checkpoint checkpointState
-	recovery   recoveryState
-	trim       trimState
+	fileOp     fileOpState     // the work on the last segment's files that appends wait for
+	checkpoint checkpointState // the recovery point, and the progress towards the next one
+	recovery   recoveryState   // whether the result of recovery is on disk yet
+	trim       trimState       // for AdvanceStartOffset
 
 	// The parts; see the package documentation.
 	write      committer
@@ -98,7 +100,7 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
-	l.dir.keepHeadroom(&c)
+	l.dir.keepHeadroom(&c) // producers must leave free space if the log now gets dead letters or delayed messages
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 }
 
@@ -116,8 +118,8 @@ func (l *Log) Producers() []ProducerInfo {
 	return l.producers.Producers()
 }
 
-// ProducersBelow returns a snapshot of the producer state below offset, which RestartWith gives to a log that is to begin there.
-// offset must not be above the last stable offset.
+// ProducersBelow returns a snapshot of the producer state that results from the records below offset. Pass it to
+// RestartWith of a log that is to begin at offset. offset must not be above the last stable offset.
 func (l *Log) ProducersBelow(offset int64) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,11 +139,14 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.end.Store(r.end)
 	l.plainFrom.Store(r.plainFrom)
 	l.highWatermark.Store(noHighWatermark)
-	l.publishUnstable(0) // recovery has forgotten the transactions below the stored high watermark
+	// Recovery has already dropped the transactions that ended below the stored high watermark. A high watermark of 0 keeps
+	// all others unstable until the owner sets the real one.
+	l.publishUnstable(0)
 	l.integrity.damagedAt.Store(r.damagedAt)
 	l.integrity.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
 	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
 	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
+	// math.MaxInt64 means none here: no truncation has invalidated a compaction pass, and nothing limits retention.
 	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
 	l.retention = retention{log: l, limit: math.MaxInt64}
 	l.write.log = l
@@ -149,7 +154,7 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.aborts.log = l
 	l.limit.log = l
 	l.integrity.log = l
-	l.aborts.end.Store(abortsUnknown)
+	l.aborts.end.Store(abortsUnknown) // until a reader has looked, aborted transactions may be anywhere
 	l.roller.drawJitter(&l.cfg)
 	return l
 }

@@ -59,7 +59,11 @@ type afterAppend struct {
 	durable    bool // the batch may be acknowledged already
 }
 
+// append is the part of TryAppendInTxn that runs under Log.mu. It first makes all checks and obtains disk space and memory,
+// any of which may fail. From copyIn on, nothing can fail.
 func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info AppendInfo, next afterAppend, err error) {
+	// Check the log's state and the producer's. A retry of a stored batch gets the offsets of the original, even in a topic
+	// that has since become read-only.
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
@@ -89,31 +93,38 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
 	}
 	now := l.dir.nowMs()
+	// The priority says how much of the last free disk space the batch may use. space.Data, that of producers, is the
+	// lowest.
 	priority := l.leaderPriority(b, rules)
 	err = l.limit.check(b.IsControl() || fromBroker)
 	if rules.FollowersFull && priority == space.Data {
 		err = errFollowersFull
 	}
 	if err != nil {
+		// The producer will retry b. Expect makes the log refuse the batches that a new producer has pipelined behind b,
+		// one of which would otherwise be taken for its first.
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
+	// Obtain a segment with room for the batch, and slab memory.
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
 	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
 	if err == nil {
-		err = l.reserveMemory(seg, b, false)
+		const following = false // this log is the leader
+		err = l.reserveMemory(seg, b, following)
 	}
 	if err != nil {
 		err = l.dir.busyIfOutOfFiles(err)
 		if errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace) {
-			l.producers.Expect(b, now)
+			l.producers.Expect(b, now) // as above, the producer will retry
 		}
 		return info, next, err
 	}
 	l.copyIn(seg, b, base, leaderEpoch)
 	l.recordAppend(seg, b, base, last, leaderEpoch, now)
 	if b.IsControl() {
+		// The marker ends a transaction. A batch that was verified for that transaction must not be appended after it.
 		l.producers.Revoke(b, rules.BumpsEpoch)
 	}
 	next = l.write.schedule()
@@ -124,21 +135,23 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	return info, next, nil
 }
 
-// reserveMemory reserves slab memory for a batch. ErrBusy is temporary. A marker may exceed the memory budget, because
-// consumers and producers wait for it.
+// reserveMemory reserves slab memory for a batch. following is set if the batch comes from a leader. If the memory budget
+// is used up, reserveMemory starts to free memory and returns ErrBusy, or batch.ErrTooLarge if the batch could never fit. A
+// marker may exceed the budget, because consumers and producers wait for it.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
 	l.tail.following = following
 	if l.tail.reserve(seg, len(b), b.IsControl()) {
 		return nil
 	}
-	if all := l.dir.pool.Stats().Budget; int64(len(b)) > all {
-		return fmt.Errorf("%w: %d bytes, and log.slab.bytes is %d", batch.ErrTooLarge, len(b), all)
+	if budget := l.dir.pool.Stats().Budget; int64(len(b)) > budget {
+		return fmt.Errorf("%w: %d bytes, and log.slab.bytes is %d", batch.ErrTooLarge, len(b), budget)
 	}
 	l.dir.reclaimMemory()
 	return ErrBusy
 }
 
-// appendsBlocked reports whether appends must wait for a truncation, a file operation or an index rebuild.
+// appendsBlocked reports whether appends must wait for a truncation, an index rebuild or a file operation, which is work on
+// the last segment's files (see log_fileop.go). Appends to a closed log do not wait, but fail.
 func (l *Log) appendsBlocked() bool {
 	seg := l.segments.active()
 	rebuildingIndex := seg != nil && seg.rebuildingIndex
@@ -161,9 +174,9 @@ func (l *Log) checkAppendable(leaderEpoch int32) error {
 	return l.dir.offline()
 }
 
-// copyIn copies the batch to the tail and fills in the base offset and leader epoch, which the CRC does not cover.
+// copyIn copies the batch to the log's slabs, and fills in the base offset and leader epoch, which the CRC does not cover.
 func (l *Log) copyIn(seg *segment, b batch.Batch, base int64, leaderEpoch int32) {
-	var head [16]byte
+	var head [16]byte // the first fields of a batch: base offset (8 bytes), length (4) and leader epoch (4)
 	binary.BigEndian.PutUint64(head[:], uint64(base))
 	copy(head[8:12], b[8:12])
 	binary.BigEndian.PutUint32(head[12:], uint32(leaderEpoch))
@@ -171,8 +184,10 @@ func (l *Log) copyIn(seg *segment, b batch.Batch, base int64, leaderEpoch int32)
 	l.tail.write(seg, seg.size+int64(len(head)), b[len(head):])
 }
 
-// recordAppend updates indexes, producer state, epochs, sizes and counters for an appended batch.
+// recordAppend updates indexes, producer state, epochs, sizes and counters for an appended batch. base and last are the
+// batch's first and last offset. Log.mu must be held.
 func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leaderEpoch int32, now int64) {
+	// Update the segment's timestamps and indexes.
 	pos := seg.size
 	if seg.size == 0 {
 		seg.firstTimestamp = b.MaxTimestamp()
@@ -181,27 +196,36 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		seg.maxTimestamp, seg.maxTimestampAt, seg.timesAt = ts, last, pos
 	}
 	interval := l.cfg.IndexIntervalBytes
-	if pos < smallSegmentBytes && seg.indexFull(&l.cfg) { // the roll was postponed, and pending entries would pile up
+	// A full index normally rolls the segment, but the roll of a small segment may be postponed. Add no more entries then,
+	// because they would pile up in memory.
+	if pos < smallSegmentBytes && seg.indexFull(&l.cfg) {
 		interval = math.MaxInt32
 	}
+	// addIndexEntry reports whether the indexes should be enlarged.
 	if seg.addIndexEntry(last, pos, len(b), interval) && seg.indexBytes < maxIndexBytes(&l.cfg) {
-		seg.growAt = math.MaxInt
+		seg.growAt = math.MaxInt // requested; do not ask again
 		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
 	l.limit.appended += int64(len(b))
 	seg.nextOffset = last + 1
 	seg.lastEpoch = leaderEpoch
+
+	// Update the leader epochs, the producers and their transactions. A follower's first batch may begin below the log
+	// start offset, but its epoch must not.
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
-	l.epochFile.require(l.epochs.Last())
+	l.epochFile.require(l.epochs.Last()) // the epoch has a record now, so leader-epoch-checkpoint needs it
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
 		l.aborts.record(seg, done)
 	}
 	if b.IsTransactional() || b.IsControl() {
 		l.publishUnstable(l.highWatermark.Load())
 	}
+
+	// Publish the batch. NeedsFlush, PlainFrom and TookHidden take no lock, so their values are stored before the log end
+	// offset.
 	if l.cfg.countsOnlyOnDisk(b) {
 		l.flushEnd.Store(last + 1)
 	}
@@ -211,9 +235,11 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.HasHidden() {
 		l.tookHidden.Store(true)
 	}
-	l.write.marks.add(mark{seg, seg.size, last + 1})
+	l.write.marks.add(mark{seg, seg.size, last + 1}) // a commit may end at this batch boundary
 	l.end.Store(last + 1)
 	l.checkOffsets()
+
+	// Count the batch, and start the preallocation or the checkpoint that it has made due.
 	l.roller.lastAppendMs = now
 	l.checkpoint.countAppend(len(b))
 	l.write.earlyAcks.countAppend(b, last+1, &l.cfg)
@@ -228,10 +254,14 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 }
 
-// segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
-// If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
+// segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b. If
+// that needs a system call, segmentFor records what is missing with fileOp.request and returns ErrWouldBlock, and
+// AwaitAppends does the work. If the previous AwaitAppends has failed, request returns its error instead.
 func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
-	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() { // the preallocated space may be headroom
+	// The headroom is disk space that producers must leave for dead letters and copies of delayed messages. While it is in
+	// use, a log that gets such batches may have preallocated from it. So producers are refused even if the segment has
+	// room.
+	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() {
 		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC)
 	}
 	size := int64(len(b))
@@ -244,10 +274,11 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	// treats an epoch that decreases within a segment as a torn write.
 	epochDecreases := seg.size > 0 && leaderEpoch < seg.lastEpoch
 	if l.roller.mustRoll(seg, size, last, b.MaxTimestamp(), now) || epochDecreases {
+		// Backpressure: the log rolls faster than its segments are sealed. Markers are exempt.
 		if priority < space.Marker && l.roller.mustAwaitSealing() {
 			return nil, ErrBusy
 		}
-		if l.roller.prepared == nil {
+		if l.roller.prepared == nil { // the next segment's file does not exist yet
 			needs.roll = true
 			return nil, l.fileOp.request(needs)
 		}
@@ -257,7 +288,7 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	if alignUp(seg.size+size, blockSize) > seg.allocated {
 		return nil, l.fileOp.request(needs)
 	}
-	l.fileOp.err = nil
+	l.fileOp.err = nil // nothing is missing, so an earlier failure of AwaitAppends is obsolete
 	return seg, nil
 }
 
@@ -265,16 +296,19 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 // log was opened. It is true before such a batch can be read, and does not block.
 func (l *Log) TookHidden() bool { return l.tookHidden.Load() }
 
-// PlainFrom returns an offset at and above which the log has no empty batch and no batch.ResetMarker (which follows mirrored
-// batches), so that a fetch need not look for them there. The offset is raised before such a batch can be read. It survives a
-// clean shutdown; after a crash it is the end of the recovered log. PlainFrom does not block.
+// PlainFrom returns an offset from which the log has neither empty batches nor reset markers, so that a fetch need not look
+// for them there. A reset marker (batch.ResetMarker) follows mirrored batches, and consumers must not receive it. The
+// offset is raised before such a batch can be read. It survives a clean shutdown; after a crash it is the end of the
+// recovered log. PlainFrom does not block.
 func (l *Log) PlainFrom() int64 { return max(l.plainFrom.Load(), l.start.Load()) }
 
 // checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.
 func (l *Log) checkProducer(b batch.Batch, rules TxnRules) (dup *producer.Entry, err error) {
-	if rules.FromCoordinator {
+	if rules.FromCoordinator { // a coordinator's batches all have sequence 0
 		return nil, l.producers.CheckEpoch(b)
 	}
+	// In a log that has never held a record, a producer must begin with sequence 0. A re-created topic is exempt, because
+	// the producers of the deleted topic continue their sequences.
 	if l.end.Load() == 0 && !l.cfg.Recreated {
 		if err := producer.CheckFirst(b); err != nil {
 			return nil, err
@@ -295,8 +329,10 @@ func (l *Log) ExpectRetry(b batch.Batch) {
 	switch {
 	case l.lifecycle.closed():
 	case l.cfg.Refusal.RefusesAll():
+		// The known producers of a mirrored topic are those of the source cluster, so b is recorded even if its ID is known.
 		l.producers.ExpectAfterReset(b, l.dir.nowMs())
 	default:
+		// Only a batch with a valid epoch and sequence is recorded. The limit on the number of producers is not checked.
 		if _, err := l.checkProducer(b, TxnRules{BeyondBudget: true}); err == nil {
 			l.producers.Expect(b, l.dir.nowMs())
 		}

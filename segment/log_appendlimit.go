@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// AppendLimit makes a log refuse appends while CountedBytes is at least Bytes. A retry succeeds once the log start offset
-// has advanced, or SetCountedPrefix has lowered the size. Followers, markers and the broker's own batches are not limited.
-// Queues use it for queue.max.bytes.
+// AppendLimit makes a log refuse appends while Log.CountedBytes is at least the field Bytes. A retry succeeds once the log
+// start offset has advanced, or SetCountedPrefix has lowered the count. Followers, markers and the broker's own batches are
+// not limited. Queues use it for queue.max.bytes.
 type AppendLimit struct {
 	Bytes int64  // 0 or less: no limit
 	Name  string // of the limit, for the error message
 	Err   error  // wrapped by the error of a refused append
 }
 
-// CountedPrefix says that only Bytes of the batches before a position count towards the AppendLimit. The queue feature measures
-// it, because the log does not know which records have been consumed.
+// CountedPrefix keeps the consumed records of a queue from counting towards the AppendLimit. All batches before the
+// position Before together count as Bytes bytes, whatever their real size. The queue feature computes that number, because
+// the log does not know which records have been consumed.
 type CountedPrefix struct {
 	Before Position
 	Bytes  int64
@@ -23,8 +24,8 @@ type CountedPrefix struct {
 
 // Position is a place between two batches of a log. A truncation invalidates it.
 type Position struct {
-	appended    int64 // appendLimiter.appended at that place; negative if the log was opened later
-	truncations int64
+	appended    int64 // bytes from where the log ended when it was opened; negative for a place before that
+	truncations int64 // Log.truncations when the position was taken
 }
 
 // BytesTo returns the size of the batches between two positions of one log, or false if it was truncated meanwhile.
@@ -37,14 +38,14 @@ type appendLimiter struct {
 	log      *Log
 	appended int64          // bytes since the log was opened
 	prefix   *CountedPrefix // nil if all live bytes count
-	position startPosition
-	locating bool // locateStart is queued or running
+	position startPosition  // the last log start offset that was located; it may lag behind the current one
+	locating bool           // locateStart is queued or running
 }
 
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
 func (l *Log) PositionOf(offset int64) (Position, error) {
 	l.mu.Lock()
-	end := Position{l.limit.appended, l.truncations.Load()}
+	end := Position{appended: l.limit.appended, truncations: l.truncations.Load()}
 	atEnd := offset >= l.end.Load()
 	l.mu.Unlock()
 	if atEnd {
@@ -60,7 +61,9 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	if i < 0 {
 		return Position{}, ErrOffsetOutOfRange // deleted in the meantime
 	}
-	return Position{l.limit.appended + at.pos - l.segments[i:].size(), end.truncations}, nil
+	// Count back from the end of the log. The count of truncations is the one from before the lookup, so that a truncation
+	// during the lookup invalidates the result.
+	return Position{appended: l.limit.appended + at.pos - l.segments[i:].size(), truncations: end.truncations}, nil
 }
 
 // SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all live bytes count again.
@@ -80,7 +83,7 @@ func (l *Log) CountedBytes() int64 {
 
 func (a *appendLimiter) countedBytes() int64 {
 	c := a.prefix
-	if c == nil || c.Before.truncations != a.log.truncations.Load() {
+	if c == nil || c.Before.truncations != a.log.truncations.Load() { // a truncation invalidates the prefix
 		return a.liveBytes()
 	}
 	return min(a.liveBytes(), c.Bytes+a.appended-c.Before.appended)
@@ -93,15 +96,18 @@ type startPosition struct {
 	pos    int64
 }
 
-// LiveBytes returns the size of the batches from the log start offset on. Unlike Size, it leaves out deleted records
-// whose segment still exists. If the log has no AppendLimit, it may count those of one segment.
+// LiveBytes returns the size of the batches from the log start offset on. Unlike Size, it leaves out deleted records whose
+// segment still exists. If the log has no AppendLimit, the result may include the deleted records of the segment that holds
+// the log start offset.
 func (l *Log) LiveBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.limit.liveBytes()
 }
 
-// liveBytes overestimates until the locator has found the log start offset. Log.mu must be held.
+// liveBytes implements LiveBytes. If the log start offset lies inside a segment, finding its position takes I/O. liveBytes
+// leaves that to the locator goroutine, and uses the last known position meanwhile, which overestimates. Log.mu must be
+// held.
 func (a *appendLimiter) liveBytes() (n int64) {
 	l := a.log
 	start := l.start.Load()
@@ -113,13 +119,13 @@ func (a *appendLimiter) liveBytes() (n int64) {
 	first := live[0]
 	known := &a.position
 	switch {
-	case start <= first.baseOffset:
+	case start <= first.baseOffset: // nothing in the first segment is deleted
 		return n
-	case start >= first.nextOffset:
-		*known = startPosition{start, first, first.size}
+	case start >= first.nextOffset: // all of it is deleted
+		*known = startPosition{offset: start, seg: first, pos: first.size}
 		return n - first.size
-	case known.seg != first || known.offset > start:
-		*known = startPosition{first.baseOffset, first, 0}
+	case known.seg != first || known.offset > start: // the known position is of no use; count the whole segment
+		*known = startPosition{offset: first.baseOffset, seg: first, pos: 0}
 	}
 	if a.position.offset < start && !a.locating && l.cfg.AppendLimit.Bytes > 0 {
 		a.locating = true
@@ -137,7 +143,7 @@ func (a *appendLimiter) locateStart() {
 	defer a.log.mu.Unlock()
 	a.locating = false
 	if err == nil {
-		a.position = startPosition{start, p.seg, p.pos}
+		a.position = startPosition{offset: start, seg: p.seg, pos: p.pos}
 	}
 }
 

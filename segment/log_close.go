@@ -8,7 +8,11 @@ import (
 	"millrace/segment/vfs"
 )
 
-// beginClose refuses further appends, and has everything that was appended written and flushed.
+// Dir.Close closes each log in steps: it calls beginClose, waits until the log's data is written, calls close, syncs the
+// file system, and calls markClosedCleanly.
+
+// beginClose refuses further appends, and has everything that was appended written and flushed. It does not wait for those
+// writes, but only for a running file operation (see log_fileop.go).
 func (l *Log) beginClose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -24,16 +28,19 @@ func (l *Log) beginClose() {
 //
 // close calls the file system under Log.mu. That is safe only because no event loop uses the log any more.
 func (l *Log) close() error {
-	errs := []error{l.aborts.write()}
+	errs := []error{l.aborts.write()} // the transaction indexes
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Wait for the operations that have released Log.mu while they work on the log's files.
 	for l.swapping || l.truncating() || l.checkpoint.writingSnapshot || l.fileOp.running {
 		l.changed.Wait()
 	}
 	if l.lifecycle.closed() {
-		return nil
+		return nil // deleted or abandoned
 	}
 	l.setLifecycle(logClosed)
+	// In an offline log dir, the files are left as after a crash. The slabs are not released either, because a write may
+	// still be in flight.
 	if l.dir.offline() == nil {
 		if !l.directory.absent() {
 			errs = append(errs, l.closeCleanly())
@@ -43,15 +50,19 @@ func (l *Log) close() error {
 	for _, s := range l.segments {
 		s.closeOut()
 		s.handle.Close()
+		// Closing would write in-memory indexes to files. On a full disk they are dropped instead, and rebuilt after the
+		// next start.
 		if x := s.indexes.Load(); x != nil && l.files.staysInMemory(x) {
 			s.forgetIndexes()
 		}
 		s.closeIndexes()
 	}
-	l.roller.takePrepared().discard(l.dir.disk)
+	l.roller.takePrepared().discard(l.dir.disk) // the file for the next segment, if one was created
 	return errors.Join(errs...)
 }
 
+// closeCleanly cuts the preallocated space off the open segments, and brings the leader epoch file and the producer
+// snapshot up to date. Log.mu must be held.
 func (l *Log) closeCleanly() error {
 	for _, s := range l.segments {
 		if s.out == nil {
@@ -70,6 +81,8 @@ func (l *Log) closeCleanly() error {
 			return fmt.Errorf("write leader epochs: %w", err)
 		}
 	}
+	// Write a producer snapshot at the log end offset. One that exists there is kept if the last checkpoint wrote it, or if
+	// the log has no producers.
 	end := l.end.Load()
 	path := l.files.snapshotPath(end)
 	_, statErr := os.Stat(path)
@@ -101,7 +114,7 @@ func (s *segment) closeIndexes() {
 	}
 }
 
-// forgetIndexes closes the indexes of a segment that is being removed, without writing them.
+// forgetIndexes closes the indexes without writing them, because the segment is being removed or the disk is full.
 func (s *segment) forgetIndexes() {
 	if x := s.indexes.Swap(nil); x != nil {
 		x.offsets.Forget()

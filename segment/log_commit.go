@@ -7,6 +7,16 @@ import (
 	"millrace/segment/journal"
 )
 
+// This file holds a log's side of the commit pipeline. A commit makes appended bytes durable, either by a direct write to
+// the segment (viaSegment) or as part of a commit group in the journal (viaJournal). A write-back later copies journaled
+// bytes to the segment. The byte positions of a segment track that progress:
+//
+//	flushed <= written <= durablePos <= size
+//
+// Bytes below size are appended, those below durablePos are committed, those below written are in the segment's file, and
+// those below flushed are on disk there. A mark is a position together with the offset of the next record. The parameter
+// pressure is 0 while there is enough slab memory, and rises as memory gets short.
+
 // opState is the progress of a log's commit or write-back.
 type opState uint8
 
@@ -24,12 +34,13 @@ var opTransitions = invariant.Transitions[opState]{
 
 func (s *opState) set(next opState) { opTransitions.Move(s, next) }
 
-// committer is the commit state of one log, and all that the writer knows of it. The writer decides when an operation runs. The
-// committer says which bytes it covers, and applies its result to the log. Log.mu guards it, and its methods require that lock unless
-// they say otherwise. Those that the writer calls are in log_commit_steps.go, and take the lock themselves.
+// committer is the commit state of one log, and all that the writer knows of the log. The writer decides when an operation
+// runs. The committer says which bytes the operation covers, and applies its result to the log. Log.mu guards the
+// committer, and its methods require that lock unless they say otherwise. The methods that the writer calls are in
+// log_commit_steps.go, and take the lock themselves.
 //
-// Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file. Commits
-// are in offset order and end at batch boundaries.
+// Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file.
+// Commits are in offset order and end at batch boundaries.
 type committer struct {
 	log       *Log
 	commit    opState
@@ -38,10 +49,10 @@ type committer struct {
 	groupEnd  mark         // the end of the log's commit in a commit group
 	write     segmentWrite // in flight; only the writer uses it
 
-	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
-	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
-	marks             markQueue
-	points            pointRing
+	writebackTo       int64     // a caller waits until everything committed below this offset is in the segment files
+	journalGeneration uint64    // of the last journal file that holds data of the log; 0 if none does
+	marks             markQueue // uncommitted batch boundaries, at which a commit of limited size can end
+	points            pointRing // the ends of recent commits, which save readers an index lookup
 
 	earlyAcks earlyAcks
 }
@@ -51,10 +62,12 @@ type segmentWrite struct {
 	path commitPath
 	out  *file // retained until the write has ended
 	from int64 // segment.written when the write began
-	upTo mark  // where the write ends; for a write-back, offset may belong to a boundary before pos
+	upTo mark  // where the write ends; if a write-back ends inside a batch, offset is that of an earlier boundary
 }
 
-// beginCommit puts the queued commit in flight.
+// beginCommit puts the queued commit in flight. It tells the I/O scheduler, which slows background work down while commits
+// wait for the disk. The commits of a log that is being copied from another log dir are background work themselves, and are
+// not reported.
 func (c *committer) beginCommit(path commitPath) {
 	c.commit.set(opInFlight)
 	c.path = path
@@ -84,13 +97,15 @@ func (c *committer) cancel(op *opState) {
 	c.log.changed.Broadcast()
 }
 
-// resume is called when a commit or write-back has ended. It queues the remaining work, and wakes the waiters on Log.changed.
+// resume is called when a commit or write-back has ended. It queues the remaining work, and wakes the waiters on
+// Log.changed. needsWriteback reports that the write-back has become opQueued, so the writer must start it.
 func (c *committer) resume(pressure int) (needsWriteback bool) {
 	if c.log.durable.Load() < c.log.end.Load() {
 		c.enqueue()
 	}
 	c.log.changed.Broadcast()
-	return c.commit != opQueued && c.queueWriteback(pressure) // a commit goes first, because a direct one includes the write-back
+	// A queued commit goes first. If it is a direct commit, it writes the journaled bytes too, and no write-back is needed.
+	return c.commit != opQueued && c.queueWriteback(pressure)
 }
 
 // queueWriteback makes the write-back opQueued if it is idle and due, and reports whether it did.
@@ -102,7 +117,8 @@ func (c *committer) queueWriteback(pressure int) bool {
 	return true
 }
 
-// schedule arranges for the appended bytes to be written.
+// schedule queues a commit of the appended bytes, and returns what the appender must do after it has released Log.mu. An
+// Async log acknowledges at once, unless a batch that must wait for the disk is not durable yet (see earlyAcks).
 func (c *committer) schedule() afterAppend {
 	acksEarly := c.log.cfg.Durability == Async && c.log.durable.Load() >= c.earlyAcks.heldUntil
 	return afterAppend{wakeWriter: c.enqueue(), durable: acksEarly}
@@ -131,7 +147,7 @@ func (c *committer) submit() {
 func (c *committer) directPath(seg *segment) commitPath {
 	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
 		// Earlier segments must be written back first. seg may be sealed as soon as it is written, and the search for
-		// unwritten bytes stops at the last sealed segment (see segmentList.first).
+		// unwritten bytes goes back only to the newest sealed segment (see segmentList.first). It would then miss theirs.
 		earlierSegment := oldest != seg
 		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
 		if earlierSegment || tooLarge {
@@ -139,6 +155,8 @@ func (c *committer) directPath(seg *segment) commitPath {
 			return noCommit
 		}
 	}
+	// With buffered I/O, the kernel reports a failed write only once, to either a flush or a durable write of the file. So
+	// the two must not overlap.
 	beingFlushed := c.log.dir.buffered() && !seg.writerMayFlush()
 	if c.writingSegment() || beingFlushed {
 		return noCommit
@@ -146,8 +164,9 @@ func (c *committer) directPath(seg *segment) commitPath {
 	return viaSegment
 }
 
-// addToGroup adds the log's uncommitted bytes to the group being filled, and reports whether they fit. The group copies them later, without
-// Log.mu. Their slabs stay with the log, which is neither truncated nor deleted while a commit is in flight.
+// addToGroup adds the uncommitted bytes of the oldest segment that has any to the commit group, and reports whether they
+// fit. room is the size of the largest group that the journal can take. The group copies the bytes later, without Log.mu.
+// That is safe because the log keeps their slabs, and is neither truncated nor deleted while a commit is in flight.
 func (c *committer) addToGroup(group *journal.Group, room int64) bool {
 	l := c.log
 	seg := l.segments.firstUncommitted()
@@ -182,17 +201,19 @@ func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool
 // bytes that were committed through the journal and not yet written back.
 func (c *committer) prepareCommit(w *commit.Write) bool {
 	seg := c.log.segments.firstUncommitted()
+	// End at the last batch boundary within maxWrite bytes, but include at least one uncommitted batch.
 	return c.beginWrite(w, viaSegment, c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1)))
 }
 
-// writebackDue reports whether committed bytes should be written to their segment now.
+// writebackDue reports whether committed bytes should be written to their segment now. They are due if something waits for
+// them, if there are enough for a large write, or if writing them frees a slab.
 func (c *committer) writebackDue(pressure int) bool {
 	l := c.log
 	if l.lifecycle.closed() || c.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
 	}
 	seg := l.segments.firstAwaitingWriteback()
-	if seg == nil || !seg.named {
+	if seg == nil || !seg.named { // a new file is not written until it has its final name
 		return false
 	}
 	draining := seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining
@@ -200,7 +221,8 @@ func (c *committer) writebackDue(pressure int) bool {
 	if draining || awaited {
 		return true
 	}
-	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
+	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises. The
+	// second condition holds if the log's oldest slab is full and all of its bytes are committed.
 	unwritten := seg.durablePos - seg.written
 	return unwritten >= writebackBytes>>pressure || unwritten >= l.tail.firstFull(seg)
 }
@@ -212,19 +234,24 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 	if committed.pos-seg.written <= maxWritebackBytes {
 		return c.beginWrite(w, writeback, committed)
 	}
+	// There is too much for one write, so write a piece that ends at a block boundary. That is rarely a batch boundary, so
+	// the piece does not advance writtenOffset. writebackTarget remembers a batch boundary, to which writtenOffset advances
+	// once a piece has reached it (see wrote).
 	if seg.writebackTarget.pos <= seg.written {
 		seg.writebackTarget = committed
 	}
 	return c.beginWrite(w, writeback, mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset})
 }
 
-// gather adds the bytes of c.write to w, widened to whole blocks with direct I/O.
+// gather adds the bytes of c.write to w. With direct I/O it widens them to whole blocks: the write repeats the start of its
+// first block, and its last block is padded with zeros. With buffered I/O align is 1, and nothing is added.
 func (c *committer) gather(w *commit.Write) {
 	l, seg := c.log, c.write.upTo.seg
 	from := seg.written - seg.written%l.dir.align
 	end := c.write.upTo.pos
-	whole := end - end%l.dir.align
+	whole := end - end%l.dir.align // the end of the last whole block
 	w.Begin(c.write.out.Fd, from, int(end-seg.written))
+	// Whole blocks are written straight from the slabs.
 	i := l.tail.search(seg, from)
 	for pos := from; pos < whole; i++ {
 		ts := &l.tail.slabs[i]
@@ -232,6 +259,8 @@ func (c *committer) gather(w *commit.Write) {
 		w.Add(ts.mem[pos-ts.pos : pos-ts.pos+n])
 		pos += n
 	}
+	// The last, partial block is copied for padding, because its slab may hold later bytes or receive them during the
+	// write.
 	if whole < end {
 		padded := w.Block()
 		n := l.tail.copyOut(seg, whole, padded[:end-whole])
@@ -246,7 +275,8 @@ func (c *committer) completed(w segmentWrite) (durable int64) {
 	c.wrote(w.upTo)
 	durable = -1
 	if w.path == viaSegment {
-		// A durable write need not flush the device's cache, so it says nothing about earlier write-backs.
+		// A durable write puts only its own bytes on disk, and need not flush earlier write-backs from the device's cache.
+		// So flushed advances only if everything before this write was on disk already.
 		if seg.flushed == w.from {
 			seg.flushed = w.upTo.pos
 		}
@@ -261,16 +291,18 @@ func (c *committer) completed(w segmentWrite) (durable int64) {
 	return durable
 }
 
-// wrote records that the segment's file is written up to m, and releases the slabs below.
+// wrote records that the segment's file is written up to m. It parks the slabs that are completely written: the pool may
+// reuse them, and readers can use them until it does.
 func (c *committer) wrote(m mark) {
 	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
+	// A write-back in pieces may have reached its target; see prepareWriteback. A target at position 0 means none.
 	if target := &m.seg.writebackTarget; target.pos > 0 && target.pos <= m.pos {
 		m.seg.writtenOffset = max(m.offset, target.offset)
 		*target = mark{}
 	}
 	c.log.tail.park()
 	if c.log.dir.pool.HighUsage() {
-		c.log.tail.releaseIdle(0)
+		c.log.tail.releaseIdle(0) // memory is short, so give up the partly filled slab too, if it is written
 	}
 }
 
@@ -316,7 +348,8 @@ func (c *committer) drain() error {
 	return nil
 }
 
-// needsJournal reports whether the journal holds data of the log. It takes Log.mu.
+// needsJournal reports whether the journal may hold data of the log that is not on disk in its segments. An abandoned log,
+// which was closed on a full disk without being written back, always counts. needsJournal takes Log.mu.
 func (c *committer) needsJournal() bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
@@ -327,14 +360,15 @@ func (c *committer) needsJournal() bool {
 type earlyAcks struct {
 	// heldUntil is the offset after the last batch that must be durable when it is acknowledged. Later batches wait with it.
 	heldUntil int64
-	records   int64 // appended after heldUntil
+	records   int64 // number of records appended after heldUntil, for flush.messages
 }
 
 // countsOnlyOnDisk reports whether b must be durable before it counts as written, whatever the Durability.
 //
-// The coordinator never repeats a transaction marker. If a crash lost one, its transaction would stay open, or end with the next one.
-// Copies of delayed messages and dead letters allow the broker to delete their originals, so a crash must not lose them either.
-// The rule covers every batch of a dead-letter topic, because a follower cannot tell which batches are dead letters.
+// The coordinator never repeats a transaction marker. If a crash lost one, its transaction would stay open, or would be
+// ended by the marker of the producer's next transaction. Copies of delayed messages and dead letters allow the broker to
+// delete their originals, so a crash must not lose them either. The rule covers every batch of a dead-letter topic, because
+// a follower cannot tell which batches are dead letters.
 func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
 	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID || c.DeadLetters
 }

@@ -37,9 +37,9 @@ const (
 )
 
 const (
-	// directBytes is the commit size from which a log writes directly to its segment. A direct write costs a flush and
-	// an extent conversion; the journal costs a copy and a second write. Broker CPU time with 16 partitions was 0.8
-	// s/GB with this value, 1.0 with 256 KiB and 1.2 with the journal only.
+	// directBytes is the smallest commit that a log writes directly to its segment. A direct write costs a flush, and the
+	// file system must mark the preallocated extent as written. The journal costs a copy and a second write. Broker CPU
+	// time with 16 partitions was 0.8 s/GB with this value, 1.0 with 256 KiB and 1.2 with the journal only.
 	directBytes = 64 << 10
 	// writebackBytes is how many journaled bytes a log collects before they are written back.
 	writebackBytes = 256 << 10
@@ -49,8 +49,13 @@ const (
 	maxWrite = 4 << 20
 )
 
-// The next five methods implement commit.Log. Only the writer calls them, and each takes Log.mu once. If one returns needsWriteback, the
-// log's write-back has become opQueued.
+// The next five methods implement commit.Log, which is how the writer drives a log's commits. For a queued commit the
+// writer calls Dispatch. If the log joins a commit group, FinishGroup follows. For a direct commit, StartCommit and
+// FinishWrite follow. If a method returns needsWriteback, the log has queued a write-back, for which the writer calls
+// StartWriteback and FinishWrite.
+//
+// Only the writer calls these methods, and each takes Log.mu once. pass holds the room in the journal and the memory
+// pressure, which the writer reads once in each pass of its loop.
 
 // Dispatch chooses the path of the queued commit. It adds a small commit to group, if there is a group and the commit fits.
 func (c *committer) Dispatch(pass commit.Pass, group *journal.Group) (choice commit.Choice, needsWriteback bool) {
@@ -75,7 +80,7 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	if c.choosePath(pass.JournalRoom) != viaSegment {
-		c.log.dir.writer.Push(c) // the log's state changed while it was queued
+		c.log.dir.writer.Push(c) // the log's state has changed since Dispatch, so have it dispatched again
 		return false
 	}
 	if !c.prepareCommit(w) {
@@ -83,6 +88,7 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 		return false
 	}
 	c.beginCommit(viaSegment)
+	// With buffered I/O, a flush of the file must wait for this write. The kernel reports an error to only one of the two.
 	c.write.out.writerHas = c.log.dir.buffered()
 	return true
 }
@@ -114,7 +120,7 @@ func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback boo
 		c.commit.set(opIdle)
 		w.out.writerHas = false
 	}
-	durable := int64(-1)
+	durable := int64(-1) // the offset to acknowledge; -1 for none
 	if err == nil && c.log.dir.offline() == nil {
 		durable = c.completed(w)
 	}
@@ -125,7 +131,8 @@ func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback boo
 	return needsWriteback
 }
 
-// FinishGroup ends a commit that was in a group, and acknowledges it if it is durable.
+// FinishGroup ends a commit that was in a group. If durable is set, the journal file with the number generation holds the
+// bytes, and they are acknowledged. Otherwise they are still uncommitted, and the log is queued again.
 func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable bool) (needsWriteback bool) {
 	c.log.mu.Lock()
 	upTo := c.groupEnd
@@ -144,8 +151,9 @@ func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable boo
 	return needsWriteback
 }
 
-// wakeWriter wakes the writer after an append of n bytes. A small append leaves that to the end of the caller's handoff scope, so that
-// the other logs of its request get into the same commit group.
+// wakeWriter wakes the writer after an append of n bytes. After a small append, the wake-up is delayed until the caller has
+// finished its current work (its scope in package handoff). The other logs of the same request then get into the same
+// commit group.
 func (c *committer) wakeWriter(n int) {
 	if n >= directBytes {
 		c.log.dir.writer.Wake()
@@ -154,7 +162,8 @@ func (c *committer) wakeWriter(n int) {
 	}
 }
 
-// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
+// notifyDurable calls OnDurable, and has the log's durable offset stored in Dir.ends. It does nothing if offset is
+// negative. No lock may be held.
 func (c *committer) notifyDurable(offset int64) {
 	if offset < 0 {
 		return
@@ -173,7 +182,7 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 		return noCommit
 	}
 	seg := l.segments.firstUncommitted()
-	if seg == nil || !seg.named {
+	if seg == nil || !seg.named { // a new file is not written until it has its final name
 		return noCommit
 	}
 	bytes := seg.size - seg.durablePos
@@ -189,10 +198,11 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 	return c.directPath(seg)
 }
 
-// writerMayFlush reports whether no other goroutine is flushing the segment's file. file.flush submits the log again
-// when it is done. Log.mu must be held.
+// writerMayFlush reports whether the writer may make a durable write to the segment's file, because no other goroutine is
+// flushing the file or waiting to. file.flush submits the log again when it is done. Log.mu must be held.
 func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.flushWanted }
 
-// buffered reports whether the log dir uses buffered I/O. A durable write then also receives the errors of earlier
-// writes to the file, as a flush does. With direct I/O it receives only its own.
+// buffered reports whether the log dir uses buffered I/O. With buffered I/O, the kernel may report the failure of an
+// earlier write to the next durable write of the file, as it does to a flush. With direct I/O, a write reports only its own
+// failure.
 func (d *Dir) buffered() bool { return d.directFlag == 0 }

@@ -11,13 +11,16 @@ import (
 )
 
 // A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
-// that it acknowledged, and can be repaired from another one.
+// that it acknowledged, and can be repaired from another one. Damage is mostly found by recovery, and is remembered across
+// restarts. It differs from Log.Corrupt, which reports unreadable ranges that reads and the scrubber find in an open log.
 
 const (
 	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
 	damageFile = ".millrace_damaged"
+	// notDamaged is the first damaged offset of a log that has no damage.
 	notDamaged = math.MaxInt64
-	// damagedAtEnd stands for the end of a log that has not been opened yet.
+	// damagedAtEnd is the entry of a log that may have lost records after its end, while that end is unknown because the
+	// log has not been opened yet.
 	damagedAtEnd = notDamaged - 1
 )
 
@@ -68,8 +71,8 @@ func (l *Log) DiscardDamaged() error {
 	return l.Truncate(offset)
 }
 
-// ClearDamage durably accepts the log as it is, for a replica that leads because no better one exists. Corrupt ranges
-// remain unreadable. It waits for the disk.
+// ClearDamage durably marks the log as not damaged. It is for a damaged replica that becomes the leader because no better
+// one exists. Corrupt ranges remain unreadable. ClearDamage waits for the disk.
 func (l *Log) ClearDamage() error {
 	l.mu.Lock()
 	if l.lifecycle.closed() {
@@ -81,8 +84,9 @@ func (l *Log) ClearDamage() error {
 	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
 }
 
-// endDamageFrom forgets the damage that a truncation to end has removed, and reports whether that has made the log
-// undamaged. Log.mu must be held.
+// endDamageFrom is called after the log was truncated to the offset end. If that has removed the first damaged offset, the
+// log stays damaged only by corrupt ranges that recovery found in the remaining segments. endDamageFrom reports whether the
+// log was damaged and no longer is. Log.mu must be held.
 func (g *integrity) endDamageFrom(end int64) bool {
 	l := g.log
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
@@ -104,7 +108,8 @@ func (g *integrity) setDamage(offset int64) {
 	}
 }
 
-// noteDamage records that records from offset on may be missing. Log.mu must be held.
+// noteDamage records that records from offset on may be missing. Log.mu must be held. It does nothing if the log is closed,
+// or already damaged at or before offset.
 func (g *integrity) noteDamage(offset int64) {
 	if offset >= g.damagedAt.Load() || g.log.lifecycle.closed() {
 		return
@@ -113,7 +118,8 @@ func (g *integrity) noteDamage(offset int64) {
 	g.log.dir.fileWorker.Submit(g.log.dir.saveDamage)
 }
 
-// DamageFile returns the path of the list of damaged logs. A log dir without that file has none until damage is found again.
+// DamageFile returns the path of the list of damaged logs. Without that file, no log counts as damaged until damage is
+// found again.
 func (d *Dir) DamageFile() string { return filepath.Join(d.opts.Path, damageFile) }
 
 // saveDamage writes the damaged offsets. After a failure, housekeeping tries again.
@@ -123,11 +129,12 @@ func (d *Dir) saveDamage() {
 	}
 }
 
-// loadDamage reads damageFile. If that is corrupt, any log may have been in it, so all count as damaged at their end.
+// loadDamage reads damageFile. If the file is corrupt, it may have listed any log, so all logs count as damaged at their
+// end.
 func (d *Dir) loadDamage() (err error) {
 	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile())
 	if err == nil && d.damage.Len() == 0 {
-		return d.damage.Delete() // so that it cannot become corrupt
+		return d.damage.Delete() // an empty list is not kept, because its corruption would mark all logs as damaged
 	}
 	if !errors.Is(err, checkpointfile.ErrCorrupt) {
 		return err
@@ -136,7 +143,7 @@ func (d *Dir) loadDamage() (err error) {
 	names, err := d.Subdirectories()
 	for name := range names {
 		if partition, ok := dirmeta.ParseFuture(name); ok {
-			d.damage.Set(name, partition, damagedAtEnd)
+			d.damage.Set(name, partition, damagedAtEnd) // a copy from another log dir is listed under its directory name
 		} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 			d.damage.Set(topic, partition, damagedAtEnd)
 		}
@@ -144,8 +151,8 @@ func (d *Dir) loadDamage() (err error) {
 	return err
 }
 
-// EndOfCorruptRange returns the offset after the corrupt range that contains offset. If that is not known, it has the segment
-// scrubbed and returns false. It waits for the disk.
+// EndOfCorruptRange returns the offset after the corrupt range that contains offset. If the exact end is not known, it asks
+// the scrubber to examine the segment, and returns false. It waits for the disk.
 func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
 	_, err := l.blockingReader().locate(offset)
 	if e, ok := errors.AsType[*corruptError](err); ok && e.exact && e.ToOffset > offset {

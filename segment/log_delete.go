@@ -16,6 +16,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// A log is deleted in three steps. It is closed, its directory is renamed to a name that marks it as deleted, and the
+// deleter removes that directory later. The rename frees the partition's name for a re-created topic, so nothing may use
+// the old log's paths after it.
+//
+// The second half of this file cleans up after a restart. It deals with directories that the cluster's metadata does not
+// know (Orphans), and with checkpoint entries that have no directory (ForgetGone).
+
 // Delete removes the log from its log dir. Its directory is renamed, and deleted after file.delete.delay.ms or at the
 // next start. Append and Read return ErrClosed from now on, but ranges that were already returned stay valid. When
 // Delete returns nil, the partition's name is durably free.
@@ -25,8 +32,8 @@ func (l *Log) Delete() error { return DeleteLogs([]*Log{l})[0] }
 // other metadata changes wait while a topic with thousands of partitions is deleted.
 func DeleteLogs(logs []*Log) []error { return BeginDelete(logs)() }
 
-// BeginDelete is the first half of DeleteLogs. It closes the logs without waiting for anything, which ends the calls that
-// wait in them. The caller must then call finish, which does the rest.
+// BeginDelete is the first half of DeleteLogs. It closes the logs without waiting for anything, which wakes the goroutines
+// that are blocked in their methods. The caller must then call finish, which does the rest.
 func BeginDelete(logs []*Log) (finish func() []error) {
 	errs := make([]error, len(logs))
 	byDir := map[*Dir][]*deletion{}
@@ -49,15 +56,18 @@ func BeginDelete(logs []*Log) (finish func() []error) {
 type deletion struct {
 	log       *Log
 	renamedTo string // new path of its directory; empty if it has none
-	err       *error
+	err       *error // the log's element in the result of DeleteLogs
 }
 
+// delete finishes the deletion of closed logs of d, and stores each log's result in its err.
 func (d *Dir) delete(list []*deletion) {
 	for _, x := range list {
 		x.awaitQuiescent()
 	}
-	// No job may be running when the names become free, or it could touch the files of a re-created partition.
+	// No job of the file worker may be running when the names become free, or it could touch the files of a re-created
+	// partition.
 	d.fileWorker.Drain()
+	// Rename the directories, and free the names. The stall detector watches each rename.
 	for _, x := range list {
 		end := d.stalls.track()
 		x.renamedTo, *x.err = x.releaseAndRename()
@@ -67,9 +77,13 @@ func (d *Dir) delete(list []*deletion) {
 		}
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
 	}
-	d.noteDeletedInJournal(list)
+	d.noteDeletedInJournal(list) // a new log of the same name must wait until the journal has no data of the old one
+
+	// Make the renames and the removal of the checkpoint entries durable, except for logs that failed or have nothing on
+	// disk.
 	list = slices.DeleteFunc(list, func(x *deletion) bool {
-		// A log without a directory has left nothing on disk, unless it continues the offsets of a lost directory.
+		// A log without a directory has left nothing on disk, unless it starts above offset 0. Such a log continues the
+		// offsets of a lost directory, and has entries in the checkpoint files.
 		nothingOnDisk := x.renamedTo == "" && x.log.LogStartOffset() == 0
 		return *x.err != nil || nothingOnDisk
 	})
@@ -86,7 +100,7 @@ func (d *Dir) delete(list []*deletion) {
 			return errors.Join(d.damage.Write(), d.highWatermarks.Write(), d.ends.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
 		})
 	}
-	// Delete the files even after an error: on a full disk, their space is what was missing.
+	// Delete the files even after an error. The error may be a full disk, and deleting them is what frees space.
 	byDelay := map[time.Duration][]string{}
 	for _, x := range list {
 		*x.err = err
@@ -131,12 +145,14 @@ func (x *deletion) releaseAndRename() (renamedTo string, err error) {
 	l.mu.Lock()
 	segments := l.segments
 	l.mu.Unlock()
+	// Keep readers from opening the segments' files by path, which may soon belong to another log.
 	for _, s := range segments {
 		s.openMu.Lock()
 		s.logDeleted = true
 		s.openMu.Unlock()
 	}
-	l.epochFile.mu.Lock() // wait for a checkpoint that is writing to the directory
+	// These two locks wait for a write of the leader epochs or a transaction index, and keep new ones out during the rename.
+	l.epochFile.mu.Lock()
 	defer l.epochFile.mu.Unlock()
 	l.aborts.writeMu.Lock()
 	defer l.aborts.writeMu.Unlock()
@@ -147,7 +163,7 @@ func (x *deletion) releaseAndRename() (renamedTo string, err error) {
 		s.closeOut()
 		s.handle.Close()
 	}
-	prepared := l.roller.takePrepared()
+	prepared := l.roller.takePrepared() // the file for the next segment, or nil
 	absent := l.directory.absent()
 	l.mu.Unlock()
 	for _, s := range segments {
@@ -166,10 +182,12 @@ func (c LogConfig) deleteDelay() time.Duration {
 }
 
 // renameDeletedDir renames a partition directory to mark it as deleted, and returns the new path.
-func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
-	aside = filepath.Join(d.opts.Path, dirmeta.DeletedName(filepath.Base(path)))
-	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
-	if vfs.IsNoSpace(err) { // the longer name needs a block; removing the segments now frees one
+func (d *Dir) renameDeletedDir(path string) (to string, err error) {
+	to = filepath.Join(d.opts.Path, dirmeta.DeletedName(filepath.Base(path)))
+	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) })
+	if vfs.IsNoSpace(err) {
+		// The longer name needs a block, and the reserve did not provide one. Free space by removing the segments now,
+		// without the usual delay. If that fails, the second rename reports the error.
 		d.files.AwaitClosed() // open files keep their space
 		entries, _ := os.ReadDir(path)
 		for _, e := range entries {
@@ -177,12 +195,12 @@ func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
 				_ = d.disk.Remove(filepath.Join(path, e.Name()))
 			}
 		}
-		err = d.disk.Rename(path, aside)
+		err = d.disk.Rename(path, to)
 	}
 	if err != nil {
 		return "", err
 	}
-	return aside, nil
+	return to, nil
 }
 
 // orphanPath returns an unused path under which the named directory can be set aside.
@@ -195,22 +213,24 @@ func (d *Dir) orphanPath(name string) string {
 	}
 }
 
-// Orphans renames the partition directories that the metadata does not know by name and topic ID, and returns their new
-// paths. It keeps their data, because the metadata may be what is wrong. known is called with a zero ID if a
-// directory's partition.metadata is missing or corrupt.
+// Orphans sets aside the partition directories that the cluster's metadata does not know by name and topic ID: it renames
+// them, and returns their new paths. It keeps their data, because the metadata may be what is wrong. The callback known
+// reports whether the metadata has a partition. It gets a zero ID if the directory's partition.metadata is missing or
+// corrupt.
 //
-// Orphans also deletes the directories that were marked as deleted before the last stop, and those for whose topic ID
-// deleted returns true. The latter remain if the broker crashed, or the log dir was offline, when the topic was
-// deleted.
+// Orphans also deletes two kinds of directories: those that were marked as deleted before the last stop, and those whose
+// topic ID the callback deleted reports as a deleted topic. The second kind remains if the broker crashed, or the log dir
+// was offline, when the topic was deleted.
 //
-// It may be called before or after logs are opened. An open log is never an orphan.
+// Orphans may be called before or after logs are opened. An open log is never an orphan.
 func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) bool, deleted func(id [16]byte) bool) ([]string, error) {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list log dir: %w", err)
 	}
-	var aside, gone []string
-	leftovers := 0 // directories of deleted topics
+	var aside, gone []string // the directories that were set aside, and those to delete
+	leftovers := 0           // directories of deleted topics
+	// Even after an error, the directories found so far are deleted, without a delay.
 	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(gone, entries)...) }()
 	for _, e := range entries {
 		if !vfs.IsDir(d.opts.Path, e) {
@@ -225,6 +245,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		if !ok || d.isOpen(topic, partition) {
 			continue
 		}
+		// The manifest of the last clean shutdown saves reading partition.metadata. If the read fails, the ID is zero.
 		id, ok := d.manifest.topicID(topic, partition, path)
 		if !ok {
 			id, _ = dirmeta.ReadTopicID(path)
@@ -232,7 +253,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		if known(topic, partition, id) {
 			continue
 		}
-		d.replayed.forget(e.Name())
+		d.replayed.forget(e.Name()) // what the journal held for this directory says nothing about the next log of that name
 		if deleted(id) {
 			to, err := d.renameDeletedDir(path)
 			if err != nil {
@@ -290,12 +311,12 @@ func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string 
 func (d *Dir) ForgetGone() {
 	for _, c := range d.checkpoints() {
 		for _, tp := range c.Keys() {
-			if d.isOpen(tp.Topic, tp.Partition) || isJournalKey(tp.Topic) {
+			if d.isOpen(tp.Topic, tp.Partition) || isJournalKey(tp.Topic) { // the file of end offsets also lists journal files
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
 			if _, future := dirmeta.ParseFuture(tp.Topic); future {
-				path = filepath.Join(d.opts.Path, tp.Topic) // the entry of a future log is keyed by its directory name
+				path = filepath.Join(d.opts.Path, tp.Topic) // a copy from another log dir is listed under its directory name
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 				c.Remove(tp.Topic, tp.Partition)
@@ -304,8 +325,9 @@ func (d *Dir) ForgetGone() {
 	}
 }
 
-// SetAside renames a partition directory that is not open and not in the metadata, and returns its new path. The rename
-// becomes durable no later than a new directory with the old name.
+// SetAside renames a partition directory that is not open and not in the metadata, and returns its new path. It does not
+// sync the log dir. If a new directory with the old name is created, the sync of that directory's entry covers the rename
+// too.
 func (d *Dir) SetAside(name string) (to string, err error) {
 	path := filepath.Join(d.opts.Path, name)
 	to = d.orphanPath(name)
@@ -313,13 +335,15 @@ func (d *Dir) SetAside(name string) (to string, err error) {
 		return "", fmt.Errorf("set aside orphan partition directory: %w", err)
 	}
 	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
-		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
+		// With these entries, recovery would conclude that the next log of that name has lost records.
+		d.recoveryPoints.Remove(topic, partition)
 		d.ends.Remove(topic, partition)
 	}
 	d.log.Warn("set aside a partition directory that is not in the metadata", "dir", to)
 	return to, nil
 }
 
+// isOpen reports whether the log is open or being opened.
 func (d *Dir) isOpen(topic string, partition int32) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -11,6 +11,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// A log keeps its leader epochs in memory, in Log.epochs (the cache), and in the file leader-epoch-checkpoint. Unlike in
+// Kafka, a new epoch is not written at once. Recovery finds the epochs above the recovery point in the batches, so the file
+// must be up to date and durable only before the recovery point advances.
+//
+// Two things are therefore tracked: whether the file lacks an epoch that has records (stale), and whether its last write is
+// on disk (epochFileState).
+
 const epochFileName = "leader-epoch-checkpoint"
 
 // epochFileState says how far the last write of leader-epoch-checkpoint got.
@@ -40,14 +47,14 @@ type epochFileStatus struct {
 	state   epochFileState
 	version int // counts transitions, so that a flush can tell whether the file was replaced meanwhile
 
-	// The file lags behind the cache. It needs the epochs of all records below the recovery point, because recovery
-	// finds the later ones in the batches. An epoch without records need never be written.
-	newest   epoch.Entry // the last entry that the file has, or will have once it is no longer stale
+	// The file is stale while required and saved differ. An epoch without records does not make it stale.
+	newest   epoch.Entry // the newest entry that the file must have
 	required int         // counts the changes of newest
-	saved    int         // the value of required when the file's content was taken
+	saved    int         // the value that required had when the file's current content was formatted
 }
 
-// require notes that a record was appended while last was the newest entry of the cache.
+// require notes that the file must contain last, the newest entry of the cache. Each append calls it. The file becomes
+// stale only if the entry has changed.
 func (f *epochFileStatus) require(last epoch.Entry) {
 	if last != f.newest {
 		f.newest = last
@@ -68,7 +75,7 @@ func (f *epochFileStatus) removed() {
 // epochContent is the content of a leader-epoch-checkpoint that is being written.
 type epochContent struct {
 	bytes    []byte
-	required int // epochFile.required when the content was taken
+	required int // epochFile.required when the content was formatted
 }
 
 // content returns the content for the file. Log.mu must be held.
@@ -77,6 +84,7 @@ func (f *epochFile) content() epochContent {
 	return epochContent{f.log.epochs.Format(), f.required}
 }
 
+// set changes the state. It counts as a new version even if the state stays the same.
 func (f *epochFileStatus) set(next epochFileState) {
 	epochFileTransitions.Move(&f.state, next)
 	f.version++
@@ -121,10 +129,11 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.readable(false); err != nil {
+	if err := l.readable(false); err != nil { // false: do not wait for a truncation
 		return err
 	}
 	end := l.end.Load()
+	// The epoch of the last record counts only if the log is not empty.
 	if last := l.epochs.At(end - 1); last > epoch && l.start.Load() < end {
 		return fmt.Errorf("begin leader epoch %d: %w: %s has records of leader epoch %d", epoch, ErrNewerEpoch, l.path, last)
 	}
@@ -142,20 +151,23 @@ func (l *Log) Epochs() []byte {
 	return l.epochs.Format()
 }
 
-// adoptEpochs adds another log's epochs up to the given one, whose first batch is about to be appended. They are written at once,
-// because recovery could not find their beginnings in the batches.
+// adoptEpochs adds the epochs of another log, up to and including the epoch upTo, whose first batch is about to be
+// appended. It writes the file at once: compaction may have removed the first batches of these epochs, so recovery could
+// not find where they begin.
 func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	l.mu.Lock()
 	if upTo <= l.epochs.Latest() {
 		l.mu.Unlock()
 		return nil
 	}
+	// The file needs the partition directory. runFileOp releases Log.mu while it creates the directory.
 	l.awaitFileOp()
 	err := l.runFileOp(l.createDirectory)
 	for _, e := range entries {
 		if err == nil && l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
 			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
-			l.epochFile.set(epochsWriteFailed) // so that the write is flushed even in a new directory
+			// Nothing has failed. This state makes write flush the file, which it would otherwise skip in a new directory.
+			l.epochFile.set(epochsWriteFailed)
 		}
 	}
 	l.mu.Unlock()
@@ -170,13 +182,15 @@ func (l *Log) dropEpochsWithoutRecords() {
 	if end := l.end.Load(); l.start.Load() < end {
 		l.epochs.TruncateFromEnd(end)
 	} else {
-		l.epochs.TruncateFromEnd(0)
+		l.epochs.TruncateFromEnd(0) // the log is empty, so no epoch has a record
 	}
 }
 
 // dropEpochsBelow removes the epochs of the records below offset, whose deletion must already be durable. That does not
 // make the file stale. Log.mu must be held.
 func (l *Log) dropEpochsBelow(offset int64) {
+	// The truncation may raise the start offset of the last entry. newest must follow, or the next append would take that
+	// entry for a new one.
 	current := l.epochs.Last() == l.epochFile.newest
 	l.epochs.TruncateFromStart(offset)
 	if current {
@@ -184,6 +198,8 @@ func (l *Log) dropEpochsBelow(offset int64) {
 	}
 }
 
+// write replaces the file with the epochs in the cache. The file is durable afterwards, unless the partition directory
+// itself is not durable yet. write waits for the disk, and Log.mu must not be held.
 func (f *epochFile) write() error {
 	l := f.log
 	f.mu.Lock()
@@ -232,8 +248,9 @@ func (f *epochFile) save() {
 	}
 }
 
-// beginFlush returns a positive version if a flush is all that the file needs, and otherwise 0. It is for a checkpoint, which
-// flushes the files of many logs together.
+// beginFlush is for a checkpoint, which flushes the files of many logs together. If the file is written but may not be on
+// disk, it returns the file's version, which is positive. The caller then flushes the file and calls endFlush. Otherwise it
+// returns 0.
 func (f *epochFile) beginFlush() int {
 	f.log.mu.Lock()
 	defer f.log.mu.Unlock()
@@ -243,7 +260,8 @@ func (f *epochFile) beginFlush() int {
 	return f.version
 }
 
-// endFlush notes that the file was flushed after beginFlush returned version.
+// endFlush notes that the file was flushed after beginFlush returned version. If the version has changed since, the flush
+// may have missed the newest content, and does not count.
 func (f *epochFile) endFlush(version int) {
 	f.log.mu.Lock()
 	defer f.log.mu.Unlock()
@@ -252,9 +270,9 @@ func (f *epochFile) endFlush(version int) {
 	}
 }
 
-// syncDerivedState makes the leader epochs and the aborted transactions durable, and reports whether that succeeded.
-// If not, the recovery point must stay where it is: recovery derives both only from the batches above it. No lock may
-// be held.
+// syncDerivedState makes the leader epochs and the aborted transactions durable, and reports whether that succeeded. After
+// a failure the recovery point must not advance, because recovery derives both only from the batches above the recovery
+// point. No lock may be held.
 func (l *Log) syncDerivedState() bool {
 	l.mu.Lock()
 	durable := l.epochFile.state == epochsDurable && !l.epochFile.stale()
@@ -279,9 +297,9 @@ type stagedEpochs struct {
 	required, version int
 }
 
-// replaceStaleEpochFiles replaces the stale leader epoch files of the logs. After a failover there are thousands, so
-// they share one flush between being written and being renamed. The caller flushes the renames. A file stays stale after
-// an error, and is then written by itself.
+// replaceStaleEpochFiles replaces the stale leader epoch files of the logs. After a failover there are thousands, so it
+// writes all of them under a temporary name (stage), flushes them together, and then renames them (finish). The caller
+// flushes the renames. After an error a file stays stale, and syncDerivedState or the closing of the log writes it later.
 func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	var staged []stagedEpochs
 	for _, l := range logs {
@@ -303,7 +321,9 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	}
 }
 
-// stage writes the staged file, without a flush, if the log's file is stale.
+// stage writes the staged file, without a flush, if the log's file is stale. It reports whether it did. It skips a file in
+// the state epochsWriteFailed, which needs a durable write, and a log that is closed, being truncated or without a
+// directory.
 func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	l := f.log
 	f.mu.Lock()
@@ -316,7 +336,7 @@ func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	content, version := f.content(), f.version
 	l.mu.Unlock()
 	err := vfs.Create(l.dir.disk, filepath.Join(l.path, stagedEpochFile), content.bytes, false)
-	return stagedEpochs{l, content.required, version}, err == nil
+	return stagedEpochs{log: l, required: content.required, version: version}, err == nil
 }
 
 // finish renames the staged file if it was flushed and the log's file has not changed meanwhile. Otherwise it removes
@@ -340,5 +360,5 @@ func (s stagedEpochs) finish(flushed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochFile.saved = s.required
-	l.epochFile.markUnsynced()
+	l.epochFile.markUnsynced() // the rename is not on disk yet
 }

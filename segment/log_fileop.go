@@ -12,6 +12,9 @@ import (
 //   - appends return ErrWouldBlock,
 //   - truncation, deletion, closing, retention and index rebuilds wait, and
 //   - reads and the writer continue.
+//
+// An append never runs a file operation itself. It records what it lacks (request) and returns ErrWouldBlock. Its caller then
+// calls AwaitAppends on a goroutine that may block, which runs the operation, and tries the append again.
 
 // maxFileOps is how many file operations of a log dir may be in system calls at once. Each of them occupies a thread
 // for as long as the disk hangs.
@@ -22,7 +25,7 @@ type fileOpState struct {
 	running bool
 	// wanted is what the last append that returned ErrWouldBlock lacked. AwaitAppends provides it.
 	wanted appendNeeds
-	// err is why AwaitAppends failed to do so. The next append that lacks something returns it.
+	// err is why AwaitAppends failed to provide it. The next append that lacks something returns err.
 	err         error
 	errPriority space.Priority // of the batch that caused err; a higher one may still get space
 }
@@ -31,12 +34,15 @@ type fileOpState struct {
 type appendNeeds struct {
 	batchBytes int64
 	roll       bool           // the batch belongs in the next segment
-	priority   space.Priority // of the batch, whatever that of its log
+	priority   space.Priority // how much of the last free disk space the batch may use; its log may allow more
 	below      int64          // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 
-// request records what an append lacks, and returns the error for that append. It never replaces the needs of a batch with
-// a higher priority. Otherwise producers, which keep retrying on a full disk, would starve a transaction marker.
+// request records what an append lacks, and returns ErrWouldBlock. If the last AwaitAppends has failed, request returns
+// that error instead, once, unless this batch has a higher priority than the one that failed.
+//
+// request never replaces the needs of a batch with a higher priority. Otherwise producers, which keep retrying on a full
+// disk, would starve a transaction marker.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
 	s.err = nil
@@ -57,7 +63,8 @@ func (l *Log) awaitFileOp() {
 }
 
 // runFileOp runs op as a file operation. Log.mu must be held, and no other operation may be running. op releases Log.mu
-// with withoutLock, so the caller must check the state of the log again afterwards.
+// with withoutLock, so the caller must check the state of the log again afterwards. If the log is closing, being truncated
+// or offline, runFileOp returns an error without calling op.
 func (l *Log) runFileOp(op func() error) error {
 	invariant.Check(!l.fileOp.running, "a second file operation began")
 	if !l.canMaintain() {
@@ -70,7 +77,7 @@ func (l *Log) runFileOp(op func() error) error {
 	return err
 }
 
-// notMaintainable returns the reason why canMaintain is false.
+// notMaintainable returns the reason why canMaintain is false, so that no new work may begin on the log.
 func (l *Log) notMaintainable() error {
 	if err := l.dir.offline(); err != nil {
 		return err
@@ -78,10 +85,12 @@ func (l *Log) notMaintainable() error {
 	if l.lifecycle.stopping() {
 		return ErrClosed
 	}
-	return ErrWouldBlock
+	return ErrWouldBlock // a truncation is in progress
 }
 
-// withoutLock releases Log.mu while it calls f. Only a file operation may call it.
+// withoutLock releases Log.mu while it calls f. Only a file operation may call it. f waits for one of the log dir's
+// maxFileOps slots, and the stall detector watches it. If f fails because the partition directory has disappeared, the log
+// dir goes offline.
 func (l *Log) withoutLock(f func() error) error {
 	invariant.Check(l.fileOp.running, "Log.mu was released outside a file operation")
 	l.mu.Unlock()
@@ -104,16 +113,19 @@ func (l *Log) AwaitAppends() {
 	}
 	needs := l.fileOp.wanted
 	l.fileOp.wanted = appendNeeds{}
-	if needs.batchBytes > 0 && l.canMaintain() {
+	if needs.batchBytes > 0 && l.canMaintain() { // with 0, the append only had to wait, or another caller did the work
 		l.fileOp.err = l.runFileOp(func() error { return l.prepareAppend(needs) })
 		l.fileOp.errPriority = needs.priority
 	}
 }
 
-// prepareAppend takes the next step towards appending a batch. It is a file operation.
+// prepareAppend provides the first thing that an append lacks: an active segment, its open files, the file of the next
+// segment, or preallocated space. If the append needs more, it returns ErrWouldBlock again. prepareAppend must run through
+// runFileOp.
 func (l *Log) prepareAppend(needs appendNeeds) error {
 	priority := max(l.cfg.SpacePriority, needs.priority)
-	if l.Damaged() { // store the damage first: after new appends, recovery may no longer detect it
+	if l.Damaged() {
+		// Store first that the log has lost records. After new appends, recovery may no longer detect the loss.
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}
 	switch seg := l.segments.active(); {
@@ -128,8 +140,9 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	}
 }
 
-// whileSwapping releases Log.mu while it calls f. No other goroutine removes or replaces segments in the meantime, but
-// the log may roll, or begin to close or to be truncated.
+// whileSwapping releases Log.mu while it calls f, and holds Log.swapping meanwhile, which is the exclusive right to remove
+// or replace sealed segments. It is not a file operation: appends go on, and the log may roll, or begin to close or to be
+// truncated. The caller holds Log.mu, and has checked that swapping is not set.
 func (l *Log) whileSwapping(f func()) {
 	l.swapping = true
 	l.mu.Unlock()
@@ -139,6 +152,7 @@ func (l *Log) whileSwapping(f func()) {
 	l.changed.Broadcast()
 }
 
+// endSwap gives up Log.swapping for a caller that has set it itself, as compaction and Patch do. It takes Log.mu.
 func (l *Log) endSwap() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

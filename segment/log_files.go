@@ -23,15 +23,19 @@ import (
 // logID says which log is meant, and where it is. It is immutable.
 type logID struct {
 	dir       *Dir
-	topic     string // for a future log, the name of its directory
+	topic     string // for a future log (the target of a move between log dirs), the name of its directory
 	partition int32
 	path      string // of the partition directory
 	name      string // the last element of path
 }
 
-// logFiles works on the files of one log: those in its partition directory, and its entries in the log dir's checkpoint files. It is
-// immutable and knows nothing of the log's state, so both recovery and the open log use it. Its methods take no lock of the log. The
-// caller keeps others away from the files, and must not hold Log.mu across a system call.
+// logFiles works on the files of one log: those in its partition directory, and its entries in the log dir's checkpoint
+// files. It is immutable and knows nothing of the log's state, so both recovery and the open log use it. Its methods take
+// no lock of the log. The caller keeps others away from the files, and must not hold Log.mu across a system call.
+//
+// Many methods deal with a full disk. The log dir then releases its reserve, a preallocated file, and a space.Priority
+// decides who may use the freed space. Ordinary records may not. Transaction markers, internal topics and the metadata log
+// may, in rising order (see package space).
 type logFiles struct {
 	logID
 	topicID  [16]byte
@@ -46,7 +50,8 @@ func (lf *logFiles) snapshotPath(offset int64) string {
 	return filepath.Join(lf.path, baseName(offset)+snapshotSuffix)
 }
 
-// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file.
+// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file. It records the file's
+// modification time in directory, by which the next start can tell that the file is unchanged.
 func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 	err := dirmeta.EnsureTopicID(lf.dir.disk, lf.path, lf.topicID)
 	if err == nil {
@@ -55,13 +60,15 @@ func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 	return err
 }
 
-// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs
-// releases the reserve and calls f again.
+// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs releases
+// the reserve and calls f again. If the priority does not allow it and the reserve is already released, allocateAs returns
+// ENOSPC without calling f.
 func (lf *logFiles) allocateAs(priority space.Priority, f func() error) error {
 	return lf.dir.space.Retry(priority, lf.dir.space.Admit(priority, f), f)
 }
 
-// retryWithReserve is space.Manager.RetryWithReserve with the log's own priority, if that is higher.
+// retryWithReserve calls f, which writes a small file. If the disk is full, it releases the reserve and calls f again. It
+// uses the log's own priority, but at least space.Marker, the lowest one that may use the reserve.
 func (lf *logFiles) retryWithReserve(f func() error) error {
 	return lf.dir.space.Retry(max(lf.priority, space.Marker), f(), f)
 }
@@ -77,13 +84,14 @@ func (lf *logFiles) allocationFailed(path string, at int64, err error) error {
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
 }
 
-// temporaryPath returns a new name for a segment file that has no base offset yet. A start removes files of such names,
-// because the log may have continued in the previous segment.
+// temporaryPath returns a new name for a segment file that has no base offset yet. The name ends in .deleted, so that a
+// start removes the file: the roll may never have happened, and the log may have continued in the previous segment.
 func (lf *logFiles) temporaryPath() string {
 	return filepath.Join(lf.path, fmt.Sprintf("prepared.%d%s%s", lf.dir.temporaryFiles.Add(1), logSuffix, deletedSuffix))
 }
 
-// createFile creates a segment file and preallocates its first step. Log.mu must not be held.
+// createFile creates a segment file, preallocates its first part, and opens it for both writing and reading. Log.mu must
+// not be held.
 func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | lf.dir.directFlag
 	var fd int
@@ -99,6 +107,8 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		return nil, err
 	}
 	var read *filecache.File
+	// allocateTo(0, 1, c) is the size to which an empty file grows for its first byte. If space is short, Allocate settles
+	// for leastStep.
 	to, err := lf.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
 	if err != nil {
 		err = lf.allocationFailed(path, 0, err)
@@ -134,8 +144,8 @@ func (lf *logFiles) openForWriting(path string, size int64) (out *file, partial 
 	return newFile(fd, lf.dir.files), partial, nil
 }
 
-// staysInMemory reports whether in-memory indexes must do without files, because the disk is full and the log may not
-// use the reserve.
+// staysInMemory reports whether the indexes x have no files yet and must not get any, because the disk is full (the reserve
+// is released) and the log may not use the reserve.
 func (lf *logFiles) staysInMemory(x *indexes) bool {
 	return x.offsets.InMemory() && x.times.InMemory() && lf.dir.space.Released() && !lf.priority.UsesReserve()
 }
@@ -150,8 +160,9 @@ func (lf *logFiles) sealIndexes(seg *segment, x *indexes) error {
 	return err
 }
 
-// replaceSnapshot writes a producer snapshot. A new one only speeds up recovery, so it is not flushed and does not release the
-// disk space reserve. One that replaces a file is flushed, because that file may be the only record of its producers.
+// replaceSnapshot writes a producer snapshot, and never releases the disk space reserve for it. A snapshot at a new path
+// only speeds up recovery, so it is not flushed. A snapshot that replaces an existing file is flushed, because the old file
+// may be the only record of its producers.
 func (lf *logFiles) replaceSnapshot(path string, snapshot []byte) error {
 	_, err := os.Stat(path)
 	replaces := err == nil
@@ -167,8 +178,9 @@ func (lf *logFiles) snapshotOffsets() ([]int64, error) {
 	return offsets, err
 }
 
-// producersAt returns the state of the newest usable snapshot in [first, offset], and its offset. Without one it returns an
-// empty state and first. snapshots is sorted with the newest first.
+// producersAt returns the producer state in the newest readable snapshot whose offset is in [first, offset], and the offset
+// of that snapshot. If there is none, it returns an empty state and the argument first. snapshots holds the offsets of the
+// log's snapshots, newest first.
 func (lf *logFiles) producersAt(snapshots []int64, first, offset, expirationMs int64) (*producer.State, int64) {
 	for _, at := range snapshots {
 		s := producer.New(expirationMs)
@@ -196,8 +208,9 @@ func (lf *logFiles) lowerStoredEnds(offset int64) {
 	}
 }
 
-// renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that
-// fails. It returns the renamed paths and the number of segments that are done.
+// renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that fails.
+// It returns the renamed paths and the number of segments that are done. err can be set even if all are done, for example
+// if a producer snapshot could not be removed.
 func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, err error) {
 	for i, s := range segments {
 		renamed, failed := lf.dir.renameDeleted(s.path, lf.dir.space.RetryWithReserve)
@@ -209,10 +222,11 @@ func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, e
 			s.removeCorruptMarker(lf.dir.disk)
 		}
 		if failed := lf.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
-			err = failed // the next start removes it
+			err = failed // go on; the next start removes the snapshot
 		}
-		// Without the sync, a power loss could bring this segment back without the next one, or without its leader
-		// epochs. That risk is accepted if space or descriptors are lacking, because deleting is what frees them.
+		// Sync after each segment. Otherwise a power loss could bring this segment back while the next one stays deleted,
+		// or after its leader epochs were dropped. That risk is accepted if the sync fails for lack of space or
+		// descriptors, because deleting is what frees them.
 		if failed := vfs.SyncDir(lf.dir.disk, lf.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
 			lf.dir.failSoon(failed)
 			return paths, i + 1, failed
@@ -229,10 +243,12 @@ func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
 	return nil
 }
 
-// renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
-// gone or its offset and time indexes are rebuilt. A segment without the two files of a transaction index has no
-// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename
-// runs through try.
+// renameDeleted appends the suffix .deleted to the files of the segment at path, and returns their new paths. A longer name
+// may need a block of a full disk, so each rename runs through try, which may retry it.
+//
+// The order makes a crash between two renames safe. The offset and time indexes go before the .log file, because they are
+// rebuilt if they are missing. The transaction index and its checksum go after it, because a segment without them is taken
+// to have no aborted transactions.
 func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
 		from := path + suffix
@@ -252,8 +268,8 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 	return renamed, nil
 }
 
-// replaceTxnIndex durably replaces the transaction index of the segment at path, and its checksum. A crash between the two has
-// the index rebuilt.
+// replaceTxnIndex durably replaces the transaction index of the segment at path, and its checksum. If txns is empty, it
+// removes both files. After a crash between the two files they do not match, and the index is rebuilt.
 func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 	if len(txns) > 0 {
 		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), true); err != nil {
@@ -314,6 +330,7 @@ func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 	for _, e := range entries {
 		stem, s := splitName(e.Name())
 		at, err := strconv.ParseInt(stem, 10, 64)
+		// Accept only names that baseName could have produced: 20 digits without a sign.
 		if s == suffix && err == nil && at >= 0 && stem == baseName(at) {
 			offsets = append(offsets, at)
 		}
@@ -329,6 +346,7 @@ func namesIn(entries []os.DirEntry) map[string]bool {
 	return names
 }
 
+// splitName splits a file name at its first dot, which belongs to the suffix.
 func splitName(name string) (stem, suffix string) {
 	if i := strings.IndexByte(name, '.'); i >= 0 {
 		return name[:i], name[i:]

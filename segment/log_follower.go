@@ -10,14 +10,18 @@ import (
 	"millrace/segment/epoch"
 )
 
+// This file appends batches that already have offsets and leader epochs from another log. A follower copies them from its
+// leader, a future log from the replica that is being moved, and the leader of a mirrored partition from the source
+// cluster. The parameter following is false only for that leader, which is subject to the same limits as a producer.
+
 // followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
 const followerMemoryTimeout = 2 * time.Second
 
 // followerRunBytes is roughly how much a follower copies before it releases Log.mu, which event loops may be waiting for.
 const followerRunBytes = 64 << 10
 
-// errSegmentsOverlap means that an empty log must discard its segments before it can take a batch that begins below its
-// log start offset.
+// errSegmentsOverlap means that the log has no live records, but its segments still cover some offsets of the batch with
+// deleted ones. The log must discard those segments before it can store the batch whole.
 var errSegmentsOverlap = fmt.Errorf("%w: deleted records overlap the batch", ErrWouldBlock)
 
 // AppendAsFollower appends whole batches, and keeps the offsets and leader epochs that another log gave them. Producers'
@@ -43,6 +47,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 		}
 		switch {
 		case errors.Is(err, errSegmentsOverlap):
+			// Discard the segments, but keep the log end offset and the producers. Then try again.
 			end := l.end.Load()
 			if err := l.RestartWith(end, l.ProducersBelow(end)); err != nil {
 				return err
@@ -62,13 +67,14 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	}
 }
 
-// AppendWithEpochs is AppendAsFollower for batches from a compacted log, which may have lost the first batches of a leader epoch.
-// epochs are those of that log.
+// AppendWithEpochs is AppendAsFollower for batches from a compacted log, and epochs are the leader epochs of that log.
+// Compaction may have removed the first batches of an epoch, so the batches alone do not show where each epoch begins.
 func (l *Log) AppendWithEpochs(batches []byte, epochs []epoch.Entry) error {
 	if err := l.checkBatches(batches); err != nil {
 		return err
 	}
 	for len(batches) > 0 {
+		// Take the next run of batches with the same leader epoch. The epochs up to that one are stored before the run.
 		first := batch.Batch(batches)
 		size := first.Size()
 		for size < len(batches) && batch.Batch(batches[size:]).LeaderEpoch() == first.LeaderEpoch() {
@@ -139,7 +145,7 @@ func (l *Log) checkBatches(batches []byte) error {
 func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err error) {
 	size := len(batches)
 	wake := false
-	acknowledged := int64(-1)
+	acknowledged := int64(-1) // the offset to report to OnDurable, or -1 for none
 	for len(batches) > 0 && err == nil {
 		l.mu.Lock()
 		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
@@ -155,7 +161,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 				acknowledged = stored.NextOffset()
 			}
 			copied += len(stored)
-			if stored.NextOffset() == b.NextOffset() {
+			if stored.NextOffset() == b.NextOffset() { // otherwise a filler was stored in the gap before b
 				batches = batches[len(b):]
 			}
 		}
@@ -168,17 +174,18 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 	return batches, err
 }
 
-// nextToStore returns the batch to append next on the way to the end of b. That is b itself, or an empty batch in two
-// rare cases. Log.mu must be held.
+// nextToStore returns the batch to append next on the way to the end of b. That is b itself or, in two rare cases, a
+// filler: a batch without records that only covers a range of offsets. Log.mu must be held.
 func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 	end := l.end.Load()
 	switch {
 	case b.BaseOffset() < end && end <= b.LastOffset() && b.Count() == 0 && !b.HasProducer():
-		// The other log has replaced batches with padding, and this log has some of those batches.
+		// The other log has replaced batches with padding (an empty batch that compaction leaves), and this log has some
+		// of those batches. Store only the part of the padding that lies after them.
 		return batch.Filler(nil, end, b.LastOffset(), max(b.LeaderEpoch(), l.epochs.At(end-1)))
 	case b.BaseOffset() > end && b.LastOffset()-end > math.MaxInt32:
-		// Offsets within a segment are 32 bits relative to its base, and recovery takes a gap between two segments for
-		// a lost segment.
+		// The gap before b is too large for one segment, whose offsets are 32 bits relative to its base. It cannot lie
+		// between two segments either, because recovery would take it for a lost segment. So fillers cover the gap.
 		epoch := l.epochs.At(end - 1)
 		if epoch < 0 { // there is no batch yet
 			epoch = b.LeaderEpoch()
@@ -192,6 +199,8 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err error) {
 	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
 	if epoch < l.epochs.Latest() && !l.appendsBlocked() {
+		// A higher epoch without records, as of a leader that was deposed before its first write, must not refuse the
+		// batch.
 		l.dropEpochsWithoutRecords()
 	}
 	if err := l.checkAppendable(epoch); err != nil {
@@ -211,11 +220,13 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	seg, err := l.segmentFor(b, priority, last, epoch, now)
 	if err != nil {
 		if len(l.segments) == 0 {
+			// AwaitAppends will create the first segment. If the batch begins below the log end offset, so must the
+			// segment.
 			l.fileOp.wanted.below = max(l.end.Load()-base, 0)
 		}
 		return next, l.dir.busyIfOutOfFiles(err)
 	}
-	if base < seg.nextOffset { // the log has rolled at its log end offset
+	if base < seg.nextOffset { // a roll has started the segment at the log end offset, which is inside the batch
 		return next, errSegmentsOverlap
 	}
 	if err := l.reserveMemory(seg, b, following); err != nil {
@@ -224,19 +235,23 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	l.tail.write(seg, seg.size, b)
 	l.recordAppend(seg, b, base, last, epoch, now)
 	if b.IsControl() {
-		l.producers.Revoke(b, false) // the batch does not tell its transaction version
+		// A marker invalidates the verification that is in progress for its producer (see BeginVerification). A copied
+		// marker does not show whether it has bumped the producer epoch, so assume that it has not, which always
+		// invalidates.
+		l.producers.Revoke(b, false)
 	}
 	return l.write.schedule(), nil
 }
 
-// checkContinues checks that a batch with the given offsets may follow the log. Log.mu must be held.
+// checkContinues checks that a batch with the offsets from base to last may follow the log. The batch may begin below the
+// log end offset only if it contains that offset and the log is empty. Log.mu must be held.
 func (l *Log) checkContinues(base, last int64) error {
 	switch end := l.end.Load(); {
 	case base >= end:
 		return nil
-	case last < end || l.start.Load() < end:
+	case last < end || l.start.Load() < end: // the batch lies wholly below the end, or the log is not empty
 		return fmt.Errorf("append to %s at offset %d, end is %d: %w", l.path, base, end, ErrOffsetOutOfRange)
-	case len(l.segments) == 0:
+	case len(l.segments) == 0: // the first segment will begin at base
 		return nil
 	case l.segments.active() == nil || l.segments.last().nextOffset > base:
 		return errSegmentsOverlap

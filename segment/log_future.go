@@ -56,7 +56,7 @@ func (d *Dir) Futures() ([]Future, error) {
 		if !ok || !vfs.IsDir(d.opts.Path, e) || d.isOpen(e.Name(), partition) {
 			continue
 		}
-		out = append(out, Future{e.Name(), d.TopicIDOf(e.Name()), partition})
+		out = append(out, Future{Name: e.Name(), TopicID: d.TopicIDOf(e.Name()), Partition: partition})
 	}
 	return out, nil
 }
@@ -68,12 +68,13 @@ func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, e
 
 // OpenFuture opens a future log.
 func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
-	o.background = true
+	o.background = true // the I/O scheduler treats the copy's commits as background work
 	l, err := d.openLog(topicPartition{f.Name, f.Partition}, filepath.Join(d.opts.Path, f.Name), o)
 	if err != nil {
 		return nil, err
 	}
 	// Create the directory now. It tells the next start that there is a move to resume.
+	// runFileOp lets createDirectory release Log.mu around its system calls.
 	l.mu.Lock()
 	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
@@ -84,29 +85,33 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	return l, nil
 }
 
-// Seal completes a future log: it takes over the producer state, leader epochs and log start offset of current, and
-// makes everything durable. The caller must have copied all batches, and must block appends to current until one of the
-// two logs serves the partition. The future log is closed even if Seal fails.
+// Seal completes the future log l, which is a copy of current. It takes over the producer state, leader epochs and log
+// start offset of current, and makes everything durable. The caller must have copied all batches, and must block appends
+// to current until one of the two logs serves the partition. The future log is closed even if Seal fails.
 func (l *Log) Seal(current *Log) error {
 	current.mu.Lock()
 	start, end := current.start.Load(), current.end.Load()
 	producers := current.producers.AppendSnapshot(nil)
 	epochs := current.epochs.Format()
 	current.mu.Unlock()
+	// Copy the checkpoint entries of current, in memory: the progress of compaction, the high watermark and any damage.
 	l.dir.compaction.copyEntries(l, &current.dir.compaction, current)
 	l.dir.highWatermarks.Set(l.topic, l.partition, min(current.CheckpointedHighWatermark(), end))
 	if offset, damaged := current.FirstDamagedOffset(); damaged {
 		l.dir.damage.Set(l.topic, l.partition, offset)
 	}
 	err := l.sealFuture(start, end, producers, epochs)
-	l.dir.forget(topicPartition{l.topic, l.partition}, l)
+	l.dir.forget(topicPartition{l.topic, l.partition}, l) // the log is no longer among the open logs
 	if err != nil {
 		return fmt.Errorf("seal %s: %w", l.path, err)
 	}
 	return nil
 }
 
+// sealFuture closes the future log and makes its files durable. start and end are the offsets of the current log.
+// producers and epochs are the contents of a producer snapshot and of leader-epoch-checkpoint.
 func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
+	// Refuse appends, and wait until all batches are in the segment files and the file worker has finished its jobs.
 	l.beginClose()
 	err := l.write.drain()
 	l.dir.fileWorker.Drain()
@@ -127,11 +132,14 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err != nil {
 		return err
 	}
-	// If the current log is empty, the copy takes its end offset from the log start offset, and must have no segments.
+	// The copy must end where the current log does. The exception is an empty current log, if the copy has no segments:
+	// the copy then takes its end offset from the log start offset when it is opened again.
 	bothEmpty := start == end && len(l.segments) == 0
 	if got := l.end.Load(); got != end && !bothEmpty {
 		return fmt.Errorf("the future log ends at offset %d, but the current log at %d", got, end)
 	}
+	// Closing has truncated the segment files and written their indexes, so sync them again. Then write the current log's
+	// producers and epochs, and sync the directory.
 	disk := l.dir.disk
 	for _, path := range unsynced {
 		if err := syncFiles(disk, path+logSuffix, path+offsetSuffix, path+timeSuffix); err != nil {
@@ -153,6 +161,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
+	// Everything is on disk, so move the recovery point to the end, and write the checkpoint files of the log dir.
 	l.markClosedCleanly()
 	l.dir.startOffsets.Set(l.topic, l.partition, start)
 	for _, c := range l.dir.checkpoints() {
@@ -163,16 +172,17 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	return vfs.SyncDir(disk, l.dir.opts.Path)
 }
 
-// Promote durably gives a sealed future log the partition's name, so that OpenLog opens it. A directory that already
-// has the name is set aside. After an error or a crash, call Promote again. It waits for file descriptors, and may use
-// the reserve of a full disk.
+// Promote durably renames the directory of a sealed future log from name to the partition's name, so that OpenLog opens
+// it. A directory that already has the partition's name is set aside. After an error or a crash, call Promote again. It
+// waits for file descriptors, and may use the reserve of a full disk.
 func (d *Dir) Promote(name, topic string, partition int32) error {
-	d.AwaitName(topic, partition)
+	d.AwaitName(topic, partition) // or a crash could replay a deleted log's journal entries into this one
 	return d.retryOnEMFILE(func() error {
 		return d.space.RetryWithReserve(func() error { return d.promote(name, topic, partition) })
 	})
 }
 
+// promote is one attempt of Promote. Each step can be repeated.
 func (d *Dir) promote(name, topic string, partition int32) error {
 	path := d.logPath(topicPartition{topic, partition})
 	from := filepath.Join(d.opts.Path, name)
@@ -181,6 +191,8 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 			return d.forgetFuture(name, partition)
 		}
 	}
+	// Copy the checkpoint entries to the partition's name before the rename. Those under the future log's name remain
+	// until after it, so the directory has its entries under either name.
 	for _, c := range d.checkpoints() {
 		if o, ok := c.Get(name, partition); ok {
 			c.Set(topic, partition, o)
@@ -191,6 +203,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 			return err
 		}
 	}
+	// What the last clean shutdown and the journal replay have recorded under the partition's name is about another log.
 	d.manifest.forget(topicPartition{topic, partition})
 	d.replayed.forget(filepath.Base(path))
 	if _, err := os.Lstat(path); err == nil {
@@ -206,7 +219,8 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 	return d.forgetFuture(name, partition)
 }
 
-// forgetFuture is the last step of Promote, after the rename.
+// forgetFuture is the last step of Promote. It makes the rename durable, and removes the checkpoint entries under the
+// future log's name.
 func (d *Dir) forgetFuture(name string, partition int32) error {
 	if err := vfs.SyncDir(d.disk, d.opts.Path); err != nil {
 		return err
@@ -238,14 +252,16 @@ func (d *Dir) Discard(name string) error {
 	return vfs.SyncDir(d.disk, d.opts.Path)
 }
 
-// RecordedEnd returns the highest offset that the log dir has recorded as durable for a log that is not open.
+// RecordedEnd returns the highest offset that the log dir has recorded as durable for a log that is not open, as its
+// recovery point or in .millrace_ends. known is false if neither has an entry for the log.
 func (d *Dir) RecordedEnd(topic string, partition int32) (offset int64, known bool) {
 	recoveryPoint, hasPoint := d.recoveryPoints.Get(topic, partition)
 	end, hasEnd := d.ends.Get(topic, partition)
 	return max(recoveryPoint, end), hasPoint || hasEnd
 }
 
-// BelongsTo reports whether the named directory has the given topic ID, or a corrupt copy of it.
+// BelongsTo reports whether the named directory has the given topic ID. An ID that differs in only a few bytes matches
+// too, because that means a corrupt partition.metadata rather than another topic.
 func (d *Dir) BelongsTo(name string, id [16]byte) bool {
 	found := d.TopicIDOf(name)
 	return found == id || dirmeta.CorruptTopicID(found, id)

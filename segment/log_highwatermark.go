@@ -18,6 +18,8 @@ const (
 // the offset passes a transaction marker.
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
+	// markerOffset is the marker of the earliest transaction that is not stable yet. Once the high watermark has passed
+	// the marker, FirstUnstableOffset can advance.
 	if offset > l.unstable.markerOffset.Load() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -35,8 +37,8 @@ func (l *Log) CheckpointedHighWatermark() int64 {
 // committedAndDurable returns the offset below which records may be deleted or compacted.
 func (l *Log) committedAndDurable() int64 { return min(l.highWatermark.Load(), l.durable.Load()) }
 
-// noteHighWatermark brings the log's checkpoint entry up to date, in memory. An entry never exceeds the durable offset of its log,
-// so a log that ends below its entry has lost records. A log without an entry has 0.
+// noteHighWatermark brings the log's entry in highWatermarkFile up to date, in memory. An entry never exceeds the durable
+// offset of its log, so a log that ends below its entry has lost records. A missing entry counts as 0.
 func (l *Log) noteHighWatermark() {
 	if l.highWatermark.Load() == noHighWatermark {
 		return
@@ -46,7 +48,8 @@ func (l *Log) noteHighWatermark() {
 	if l.lifecycle.closed() { // the entry may belong to a re-created partition
 		return
 	}
-	if l.truncating() || l.recovery.needsSync { // the durable offset cannot be relied on
+	// The durable offset cannot be relied on while a truncation lowers it, or until what recovery has found is synced.
+	if l.truncating() || l.recovery.needsSync {
 		return
 	}
 	h := l.dir.highWatermarks
@@ -55,8 +58,9 @@ func (l *Log) noteHighWatermark() {
 	}
 }
 
-// saveOffsets writes the checkpoint files that logs change in memory only, if they have changed. The high watermarks are
-// included only if withHighWatermarks is set.
+// saveOffsets writes the checkpoint files whose entries logs change in memory only: the first damaged offsets, the log
+// start offsets, the durable end offsets and, if withHighWatermarks is set, the high watermarks. It skips unchanged
+// files.
 func (d *Dir) saveOffsets(withHighWatermarks bool) error {
 	// Write the damage first. Recovery detects lost records by a stored high watermark above the log end offset, and that
 	// evidence is gone once a lower high watermark is on disk.

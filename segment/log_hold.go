@@ -11,13 +11,14 @@ import (
 // Queues use a hold to keep delayed messages until they are delivered. Holds do not limit AdvanceStartOffset; its callers use
 // Held or LimitToHolds.
 
+// raisedHold is the offset to which the owner of a hold has raised it.
 type raisedHold struct {
 	offset      int64 // records from here on are kept
-	truncations int64 // offset is void after a later truncation, since other records may then lie below it
+	truncations int64 // Log.truncations at that time; a later truncation voids offset, as other records may then lie below it
 }
 
-// held returns the offset from which the named hold keeps records, or any hold if name is empty. Without such a hold that is
-// the log end offset. Log.mu must be held.
+// held returns the offset from which the named hold keeps records. With an empty name it returns the lowest offset of all
+// holds. If the log has no such hold, it returns the log end offset. Log.mu must be held.
 func (r *retention) held(name string) int64 {
 	lowest := r.log.end.Load()
 	for hold := range strings.FieldsSeq(r.log.cfg.Holds) {
@@ -41,7 +42,7 @@ func (l *Log) Held(name string) (held, wanted int64) {
 	return l.retention.held(name), min(max(l.retention.expired, l.retention.requested), l.end.Load())
 }
 
-// RaiseHold lets the named hold allow the deletion of the records below offset. The permission is not stored.
+// RaiseHold lets the named hold allow the deletion of the records below offset. It is kept in memory only.
 func (l *Log) RaiseHold(name string, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,12 +51,14 @@ func (l *Log) RaiseHold(name string, offset int64) {
 	}
 	before := l.retention.held(name)
 	l.retention.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
+	// If the hold has kept expired records from being deleted, run retention now instead of at its next periodic pass.
 	if offset > before && l.retention.expired > before && !l.lifecycle.closed() {
 		l.dir.fileWorker.Submit(l.retention.job)
 	}
 }
 
-// LimitToHolds returns how far towards offset the caller may advance the log start offset, and records that it wants to.
+// LimitToHolds returns how far towards offset the caller may advance the log start offset without passing a hold. It also
+// records offset, which Held reports as wanted, so that the owners of the holds learn how far to raise them.
 func (l *Log) LimitToHolds(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,14 +66,18 @@ func (l *Log) LimitToHolds(offset int64) int64 {
 	return min(offset, l.retention.held(""))
 }
 
-// LimitRetention keeps retention from deleting the records from offset on. math.MaxInt64 removes the limit. Replication uses it
-// for the records that a lagging follower needs, and for those that tiering has not copied to the remote store yet. Unlike a
-// hold, the limit survives a truncation, and Held and LimitToHolds ignore it. It is not stored. LimitRetention does not block.
+// LimitRetention keeps retention from deleting the records from offset on. math.MaxInt64 removes the limit. Replication
+// uses it for the records that a lagging follower needs, and for those that tiering has not copied to the remote store
+// yet. Unlike a hold, the limit survives a truncation, and Held and LimitToHolds ignore it. The limit is kept in memory
+// only. LimitRetention does not block.
 func (l *Log) LimitRetention(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Have housekeeping apply retention soon if the new limit may allow more deletion. With AwaitsLimit the first limit
+	// does so too, although it is lower than the initial math.MaxInt64, because nothing is deleted until then (see
+	// keepFrom).
 	raised := offset > l.retention.limit
-	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit // nothing was deleted before it; see keepFrom
+	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit
 	if raised || mayBeFirstLimit {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
@@ -80,7 +87,7 @@ func (l *Log) LimitRetention(offset int64) {
 // keepFrom returns the offset from which retention must keep the records. Log.mu must be held.
 func (r *retention) keepFrom() int64 {
 	if r.log.cfg.AwaitsLimit && r.limit == math.MaxInt64 { // tiering has not set its limit yet
-		return 0
+		return 0 // keep everything
 	}
 	return r.limit
 }

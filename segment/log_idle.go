@@ -20,6 +20,9 @@ import (
 // preallocated space, and its files look as they do after a clean shutdown. The next append activates it again. When
 // very many logs are being written, the least recently used ones are closed early, so that the process stays within its
 // limit of open files.
+//
+// Closing and activating are file operations: they run through Log.runFileOp, one at a time for each log, and appends wait
+// for them. They begin and end with Log.mu held, and release it around their system calls with withoutLock.
 
 // idleTimeout is how long after its last append a log is closed.
 const idleTimeout = time.Minute
@@ -27,14 +30,14 @@ const idleTimeout = time.Minute
 // idleTimeoutDiskFull replaces idleTimeout while the disk is full, because other logs may need the preallocated space.
 const idleTimeoutDiskFull = 2 * time.Second
 
-// evictBatchSize is how many logs are closed together when too many are open, because closing needs a checkpoint first.
-// At most half of the open logs are closed for this reason.
+// evictBatchSize is how many logs evictIdle tries to close at least, or half of the open logs if that is fewer. Logs are
+// closed in batches because closing needs a checkpoint first.
 const evictBatchSize = 256
 
 // openLogs is the set of logs whose active segment is open. Housekeeping visits them every second.
 type openLogs struct {
 	limit      int         // how many logs may be open at once
-	highFile   int         // see filesShort; 0 means that open files are not limited
+	highFile   int         // the descriptor number from which filesShort is true; 0 if open files are not limited
 	outOfFiles atomic.Bool // the process ran out of file descriptors, even below the limit
 
 	mu    sync.Mutex
@@ -42,7 +45,8 @@ type openLogs struct {
 	count atomic.Int64 // len(logs), readable without mu
 }
 
-// add adds a log, and reports whether so many are open that some should be closed. Log.mu must be held.
+// add adds a log, and reports whether more than 90% of the limit are open, so that evictIdle should close some. Log.mu
+// must be held.
 func (o *openLogs) add(l *Log) (crowded bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -62,10 +66,11 @@ func (o *openLogs) admits(l *Log) bool {
 	return is
 }
 
-// filesShort reports whether logs should give up file descriptors although they are within their limit. The shares of
-// logs and connections add up to more than the process may open, and its last descriptors are for other nodes, the
-// metadata log and files that are open briefly. filesShort opens a descriptor as a probe: the kernel gives it the lowest
-// free number, so at least that many are in use.
+// filesShort reports whether the process is close to its limit of open files, so that logs should give up descriptors
+// even if few of them are open. That can happen because the shares of logs and of connections add up to more than the
+// limit. The last descriptors must stay free for other nodes, the metadata log and files that are open briefly.
+//
+// filesShort opens a descriptor as a probe: the kernel gives it the lowest free number, so at least that many are in use.
 func (o *openLogs) filesShort() bool {
 	if o.highFile == 0 || o.count.Load() <= minOpenLogs {
 		return false
@@ -78,7 +83,8 @@ func (o *openLogs) filesShort() bool {
 	return fd >= o.highFile
 }
 
-// highFile returns the value of openLogs.highFile. It is a little below the number at which the broker refuses clients.
+// highFile returns the value of openLogs.highFile, which is a little below the number of descriptors at which the broker
+// refuses clients. It returns 0 if the process has no limit, or the limit is unknown.
 func highFile() int {
 	var r unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil || r.Cur >= math.MaxInt32 {
@@ -105,7 +111,7 @@ func (o *openLogs) list() []*Log {
 const (
 	openLogShare  = 0.57
 	readFileShare = 0.15
-	minOpenLogs   = 16
+	minOpenLogs   = 16 // the least number of files that either share gets
 )
 
 // fileLimits returns, for each of dirs log dirs, how many logs may be open and how many files may be open for reading.
@@ -160,9 +166,10 @@ func (d *Dir) evictIdle() {
 	logs := d.openLogs.list()
 	limit := d.openLogs.limit
 	if d.openLogs.outOfFiles.Swap(false) || d.openLogs.filesShort() {
-		limit = min(limit, len(logs)) // connections hold the remaining descriptors
+		limit = min(limit, len(logs)) // connections hold the remaining descriptors, so the logs count as at their limit
 		d.files.CloseUnused()
 	}
+	// Eviction begins above 90% of the limit, and goes down to 80% or further.
 	if len(logs) <= limit*9/10 {
 		return
 	}
@@ -188,11 +195,15 @@ func (d *Dir) evictIdle() {
 		}
 		a.log.mu.Unlock()
 	}
-	d.checkpointer.request() // a log cannot be closed until its segment is flushed
+	// Too many logs were busy. A checkpoint flushes their segments, so that the next call can close them.
+	d.checkpointer.request()
 }
 
-// busy reports whether the log has work in progress, or data that is not on disk in its own files. Log.mu must be held.
+// busy reports whether the log has work in progress, or data that is not on disk in its own files. seg is the active
+// segment. Log.mu must be held.
 func (l *Log) busy(seg *segment) bool {
+	// The work is a file operation, a change of sealed segments (swapping), a write or a checkpoint. Or the file worker
+	// has yet to name seg, or is preallocating it or enlarging its indexes.
 	working := l.fileOp.running || l.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
 		!seg.named || seg.extending || seg.growing
 	previousUnsealed := len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
@@ -200,12 +211,15 @@ func (l *Log) busy(seg *segment) bool {
 	return !l.canMaintain() || working || unsynced
 }
 
-// closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Index entries
-// that found no space do not prevent it: on a full disk retention may be the only way to free space, and retention can
-// delete the last segment only through rollIdle. Log.mu must be held, and is released meanwhile.
+// closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Log.mu must be
+// held, and is released meanwhile.
+//
+// It closes the files even if index entries are pending for lack of disk space. On a full disk retention may be the only
+// way to free space. Retention must roll the last segment to delete it, and only an idle log can roll without space
+// (rollIdle).
 func (l *Log) closeIdle() bool {
 	seg := l.segments.active()
-	if seg == nil || seg.out == nil {
+	if seg == nil || seg.out == nil { // no file is open for writing
 		if seg != nil && seg.idle() {
 			l.dir.openLogs.remove(l)
 		}
@@ -216,21 +230,23 @@ func (l *Log) closeIdle() bool {
 
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
 func (l *Log) deactivate(seg *segment) error {
-	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
+	seg.setState(segmentIdle) // before Log.mu is released, so that a queued job does not enlarge the indexes
 	x := seg.indexes.Load()
 	fd, size := seg.out.Fd, seg.size
 	prepared := l.roller.takePrepared()
 	_ = x.addLargestTimestamp(seg) // a full index merely lacks its last entry
-	sealed := false
+	indexesWritten := false
 	err := l.withoutLock(func() error {
 		prepared.discard(l.dir.disk)
 		if err := l.dir.disk.Truncate(fd, size); err != nil {
 			l.dir.log.Warn("failed to truncate an idle segment to its size", "file", seg.path+logSuffix, "err", err)
 			return err
 		}
+		// On a full disk, indexes that have no files yet stay in memory. Neither that nor a failure to write them keeps
+		// the log open.
 		if x != nil && !l.files.staysInMemory(x) {
 			err := errors.Join(x.times.Seal(), x.offsets.Seal())
-			if sealed = err == nil; !sealed {
+			if indexesWritten = err == nil; !indexesWritten {
 				l.dir.log.Warn("failed to write the indexes of an idle segment", "file", seg.path, "err", err)
 			}
 		}
@@ -240,8 +256,9 @@ func (l *Log) deactivate(seg *segment) error {
 		seg.setState(segmentActive)
 		return err
 	}
+	// Give up the memory maps, descriptors and slabs.
 	x.release()
-	if sealed { // otherwise the entries exist only in memory
+	if indexesWritten { // otherwise the entries exist only in memory, and must be kept
 		seg.indexes.Store(nil)
 	}
 	seg.closeOut()
@@ -262,7 +279,7 @@ func (d *Dir) retryOnEMFILE(f func() error) error {
 		if !vfs.IsOutOfFiles(err) || d.offline() != nil {
 			return err
 		}
-		if pause == 256*time.Millisecond {
+		if pause == 256*time.Millisecond { // warn only once, and not for a brief shortage
 			d.log.Warn("too many open files; segment operations wait until descriptors are free", "dir", d.opts.Path, "err", err)
 		}
 		d.reclaimFiles()
@@ -290,12 +307,13 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
+	// What recovery has found must be on disk before new batches follow it.
 	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
 	var (
 		out     *file
-		partial []byte
+		partial []byte // the file's last, partial block, which the next direct write must repeat
 		x       *indexes
 	)
 	size := seg.size
@@ -317,7 +335,9 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 		return l.files.allocationFailed(seg.path, size, err)
 	}
 	if isPersistent(err) {
-		go l.integrity.checkFile(seg) // a file operation must not wait for openMu
+		// The file may be missing or unreadable, in which case checkFile takes the log dir offline. It runs on its own
+		// goroutine because it takes seg.openMu, for which a file operation must not wait.
+		go l.integrity.checkFile(seg)
 	}
 	if err != nil {
 		return err
@@ -327,6 +347,8 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old.release()
 	seg.out = out
 	l.tail.partial = partial
+	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, unless an
+	// older slab has the same bytes. reopenedAt makes a replicated log serve it from the file, where reads are verified.
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
 		seg.reopenedAt = size
 	}

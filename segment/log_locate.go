@@ -10,6 +10,14 @@ import (
 	"millrace/segment/filecache"
 )
 
+// This file finds the position of the batch that holds an offset. The offset index is sparse, so a lookup begins at the
+// nearest index entry and follows batch headers from there. It takes each header from the tail slabs if it is in memory,
+// and otherwise from the segment's file. Neither is trusted: a wrong index is rebuilt, and an invalid header is reported
+// with integrity.corrupt, which requests a scrub of the segment and returns the error for the reader.
+//
+// A reader holds Log.mu only for single steps. It gets errReplaced, and must start over, if compaction has replaced its
+// segment.
+
 // batchLocation is the position and the offsets of a batch.
 type batchLocation struct {
 	seg        *segment
@@ -25,11 +33,11 @@ func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.last + 
 const headerSize = batch.HeaderSize
 
 // parseHeader parses the batch header h, which was found at pos in a segment of the given size. It reports whether the
-// header is plausible and its base offset is not below least. It does not check the CRC.
-func (s *segment) parseHeader(h []byte, pos, least, size int64) (batchLocation, bool) {
+// header is plausible and its base offset is not below minOffset. It does not check the CRC.
+func (s *segment) parseHeader(h []byte, pos, minOffset, size int64) (batchLocation, bool) {
 	b := batch.Batch(h)
 	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
-	ok := b.Magic() == 2 && p.size >= headerSize && pos+p.size <= size && p.base >= least && p.last >= p.base
+	ok := b.Magic() == 2 && p.size >= headerSize && pos+p.size <= size && p.base >= minOffset && p.last >= p.base
 	return p, ok
 }
 
@@ -64,6 +72,7 @@ func (r reader) locate(offset int64) (batchLocation, error) {
 	if found || err != nil {
 		return p, err
 	}
+	// The segment's batches end below offset, although the next segment begins above it. Find out why.
 	l.mu.Lock()
 	next := l.segments.after(seg)
 	size := seg.size
@@ -77,7 +86,8 @@ func (r reader) locate(offset int64) (batchLocation, error) {
 	case next.baseOffset <= gapsBelow: // Kafka's compaction may have left this gap
 		return r.locate(next.baseOffset)
 	}
-	// Segments have no gaps between them, so this one was truncated at a batch boundary, or the next one is missing.
+	// Segments have no gaps between them, so this file was cut short at a batch boundary, or the next one is missing. The
+	// corrupt range has offsets but no bytes.
 	return batchLocation{}, l.integrity.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
 }
 
@@ -96,14 +106,15 @@ func (l *Log) readable(block bool) error {
 	return nil
 }
 
-// headerInTail parses the header of the batch at m from the tail slabs. It fails if the header is not in memory, or if
-// the file is corrupt there, which the full lookup then reports. Log.mu must be held.
+// headerInTail parses the header of the batch that begins at the boundary m from the tail slabs. It returns false if the
+// header is not in memory, or lies in a corrupt range. The caller then does a full lookup, which reports the corruption.
+// Log.mu must be held.
 func (r reader) headerInTail(m mark) (batchLocation, bool) {
 	seg, pos := m.seg, m.pos
 	if seg.dropped {
 		return batchLocation{}, false
 	}
-	if pos == seg.size {
+	if pos == seg.size { // m is the end of its segment, so the batch can only be the first of the next one
 		i := r.log.segments.index(m.offset)
 		if seg = r.log.segments[i]; seg.baseOffset != m.offset {
 			return batchLocation{}, false
@@ -121,7 +132,7 @@ func (r reader) headerInTail(m mark) (batchLocation, bool) {
 	return p, ok
 }
 
-// locateIn finds the first batch of seg whose last offset is at or above offset.
+// locateIn finds the first batch of seg whose last offset is at or above offset, and reports whether there is one.
 func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error) {
 	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true}
 	walk := fromStart
@@ -135,7 +146,7 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 		if !ok {
 			return batchLocation{}, false, ErrWouldBlock
 		}
-		if at > 0 {
+		if at > 0 { // 0 means that the index has no entry at or below offset
 			walk.pos, walk.least = int64(at), entry
 			walk.checked = false
 		}
@@ -145,6 +156,7 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 		if !r.block {
 			return batchLocation{}, false, ErrWouldBlock
 		}
+		// Repair the index for later lookups, and do this one without it.
 		r.log.rebuildBadIndexes(seg)
 		p, found, err = r.walkHeaders(fromStart, reached)
 	}
@@ -154,25 +166,28 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 // errBadIndex means that an index entry does not match the batch at its position.
 var errBadIndex = errors.New("index does not match log")
 
-// headerWalk says where and how walkHeaders begins.
+// headerWalk says where and how walkHeaders begins. It has two forms, which checked tells apart.
 type headerWalk struct {
 	seg    *segment
 	pos    int64
-	least  int64 // the lowest offset that the batch at pos may have
-	wanted int64 // corrupt ranges below this offset are skipped; any other is an error
-	// checked is false if pos comes from an index entry. The batch there must then end at offset least.
+	least  int64 // if checked, the lowest offset that the batch at pos may have; otherwise its last offset
+	wanted int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
+	// checked is true if pos is known to be a batch boundary, so that an invalid header there means a corrupt segment. It
+	// is false if pos and least come from an index entry. A batch that does not match them then means errBadIndex.
 	checked bool
 }
 
-// walkHeaders follows batch headers to the first batch for which done returns true.
+// walkHeaders follows batch headers to the first batch for which done returns true, and returns that batch. It returns
+// false if the segment ends first.
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
 	seg, pos, least, checked := walk.seg, walk.pos, walk.least, walk.checked
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
 	from, have := int64(0), 0 // the window holds bytes [from, from+have)
-	reach := len(w.b) / 4     // how much of the window is read
+	reach := len(w.b) / 4     // how many bytes the next read of the file asks for
 	for {
+		// Step over a known corrupt range, or fail at it.
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 			if walk.wanted < bad.ToOffset {
 				return batchLocation{}, false, l.integrity.corrupt(seg, bad)
@@ -180,6 +195,7 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			pos, least = bad.To, bad.ToOffset
 			checked = true // pos no longer comes from an index entry, which may have pointed into the range
 		}
+		// Take the header from the tail slabs if all of it is there.
 		var h []byte
 		l.mu.Lock()
 		size, end := seg.size, seg.nextOffset
@@ -207,12 +223,15 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			}
 		}
 		l.mu.Unlock()
+		// Otherwise take it from the window, which is first filled from the file if necessary.
 		inWindow := from <= pos && pos+headerSize <= from+int64(have)
 		if h == nil && !inWindow {
 			n, err := r.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written)
 			if err != nil {
 				return batchLocation{}, false, err
 			}
+			// If the header straddles the end of the written bytes, its rest is already in the window, copied from the
+			// slab.
 			if n == int(until-pos) && n < headerSize {
 				n += fromSlab
 			}
@@ -225,6 +244,7 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 		if h == nil {
 			h = w.b[pos-from:][:headerSize]
 		}
+		// Check the header. It is compared with least only below, because that depends on checked.
 		p, ok := seg.parseHeader(h, pos, 0, size)
 		ok = ok && p.last < end
 		if !checked {
@@ -245,8 +265,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 	}
 }
 
-// readHeaders reads up to len(b) bytes at pos from the segment's file. The file no longer changes below the position written.
-// readHeaders reads at least one byte unless the file ends.
+// readHeaders reads up to len(b) bytes at pos from the segment's file, and at least one header's worth unless b or the
+// file is shorter. The argument written is a position below which the file no longer changes.
 func (r reader) readHeaders(seg *segment, b []byte, pos, written int64) (int, error) {
 	f, err := r.openToRead(seg)
 	if err != nil {
@@ -259,14 +279,15 @@ func (r reader) readHeaders(seg *segment, b []byte, pos, written int64) (int, er
 		return 0, ErrWouldBlock
 	}
 	if errors.Is(err, unix.EIO) {
-		r.log.dir.scrubber.suspect(r.log, seg)
+		r.log.dir.scrubber.suspect(r.log, seg) // a scrub finds out which range is unreadable
 	}
 	return n, err
 }
 
-// explainOpenError translates an error from opening the files of a segment that was closed, replaced or deleted.
+// explainOpenError takes an error from opening the files of seg. If the log was closed or the segment was replaced or
+// deleted in the meantime, it returns the error that says so. Otherwise it returns err.
 func (l *Log) explainOpenError(seg *segment, err error) error {
-	l.checkDirectoryExists(err)
+	l.checkDirectoryExists(err) // takes the log dir offline if the partition directory has vanished
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

@@ -20,7 +20,8 @@ type markQueue struct{ wait.Queue[mark] }
 // markEvery is the approximate distance between marks, in bytes.
 const markEvery = 64 << 10
 
-// add appends a boundary. It replaces the last one instead if the one before that is less than markEvery away.
+// add appends a boundary. To keep the queue short, it overwrites the last mark instead if m is less than markEvery bytes
+// after the last but one. Either way, the queue ends with the newest boundary.
 func (r *markQueue) add(m mark) {
 	if marks, n := r.Items(), r.Len(); n >= 2 {
 		before, last := &marks[n-2], &marks[n-1]
@@ -32,7 +33,8 @@ func (r *markQueue) add(m mark) {
 	r.Push(m)
 }
 
-// upTo returns the last mark of seg at or before pos, or else the first one after it.
+// upTo returns where a write of seg that should not go beyond pos ends: at the last mark at or before pos or, if there is
+// none, at the first mark after pos. seg must be the segment of the oldest mark; otherwise the result is the zero mark.
 func (r *markQueue) upTo(seg *segment, pos int64) mark {
 	best := mark{}
 	for _, m := range r.Items() {
@@ -45,7 +47,7 @@ func (r *markQueue) upTo(seg *segment, pos int64) mark {
 	return best
 }
 
-// written removes the marks up to and including m.
+// written removes the marks up to and including m, after a commit that has ended at m.
 func (r *markQueue) written(m mark) {
 	for r.Len() > 0 && r.Items()[0].offset <= m.offset {
 		r.Pop()
@@ -56,9 +58,10 @@ func (r *markQueue) written(m mark) {
 // the tail are usually at one of them, so most reads need no index lookup.
 type pointRing struct {
 	points [8]mark
-	next   int
+	next   int // counts the additions; modulo len(points), it is the slot to overwrite next
 }
 
+// add remembers m in place of the oldest boundary, unless the ring already has m.
 func (r *pointRing) add(m mark) {
 	if slices.Contains(r.points[:], m) {
 		return
@@ -67,6 +70,7 @@ func (r *pointRing) add(m mark) {
 	r.next++
 }
 
+// find returns the boundary at offset, if the ring has it. Its segment may have been deleted since.
 func (r *pointRing) find(offset int64) (mark, bool) {
 	for i := range r.points {
 		if m := r.points[i]; m.seg != nil && m.offset == offset {

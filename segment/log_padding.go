@@ -10,12 +10,14 @@ import (
 // Padding is an empty batch at the end of a segment. Compaction leaves one when it removes the last batch of a segment,
 // so that segments follow each other without a gap and recovery can detect a lost one.
 //
-// Kafka leaves such a batch only at the end of the compacted range, and clients mishandle more: kafka-go panics on
-// several in a row, and neither it nor kafkajs gets past a response that holds nothing else. So consumers are not sent
-// padding, except as the last batch below the read bound, where it moves their position to the end of the log.
+// Kafka leaves only one such batch, at the end of the compacted range, and some clients cannot handle more: kafka-go panics
+// on several in a row, and neither kafka-go nor kafkajs gets past a response that holds only padding. So consumers are not
+// sent padding, except as the last batch below ReadOptions.UpTo, where it moves their position to the end of the log.
+//
+// An empty batch is only a header, so a lookup recognizes it by a size of headerSize.
 
 // IsOnlyPadding reports whether b, a batch of this log, is padding that holds no state of an active producer. A copy of
-// the log has its own segment boundaries, and must leave such a batch out unless it is the last one.
+// the log has its own segment boundaries, and must leave such a batch out unless it is the last batch of the log.
 func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	if b.Count() > 0 {
 		return false
@@ -23,6 +25,8 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	l.mu.Lock()
 	endsSegment := len(l.segments) > 0 && l.segments.at(b.LastOffset()).nextOffset == b.NextOffset()
 	l.mu.Unlock()
+	// LastRecords lists the active producers. The header of an emptied batch still matters to its producer if it is a
+	// marker, or is needed to continue the sequence or to recognize a retry.
 	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
 		if r.ProducerID != b.ProducerID() {
 			return false
@@ -31,7 +35,8 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	})
 }
 
-// skipPadding returns the first batch from at on that is not padding, or else the last batch below upTo.
+// skipPadding returns the first batch that is not padding, beginning with the batch at. If only padding follows below the
+// offset upTo, it returns the last batch of that padding.
 func (r reader) skipPadding(at batchLocation, upTo int64) (_ batchLocation, err error) {
 	for err == nil && at.size == headerSize && at.last+1 < upTo {
 		r.log.mu.Lock()
@@ -45,26 +50,30 @@ func (r reader) skipPadding(at batchLocation, upTo int64) (_ batchLocation, err 
 	return at, err
 }
 
-// limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only
-// at the segments whose end the read reaches, so most reads cost no I/O here.
+// limitBeforePadding returns where a read must end so that it includes no padding. The read begins with the batch at,
+// takes up to budget bytes, and would otherwise end at limit. Only the segments whose end the read reaches are examined,
+// so most reads cost no I/O here.
 func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (mark, error) {
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
 		r.log.mu.Lock()
-		budget -= seg.size - pos
+		budget -= seg.size - pos // what is left at the end of seg; negative if the read ends before
 		end := seg.nextOffset
 		sealed := seg.sealed()
 		next := r.log.segments.after(seg)
 		if seg.endUnverified {
-			next = nil // collect stops here too
+			next = nil // files after seg may be lost, so the read (reader.collect) does not go beyond it
 		}
 		r.log.mu.Unlock()
+		// There is nothing to leave out if the segment is unsealed, and so was never compacted; if the read ends in it,
+		// where padding may be the last batch; if the budget ends before the place of any padding; or if the segment is
+		// suspected of corruption, so that the read takes at most one batch of it.
 		if !sealed || end >= limit.offset || budget+headerSize <= 0 || seg.suspect.Load() {
 			break
 		}
 		last, found, err := r.locateIn(seg, end-1)
 		switch {
 		case errors.Is(err, ErrWouldBlock), errors.Is(err, errReplaced):
-			return limit, err
+			return limit, err // the read must be repeated
 		case err != nil:
 			return limit, nil // the batches before the failure may be readable; a read that reaches it reports it
 		case found && last.size == headerSize:

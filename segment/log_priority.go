@@ -7,11 +7,22 @@ import (
 	"millrace/segment/space"
 )
 
+// On a nearly full disk, the space.Priority of a batch decides whether it may still be appended. In rising order:
+//
+//	Data     a producer's records, which are refused first
+//	Replica  records that a follower copies; they may use half of the headroom
+//	Broker   dead letters and copies of delayed messages; they may use all of the headroom
+//	Marker   transaction markers; they may also use the reserve, a file that is removed when the disk is full
+//
+// The headroom is free space that producers must leave, because a queue has to store such a dead letter or copy before it
+// can delete the original.
+
 // maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
 const maxReservedHiddenBytes = 256 << 10
 
-// hasMarkerPriority reports whether b has the priority space.Marker. Transaction markers have it, and so do the broker's small
-// hidden batches in a queue. One of those may have to be appended before a hold can be raised and retention can free space.
+// hasMarkerPriority reports whether b has the priority space.Marker. Transaction markers have it, and so do the small
+// batches that the broker appends to a queue and hides from consumers. The queue may have to append such a batch before
+// it can raise its hold on retention (Log.RaiseHold), and only then can retention free space.
 func hasMarkerPriority(b batch.Batch) bool {
 	smallHiddenFromBroker := b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
 	return b.IsControl() || smallHiddenFromBroker
@@ -39,10 +50,10 @@ func (l *Log) followerPriority(b batch.Batch) space.Priority {
 // usesHeadroom reports whether the log gets batches of priority space.Broker: copies of delayed messages, or dead letters.
 func (c *LogConfig) usesHeadroom() bool { return c.CopiesRecords || c.DeadLetters }
 
-// errFollowersFull is the error for TxnRules.FollowersFull.
+// errFollowersFull refuses a producer's batch on a leader whose followers have no disk space (TxnRules.FollowersFull).
 var errFollowersFull = fmt.Errorf("%w: the disks of the followers are full", ErrNoSpace)
 
-// NeedsHeadroom reports whether the log gets batches that may use the headroom, and the disk has no other space left.
+// NeedsHeadroom reports whether the disk is so full that the headroom is in use, and this log depends on the headroom.
 func (l *Log) NeedsHeadroom() bool {
 	if !l.dir.space.HeadroomInUse() {
 		return false

@@ -10,16 +10,24 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file has two ways to read a log. Read returns references to slabs and files, and Batches copies and checks each
+// batch.
+//
+// Two terms recur. Padding is an empty batch that compaction leaves at the end of a segment; some clients cannot handle
+// it (log_padding.go). A segment is suspect if it may be corrupt and the scrubber has not yet found out where. A read
+// takes only one batch from a suspect segment, after checking its CRC.
+
 // ReadMode says who a read is for.
 type ReadMode uint8
 
 const (
-	// ForBroker returns padding (log_padding.go), and leaves the check of CRCs to the caller.
+	// ForBroker is for the broker's own reads. It returns padding, and leaves the check of CRCs to the caller.
 	ForBroker ReadMode = iota
 	// ForConsumer omits padding that is followed by another batch below UpTo. It skips padding at Offset and stops before
 	// any later padding, so it may return fewer than MaxBytes although more is available.
 	ForConsumer
-	// ForVerifier is like ForConsumer, but prefers the segment files to memory, where an intact copy would hide a corrupt file.
+	// ForVerifier is for tools that compare replicas. It is like ForConsumer, but prefers the segment files to memory,
+	// where an intact copy would hide a corrupt file.
 	ForVerifier
 	// ForReplica returns only whole batches, at least one, up to the log end offset. It ignores UpTo, MinOne and Committed.
 	// The batches end with their segment or before a corrupt range, so more is available whenever NextOffset is below the
@@ -62,10 +70,10 @@ func (l *Log) blockingReader() reader { return reader{log: l, block: true} }
 
 // Read appends to dst the ranges that hold the batches that o selects. The caller must release each range.
 //
-// If too many files are open for reading, Read returns a transient error (see IsTransient) and does not wait, because the
-// caller may be holding them.
+// If too many files are open for reading, Read returns a transient error (see IsTransient). It does not wait for a file
+// to be closed, because the caller itself may be holding those files through earlier ranges.
 func (l *Log) Read(dst []Range, o ReadOptions) (ranges []Range, info ReadInfo, err error) {
-	r := reader{l, o.Mode, o.Block}
+	r := reader{log: l, mode: o.Mode, block: o.Block}
 	switch {
 	case o.Mode == ForReplica:
 		ranges, info.NextOffset, err = r.readForReplica(dst, o.Offset, o.MaxBytes)
@@ -77,6 +85,8 @@ func (l *Log) Read(dst []Range, o ReadOptions) (ranges []Range, info ReadInfo, e
 	return ranges, info, err
 }
 
+// readRanges is Read without the aborted transactions, in every mode but ForReplica. It starts over if compaction
+// replaces a segment or the log is truncated during the read.
 func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	l := r.log
 	truncations, end := l.truncations.Load(), l.end.Load()
@@ -84,25 +94,25 @@ func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 		return dst, ErrOffsetOutOfRange
 	}
 	if r.mode == ForConsumer {
-		l.tail.consumed.Mark()
+		l.tail.consumed.Mark() // a follower caches new data only while it has consumers
 	}
 	o.UpTo = min(o.UpTo, end)
 	if o.Offset >= o.UpTo {
 		return dst, nil
 	}
-	found := len(dst)
+	oldLen := len(dst)
 	for {
 		dst, err := r.read(dst, &o)
 		truncated := l.truncations.Load() != truncations
 		if !truncated && !errors.Is(err, errReplaced) {
 			return dst, err
 		}
-		dst = releaseFrom(dst, found)
+		dst = releaseFrom(dst, oldLen)
 		if !r.block {
 			return dst, ErrWouldBlock // the new segment's files are not open
 		}
 		if truncated {
-			return r.readRanges(dst, o)
+			return r.readRanges(dst, o) // check the offsets against the new end of the log
 		}
 	}
 }
@@ -117,6 +127,7 @@ func releaseFrom(ranges []Range, n int) []Range {
 
 // read is one attempt of readRanges.
 func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
+	// Find the first batch.
 	offset, upTo := o.Offset, o.UpTo
 	at, err := r.locate(offset)
 	if err == nil && r.mode != ForBroker {
@@ -128,6 +139,7 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	if at.base >= upTo {
 		return dst, nil
 	}
+	// Decide where the read ends: at limit, or after budget bytes if that comes first.
 	limit, err := r.boundary(upTo)
 	if err != nil {
 		return dst, r.outOfRangeIfDeleted(offset, err)
@@ -149,22 +161,24 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 			return dst, err
 		}
 	}
-	found := len(dst)
+	// Collect the ranges. If the log has other replicas, verify those that come from files (log_verify.go).
+	oldLen := len(dst)
 	dst, err = r.collect(dst, at, limit, budget)
 	if err != nil {
-		hasFirstBatch := int64(BytesIn(dst[found:])) >= at.size
+		hasFirstBatch := int64(BytesIn(dst[oldLen:])) >= at.size
+		// A persistent error is one such as a missing file or an I/O error.
 		cannotOpenFile := vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)
 		if hasFirstBatch && cannotOpenFile {
 			err = nil // only a later file has failed, so return what was found so far
 		}
 	}
 	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
-		err = r.verifyRanges(dst[found:], offset, at, verifyCRCsOnce)
+		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCsOnce)
 	} else if err == nil && r.mode == ForVerifier {
-		err = r.verifyRanges(dst[found:], offset, at, verifyCRCs)
+		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCs)
 	}
 	if err != nil {
-		return releaseFrom(dst, found), r.outOfRangeIfDeleted(offset, err)
+		return releaseFrom(dst, oldLen), r.outOfRangeIfDeleted(offset, err)
 	}
 	return dst, nil
 }
@@ -177,7 +191,8 @@ func (r reader) outOfRangeIfDeleted(offset int64, err error) error {
 	return err
 }
 
-// boundary returns the position at which the batches below upTo end.
+// boundary returns the position at which the batches below upTo end. It needs a lookup only if upTo is not the end of the
+// log, the end of a recent commit or read, or the start of a segment.
 func (r reader) boundary(upTo int64) (mark, error) {
 	l := r.log
 	l.mu.Lock()
@@ -206,7 +221,9 @@ func (r reader) boundary(upTo int64) (mark, error) {
 	return mark{p.seg, p.pos, upTo}, err
 }
 
-// collect appends the ranges between at and limit, up to budget bytes. It takes them from the tail slabs where it can.
+// collect appends the ranges from the batch at to the boundary limit, up to budget bytes. It takes them from the tail
+// slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and where a gap may
+// follow. It may return ranges together with an error.
 func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64) ([]Range, error) {
 	l := r.log
 	seg, pos := at.seg, at.pos
@@ -216,6 +233,7 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			l.mu.Unlock()
 			return dst, errReplaced
 		}
+		// Find the position at which the read ends in this segment, and whether it goes on in the next one.
 		end := seg.size
 		last := seg == limit.seg // the read ends in this segment
 		if last {
@@ -236,7 +254,8 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			end = min(end, at.pos+at.size)
 			last = true
 		}
-		last = last || seg.endUnverified // the next read checks for a gap after this segment
+		// A segment that recovery did not read may be followed by lost files. The next read checks for that gap.
+		last = last || seg.endUnverified
 		if pos >= end {
 			seg = l.segments.after(seg)
 			l.mu.Unlock()
@@ -246,11 +265,14 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			pos = 0
 			continue
 		}
+		// Take the next range from a slab if possible. Bytes at or above seg.written are nowhere else.
 		n := min(budget, end-pos)
 		var part Range
 		until := seg.written // where a range of the file would have to end
 		if pos < seg.reopenedAt && l.replicated.Load() {
-			until = seg.reopenedAt // only file ranges are verified
+			// A slab may have got these bytes from the file when the idle log was reopened. Serve them as a file range,
+			// because only file ranges are verified.
+			until = seg.reopenedAt
 		} else if pos >= seg.written || r.prefersMemory() {
 			part, until = l.tail.read(seg, pos, n)
 		}
@@ -268,8 +290,8 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 			if err != nil {
 				return dst, err
 			}
-			f.MarkStable(written)
-			f.NoteRead(pos, int(n))
+			f.MarkStable(written)   // the file no longer changes below this position
+			f.NoteRead(pos, int(n)) // pages that have left the page cache must be verified again
 			dst = append(dst, Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f})
 			l.dir.stats.FileReadBytes.Add(n)
 		}
@@ -279,7 +301,8 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 	return dst, nil
 }
 
-// prefersMemory reports whether bytes that are in both a slab and the file should come from the slab.
+// prefersMemory reports whether bytes that are in both a slab and the file should come from the slab. They should not
+// while memory is short because of readers, since a slow reader keeps its slabs from being evicted.
 func (r reader) prefersMemory() bool {
 	return r.mode != ForVerifier && !r.log.tail.pool.HeldByReaders()
 }
@@ -320,12 +343,13 @@ func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 	return f, nil
 }
 
-// openByName opens the segment's file. If the log was closed or the segment dropped in the meantime, the goroutine that
-// did so may have missed the new handle, so it is closed here.
+// openByName opens the segment's file and returns it with a reference for the caller.
 func (r reader) openByName(seg *segment) (*filecache.File, error) {
 	l := r.log
 	f, err := r.fillHandle(seg)
 	if err != nil {
+		// If the file is missing or unreadable, checkFilesAfter makes the whole segment a corrupt range, which is then
+		// reported.
 		err = l.explainOpenError(seg, err)
 		l.integrity.checkFilesAfter(err)
 		if bad, ok := seg.badAt(0); ok && seg.openFailure.Load() != nil {
@@ -333,6 +357,8 @@ func (r reader) openByName(seg *segment) (*filecache.File, error) {
 		}
 		return nil, err
 	}
+	// A goroutine that has closed the log or dropped the segment in the meantime may have missed the new handle, so close
+	// the handle here. The caller's own reference keeps the file of a dropped segment readable.
 	l.mu.Lock()
 	closed, dropped := l.lifecycle.closed(), seg.dropped
 	l.mu.Unlock()
@@ -357,6 +383,8 @@ func (r reader) fillHandle(seg *segment) (*filecache.File, error) {
 		return nil, err
 	}
 	f, err := r.log.dir.files.Fill(&seg.handle, seg.path+logSuffix)
+	// If the process is out of descriptors, have other logs close files. That would not help with ErrAllInUse, which
+	// means that readers hold all the files that the file cache may open.
 	if vfs.IsOutOfFiles(err) && !errors.Is(err, filecache.ErrAllInUse) {
 		r.log.dir.reclaimFiles()
 	}
@@ -370,11 +398,11 @@ const readChunk = 1 << 20
 type BatchOptions struct {
 	Offset, UpTo int64        // as in ReadOptions
 	MaxBytes     int          // if not 0, there is one read: the first batch, and as many later ones as fit
-	Mode         ReadMode     // only ForBroker waits for file descriptors, and has a corrupt batch scrubbed
-	Slot         batch.Slot   // if not nil, it is held while a large read is in memory
+	Mode         ReadMode     // only ForBroker waits for file descriptors, and requests a scrub for a corrupt batch
+	Slot         batch.Slot   // bounds the node's memory for batches; if not nil, it is held while a large read is in memory
 	Buffer       *BatchBuffer // if not nil, its memory is reused
-	SkipCorrupt  bool         // skip corrupt ranges and lost files; only Offset and UpTo apply
-	Background   bool         // reads from disk wait for the scheduler, like those for a follower
+	SkipCorrupt  bool         // skip corrupt ranges and lost files; of the other options, only Offset and UpTo apply
+	Background   bool         // reads from disk wait for the I/O scheduler, like those for a follower
 }
 
 // BatchBuffer is the memory of Batches. The zero value is ready to use.
@@ -428,6 +456,8 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	if o.Slot == nil {
 		return l.copyBatches(o, f)
 	}
+	// Hold may fail without calling the function. The ranges, which copyBatches would have released, are then released
+	// here.
 	next = o.Offset
 	held := false
 	err = o.Slot.Hold(BytesIn(buf.ranges), func() (err error) {
@@ -438,7 +468,7 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	if !held {
 		Trim(buf.ranges, 0, 0) // releases all ranges
 	}
-	if cap(buf.Bytes) > 2*readChunk {
+	if cap(buf.Bytes) > 2*readChunk { // do not keep a large buffer once the Slot no longer accounts for it
 		buf.Bytes = nil
 	}
 	return next, err
@@ -451,7 +481,7 @@ func (l *Log) copyBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	}
 	next, err = eachBatch(o.Buffer.Bytes, o.Offset, f)
 	if errors.Is(err, ErrCorrupt) && o.Mode == ForBroker && l.replicated.Load() {
-		l.ScrubAt(next)
+		l.ScrubAt(next) // the scrub finds the corrupt range, so that another replica can repair it
 	}
 	if err == nil && next <= o.Offset {
 		err = fmt.Errorf("%w: no batch for offset %d", ErrCorrupt, o.Offset)
@@ -471,7 +501,7 @@ func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, e
 			return next, fmt.Errorf("%w: invalid batch size %d", ErrCorrupt, size)
 		}
 		if size > len(b) {
-			break
+			break // a read may end with a partial batch
 		}
 		one = one[:size:size]
 		overlapsPrevious := !first && one.BaseOffset() < next
@@ -492,14 +522,14 @@ func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, e
 func copyRanges(buf []byte, ranges []Range) (_ []byte, err error) {
 	for _, r := range ranges {
 		switch {
-		case err != nil:
+		case err != nil: // after a failure, only release the remaining ranges
 		case r.Mem != nil:
 			buf = append(buf, r.Mem...)
 		default:
 			n := len(buf)
 			buf = append(buf, make([]byte, r.Len)...)
 			if err = readFull(r.Fd, buf[n:], r.Off); err != nil {
-				r.Ref.(*filecache.File).Unreadable()
+				r.Ref.(*filecache.File).Unreadable() // the next openToRead requests a scrub
 			}
 		}
 		r.Ref.Release()

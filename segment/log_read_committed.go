@@ -8,26 +8,31 @@ import (
 	"millrace/segment/batch"
 )
 
-// readCommitted is readRanges, and also lists the aborted transactions that overlap the returned batches.
+// readCommitted is Read for a read_committed consumer. It reads like readRanges, and also lists the aborted transactions
+// that overlap the returned batches, so that the consumer can drop their records. The two steps are not atomic, so it
+// starts over if compaction or a truncation has changed the segments in between.
 func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
-	for found := len(dst); ; {
+	for oldLen := len(dst); ; {
 		replacements, truncations := r.log.aborts.replacements.Load(), r.log.truncations.Load()
 		var err error
-		if dst, err = r.readRanges(dst, o); err != nil || len(dst) == found {
+		if dst, err = r.readRanges(dst, o); err != nil || len(dst) == oldLen {
 			return dst, o.Aborted, err
 		}
-		all, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[found:])), o.UpTo)
+		all, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[oldLen:])), o.UpTo)
 		// If compaction or a truncation has removed segments since the read, their aborted transactions may be missing from all.
 		changed := r.log.aborts.replacements.Load() != replacements || r.log.truncations.Load() != truncations
 		if err = r.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
 			return dst, all, nil
 		}
-		dst = releaseFrom(dst, found)
+		dst = releaseFrom(dst, oldLen)
+		// The outcome of a transaction is undecided if its marker may lie in a corrupt range. The records before such a
+		// transaction can still be served.
 		if e, ok := errors.AsType[*undecidedError](err); ok && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo {
 			o.UpTo = e.txn.FirstOffset // read again, up to the transaction whose outcome is unknown
 		} else if !changed {
 			return dst, o.Aborted, err
 		}
+		// UpTo was lowered or the segments have changed, so read again.
 	}
 }
 
@@ -40,9 +45,11 @@ func IsAborted(h batch.Batch, aborted []AbortedTxn) bool {
 
 // abortedInRead appends the aborted transactions that overlap the first n bytes that a consumer gets from offset on.
 func (r reader) abortedInRead(dst []AbortedTxn, offset, n, upTo int64) ([]AbortedTxn, error) {
-	if found, err := r.log.aborts.hasAbortsFrom(offset, r.block); !found {
+	if mayHaveAborts, err := r.log.aborts.hasAbortsFrom(offset, r.block); !mayHaveAborts {
 		return dst, err
 	}
+	// A read returns bytes and not offsets. Find its first batch again, as the read did, and then the offset n bytes
+	// later.
 	at, err := r.locate(offset)
 	if err == nil {
 		at, err = r.skipPadding(at, upTo)
@@ -57,8 +64,10 @@ func (r reader) abortedInRead(dst []AbortedTxn, offset, n, upTo int64) ([]Aborte
 	return r.log.Aborted(dst, offset, min(end, upTo), r.block)
 }
 
-// offsetAfter returns an offset above those of all batches that begin before position pos of seg. The position may be
-// in a later segment. The offset is the lowest such one, unless the index or the segment is corrupt.
+// offsetAfter returns an offset above those of all batches that begin before position pos of seg. If pos exceeds the size
+// of seg, it continues into the later segments. The result is the lowest such offset, unless the index is missing or
+// wrong, the segment is corrupt, or segments were removed. A higher result only makes the caller list more aborted
+// transactions.
 func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	l := r.log
 	l.mu.Lock()
@@ -67,7 +76,7 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	}
 	if seg == nil { // segments have been removed
 		l.mu.Unlock()
-		return math.MaxInt64, nil
+		return math.MaxInt64, nil // no bound is known
 	}
 	size, end := seg.size, seg.nextOffset
 	l.mu.Unlock()
@@ -75,13 +84,15 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 		return end, nil
 	}
 	x, err := l.indexesOf(seg, r.block)
-	if x == nil {
+	if x == nil { // an error, or the segment has no index
 		return end, err
 	}
 	entry, at, ok := x.offsets.TryLookupPosition(uint32(pos-1), r.block)
 	if !ok {
 		return end, ErrWouldBlock
 	}
+	// Follow the headers from that index entry to the batch that reaches pos. A position of 0 is the start of the segment
+	// and not an entry, so it needs no check against the batch there. With wanted set to end, corrupt ranges are skipped.
 	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0}
 	last, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
 	switch {

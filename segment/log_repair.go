@@ -11,8 +11,13 @@ import (
 	"millrace/segment/scan"
 )
 
-// A log is corrupt if some of its offsets cannot be read. Unlike a damaged log (log_damage.go), it still knows where it
-// ends, and its epochs and producers. The same batches from another replica can therefore replace the corrupt bytes.
+// A log is corrupt if some of its offsets cannot be read. It still knows where it ends, and its epochs and producers, unlike
+// a damaged log, which may have lost records (log_damage.go). The same batches from another replica can therefore replace
+// the corrupt bytes:
+//
+//  1. A read that fails calls integrity.corrupt. That makes the segment suspect, and the log's owner gets OnCorrupt.
+//  2. The scrubber rereads the suspect segment, and finds the exact corrupt ranges.
+//  3. The owner gets them from CorruptRanges, fetches their batches from another replica, and calls Patch.
 
 // CorruptRange is a part of a segment file that holds no valid batch.
 type CorruptRange = scan.CorruptRange
@@ -33,8 +38,8 @@ func (l *Log) Corrupt() bool {
 	return corrupt
 }
 
-// CorruptRanges returns the ranges that are known so far, in order, and has the suspect segments scrubbed. It does not
-// block.
+// CorruptRanges returns the corrupt ranges that are known so far, in order, and requests a scrub of the suspect segments.
+// It does not block.
 func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,11 +56,12 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	return ranges
 }
 
-// noteFailedRead records the corruption that a read has found, if the log has other replicas to be repaired from. An empty b
-// stands for a lost file, and is recorded as it is. Any other b is only an estimate, so the segment becomes suspect until a
-// scrub has found the exact ranges. Log.mu must be held.
+// noteFailedRead records the corruption that a read has found, if the log has other replicas to be repaired from. A range
+// b without bytes (From == To) stands for a lost file, and is recorded as it is. Any other range is only an estimate, so
+// the segment becomes suspect until a scrub has found the exact ranges. Log.mu must be held.
 func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	known := slices.ContainsFunc(seg.badRanges(), func(k badRange) bool { return k.From == b.From })
+	// A segment whose file cannot be opened (openFailure) is already recorded as one corrupt range.
 	if known || seg.dropped || seg.openFailure.Load() != nil || !g.log.replicated.Load() {
 		return
 	}
@@ -63,21 +69,22 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 		seg.addBadRanges(b)
 	} else if !seg.suspect.Swap(true) {
 		seg.scrubRequested.Store(true)
-		seg.corruptionLogged.Store(false) // so that the caller requests the scrub
+		seg.corruptionLogged.Store(false) // integrity.corrupt requests the scrub when it finds this unset
 	}
 	g.noteCorruption()
 }
 
-// noteCorruption tells the owner that the log is corrupt. Log.mu must be held.
+// noteCorruption tells the owner that the log is corrupt, unless the log already counts as corrupt. Log.mu must be held.
 func (g *integrity) noteCorruption() {
 	if !g.mayBeCorrupt.Swap(true) && g.log.opts.OnCorrupt != nil && !g.log.lifecycle.closed() {
 		g.log.dir.fileWorker.Submit(g.log.opts.OnCorrupt)
 	}
 }
 
-// Patch durably overwrites a range from CorruptRanges with the batches that another replica has at its offsets. They
-// must have this log's leader epochs, which shows that they are the same records, and fill the range exactly, which
-// they do not if compaction has made the replicas differ. Otherwise the error is ErrPatchMismatch.
+// Patch durably overwrites a range from CorruptRanges with the batches that another replica has at its offsets. The
+// batches must have this log's leader epochs, which shows that they are the same records. They must also fill the range
+// exactly, which may be impossible if compaction has made the replicas differ. Otherwise the error is ErrPatchMismatch.
+// The error is ErrSegmentGone if the log no longer has that corrupt range.
 //
 // Only corrupt bytes change, so a crash meanwhile loses nothing. Patch waits for the disk.
 func (l *Log) Patch(r CorruptRange, batches []byte) error {
@@ -86,7 +93,7 @@ func (l *Log) Patch(r CorruptRange, batches []byte) error {
 		return err
 	}
 	err := p.apply()
-	l.integrity.checkFilesAfter(err)
+	l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its whole segment becomes a corrupt range
 	return err
 }
 
@@ -97,6 +104,7 @@ type patch struct {
 	batches []byte
 }
 
+// apply writes the batches and makes the range readable again.
 func (p *patch) apply() error {
 	l, r := p.log, p.target
 	seg, err := l.beginPatch(r)
@@ -104,7 +112,7 @@ func (p *patch) apply() error {
 		return err
 	}
 	defer l.endSwap()
-	seg.openMu.Lock() // keeps checkFile from changing the ranges
+	seg.openMu.Lock() // keeps integrity.checkFile from changing the ranges, which it may have done since beginPatch
 	defer seg.openMu.Unlock()
 	if !slices.Contains(seg.badRanges(), r) {
 		return ErrSegmentGone
@@ -113,11 +121,12 @@ func (p *patch) apply() error {
 		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
 	}
 	if remaining := l.markRepaired(seg, r); remaining == 0 && !seg.suspect.Load() {
-		seg.removeCorruptMarker(l.dir.disk)
+		seg.removeCorruptMarker(l.dir.disk) // the file that would make the segment suspect after a restart
 	}
 	return nil
 }
 
+// check returns an error unless the batches are intact, and match the size, offsets and leader epochs of the range.
 func (p *patch) check() error {
 	l, r, batches := p.log, p.target, p.batches
 	if int64(len(batches)) != r.To-r.From || len(batches) == 0 {
@@ -134,13 +143,13 @@ func (p *patch) check() error {
 	return nil
 }
 
-// overwrite durably writes the batches to the segment's file. Its openMu must be held.
+// overwrite durably writes the batches to the segment's file. seg.openMu must be held.
 func (p *patch) overwrite(seg *segment) error {
 	disk := p.log.dir.disk
 	if err := seg.checkPathValid(); err != nil { // the path may belong to a re-created partition by now
 		return err
 	}
-	if seg.openFailure.Load() != nil {
+	if seg.openFailure.Load() != nil { // the file cannot be opened, so the range is the whole segment, and gets a new file
 		return seg.restoreFile(disk, p.batches)
 	}
 	fd, err := disk.Open(seg.path+logSuffix, unix.O_RDWR)
@@ -154,8 +163,8 @@ func (p *patch) overwrite(seg *segment) error {
 	return disk.Fsync(fd)
 }
 
-// beginPatch finds the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
-// until endSwap.
+// beginPatch finds the segment that has the range. It sets Log.swapping, which keeps truncation, retention and compaction
+// away until endSwap.
 func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -170,20 +179,21 @@ func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 		return nil, ErrSegmentGone
 	}
 	if !seg.sealed() { // the writer may rewrite its last block
-		l.dir.scrubber.suspect(l, seg)
+		l.dir.scrubber.suspect(l, seg) // the scrubber rolls a suspect segment, so that a later attempt finds it sealed
 		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
 	}
 	l.swapping = true
 	return seg, nil
 }
 
-// markRepaired lets reads into the range again, and returns how many corrupt ranges the segment still has. Its openMu must be held.
+// markRepaired lets reads into the range again, and returns how many corrupt ranges the segment still has.
+// seg.openMu must be held.
 func (l *Log) markRepaired(seg *segment, r CorruptRange) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
 	seg.scrubbed.Store(&rest)
-	l.aborts.forgetCached()
+	l.aborts.forgetCached() // the range may hold abort markers that the cached transaction indexes lack
 	return len(rest)
 }
 
@@ -194,20 +204,20 @@ func (l *Log) MarkDamaged(offset int64) {
 	l.integrity.noteDamage(max(offset, l.start.Load()))
 }
 
-// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed. No
-// lock may be held.
+// corrupt is called by a read that has met the corrupt range b. It records the corruption, and returns the error for that
+// read. The first call for a segment also logs the corruption and requests a scrub. No lock may be held.
 func (g *integrity) corrupt(seg *segment, b badRange) error {
 	l := g.log
 	l.mu.Lock()
 	dropped := seg.dropped
 	g.noteFailedRead(seg, b)
 	l.mu.Unlock()
-	if dropped { // a truncation may have shortened the file
+	if dropped { // the segment has left the log, and a truncation may have shortened its file: this is no corruption
 		return l.explainOpenError(seg, ErrOffsetOutOfRange)
 	}
 	l.dir.stats.CorruptReads.Add(1)
 	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
-		return failure.err
+		return failure.err // the file exists and may become readable again, so readers must not skip it as corrupt
 	}
 	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
@@ -215,7 +225,7 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
 	exact := b.From == b.To || slices.Contains(seg.badRanges(), b)
-	return &corruptError{b, seg.path + logSuffix, exact}
+	return &corruptError{badRange: b, path: seg.path + logSuffix, exact: exact}
 }
 
 // corruptError is ErrCorrupt for a range of a segment file.

@@ -15,8 +15,18 @@ import (
 	"millrace/segment/vfs"
 )
 
-// restartSuffix names the file OFFSET.restart, whose creation commits a Restart. It holds the new producers, if any. Recovery
-// completes a restart if it finds the file. Without it, a crash could leave a part of the old records, or an empty log at the wrong offset.
+// To restart a log is to empty it and make it continue at another offset, as a follower must when its leader no longer
+// has the records that it needs. It has nothing to do with a restart of the process. The steps are:
+//
+//  1. beginRestart creates the file OFFSET.restart.
+//  2. completeRestart makes that file durable, removes the log's files and moves its checkpoint entries to OFFSET.
+//  3. endRestart removes the file.
+//
+// Recovery completes the restart if it finds the file. Otherwise a crash could leave a part of the old records, or an
+// empty log at the wrong offset.
+
+// restartSuffix names the file OFFSET.restart. The file holds a snapshot of the new producers, or is empty if there are
+// none.
 const restartSuffix = ".restart"
 
 // Restart durably discards all records, leader epochs and producers, and makes the log begin and end at offset, which
@@ -24,7 +34,8 @@ const restartSuffix = ".restart"
 // blocks and fails like Truncate.
 func (l *Log) Restart(offset int64) error { return l.RestartWith(offset, nil) }
 
-// RestartWith is Restart for a log that continues another. producers is the result of ProducersBelow on that one, or nil.
+// RestartWith is Restart for a log that continues another log from offset on. producers is the result of ProducersBelow
+// on the other log, or nil.
 func (l *Log) RestartWith(offset int64, producers []byte) error {
 	if offset < 0 {
 		return ErrOffsetOutOfRange
@@ -35,10 +46,12 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 			return err
 		}
 	}
+	// trim.mu keeps AdvanceStartOffset away.
 	l.trim.mu.Lock()
 	defer l.trim.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A restart always removes records, so always wait until all of them are durable.
 	if err := l.awaitDrained(func() bool { return true }); err != nil {
 		return err
 	}
@@ -46,7 +59,7 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 		if err := l.runFileOp(l.createDirectory); err != nil {
 			return err
 		}
-		if !l.canMaintain() {
+		if !l.canMaintain() { // runFileOp has released Log.mu meanwhile
 			return l.notMaintainable()
 		}
 	}
@@ -56,7 +69,8 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 	return nil
 }
 
-// restart does the work of Restart. See whileCutting.
+// restart does the work of Restart. It runs inside whileCutting: Log.mu is not held, the journal holds nothing of the
+// log, and nothing else uses its files.
 func (l *Log) restart(offset int64, producers *producer.State) error {
 	d := l.dir
 	var snapshot []byte
@@ -69,19 +83,22 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	if err := d.space.RetryWithReserve(func() error { return l.files.beginRestart(offset, snapshot, fresh) }); err != nil {
 		return err
 	}
-	l.detachSegments(math.MaxInt, nil)
+	// There is no way back from here. The restart waits for file descriptors, and a failure takes the log dir offline.
+	l.detachSegments(math.MaxInt, nil) // close and remove all segments, in memory
 	l.mu.Lock()
-	l.epochs = epoch.Cache{} // already now, so that no other goroutine writes the old ones to the file again
+	l.epochs = epoch.Cache{} // before the epoch file is removed, so that no goroutine writes the old epochs again
 	l.mu.Unlock()
 	err := d.retryOnEMFILE(func() error {
+		// These locks keep others from writing leader-epoch-checkpoint and transaction indexes while the files are
+		// removed.
 		l.epochFile.mu.Lock()
 		defer l.epochFile.mu.Unlock()
 		l.aborts.writeMu.Lock()
 		defer l.aborts.writeMu.Unlock()
 		err := d.space.RetryWithReserve(func() error { return l.files.completeRestart(offset) })
 		if errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err) && offset >= l.end.Load() {
-			// The old checkpoint entries are below offset, so they hide no record. Until they are replaced, a crash leaves
-			// an empty log that counts as damaged.
+			// The disk is too full to write the checkpoint files. Finish anyway: the old entries are not above offset, so
+			// they hide no record. Until they are replaced, a crash leaves an empty log that counts as damaged.
 			return l.files.endRestart(offset)
 		}
 		return err
@@ -90,6 +107,7 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 		d.failSoon(fmt.Errorf("restart %s at offset %d: %w", l.path, offset, err))
 		return err
 	}
+	// Reset the state in memory to that of an empty log at offset.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.start.Store(offset)
@@ -105,27 +123,28 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.write.earlyAcks = earlyAcks{}
 	l.checkpoint = checkpointState{recoveryPoint: offset}
 	l.recovery = recoveryState{}
-	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0
+	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0 // no gaps remain, and a compaction in progress is void
 	l.trim.deletedTo = offset
 	d.openLogs.remove(l)
 	return nil
 }
 
-// beginRestart creates the file that commits a restart. fresh is set if the directory may not be on disk.
-// After an error the file does not exist.
+// beginRestart creates the file OFFSET.restart. fresh is set if the partition directory may not be on disk yet, in which
+// case it is synced first. After an error the file does not exist.
 func (lf *logFiles) beginRestart(offset int64, snapshot []byte, fresh bool) error {
 	d := lf.dir
-	d.truncationSlots <- struct{}{}
+	d.truncationSlots <- struct{}{} // limits how many truncations and restarts work on files at once
 	defer func() { <-d.truncationSlots }()
 	if fresh {
 		err := errors.Join(vfs.SyncFile(d.disk, lf.metadataPath()), vfs.SyncDir(d.disk, lf.path))
 		if err = errors.Join(err, vfs.SyncDir(d.disk, d.opts.Path)); err != nil {
-			if !IsTransient(err) {
+			if !IsTransient(err) { // a failed sync takes the log dir offline, unless space or descriptors were lacking
 				d.failSoon(err)
 			}
 			return err
 		}
 	}
+	// Sync the content, if there is any. removeLogFiles syncs the directory entry.
 	return vfs.Create(d.disk, lf.restartPath(offset), snapshot, snapshot != nil)
 }
 
@@ -154,7 +173,8 @@ func (lf *logFiles) completeRestart(offset int64) error {
 // errStaleCheckpoints means that a restart has removed the log's files, but has not written the checkpoint files.
 var errStaleCheckpoints = errors.New("the checkpoint files describe the old log")
 
-// endRestart durably removes the file that beginRestart has created, or makes it the producer snapshot.
+// endRestart durably removes the file that beginRestart has created. If the file holds producers, it is renamed to the
+// producer snapshot at offset instead. A missing file means that an earlier call has got this far.
 func (lf *logFiles) endRestart(offset int64) error {
 	d := lf.dir
 	info, err := os.Stat(lf.restartPath(offset))
@@ -174,7 +194,7 @@ func (lf *logFiles) removeLogFiles() error {
 	d := lf.dir
 	d.truncationSlots <- struct{}{}
 	defer func() { <-d.truncationSlots }()
-	if err := vfs.SyncDir(d.disk, lf.path); err != nil { // the commit point
+	if err := vfs.SyncDir(d.disk, lf.path); err != nil { // OFFSET.restart must be durable before anything is removed
 		return err
 	}
 	entries, err := os.ReadDir(lf.path)
@@ -183,7 +203,7 @@ func (lf *logFiles) removeLogFiles() error {
 	}
 	suffixes := []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, snapshotSuffix, corruptMarkerSuffix}
 	for _, e := range entries {
-		_, suffix := splitName(strings.TrimSuffix(e.Name(), swapSuffix))
+		_, suffix := splitName(strings.TrimSuffix(e.Name(), swapSuffix)) // compaction's *.swap files are removed too
 		if e.Name() != epochFileName && !slices.Contains(suffixes, suffix) {
 			continue
 		}

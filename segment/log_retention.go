@@ -5,27 +5,33 @@ import (
 	"os"
 )
 
-// RetentionScope says by which limits a log deletes the records from its log start offset on.
+// RetentionScope says which retention limits a log applies at the moment. In every scope, the segments that lie wholly
+// below the log start offset are deleted.
 type RetentionScope uint8
 
 const (
+	// RetentionBySizeAndAge applies retention.bytes and retention.ms.
 	RetentionBySizeAndAge RetentionScope = iota
+	// RetentionBySize applies only retention.bytes. It is for followers, which leave deletion by age to their leader.
 	RetentionBySize
+	// RetentionSuspended applies neither limit.
 	RetentionSuspended
 )
 
-// retention decides which of a log's oldest segments are deleted, and owns the holds and the limit that keep them (log_hold.go). It
-// changes the log only through Log.deleteOldest. Passes run on the file worker and for housekeeping, possibly at the same time.
-// Log.mu guards the fields.
+// retention decides which of a log's oldest segments are deleted. It changes the log only through Log.deleteOldest.
+// Passes run on the file worker and for housekeeping, possibly at the same time. Log.mu guards the fields.
 //
-// Invariants: only sealed segments are deleted, oldest first. From the log start offset on, no record is deleted that is not durable,
-// or is at or above the high watermark, a hold or the limit.
+// Two things can keep segments that are due (log_hold.go). A hold is an offset from which a feature, such as a queue with
+// delayed messages, still needs the records. The limit is a similar offset for replication and tiering.
+//
+// Invariants: only sealed segments are deleted, oldest first. A record at or above the log start offset is deleted only
+// if it is durable, and lies below the high watermark, all holds and the limit.
 type retention struct {
 	log       *Log
-	raised    map[string]raisedHold
-	expired   int64 // where retention would have moved the log start offset in its last pass
-	requested int64 // the last argument of LimitToHolds
-	limit     int64 // see LimitRetention
+	raised    map[string]raisedHold // by the name of the hold
+	expired   int64                 // retentionPlan.expired of the last pass; Held reports it to the owners of holds
+	requested int64                 // the offset that was last passed to LimitToHolds
+	limit     int64                 // set by LimitRetention; math.MaxInt64 if there is none
 }
 
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
@@ -33,7 +39,9 @@ type retention struct {
 // active segment if all of it has expired or retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.nowMs()
-	loadErr := l.retention.loadOldTimestamps() // a segment of unknown age is still deleted by size, or below the log start offset
+	// Go on after an error: a segment of unknown age can still be deleted by size, or because it is below the log start
+	// offset.
+	loadErr := l.retention.loadOldTimestamps()
 	for {
 		n, err := l.retention.dropDue(now, true)
 		segments += n
@@ -68,15 +76,18 @@ func (r *retention) dropDue(now int64, roll bool) (int, error) {
 type retentionPlan struct {
 	drop    int   // how many of the oldest segments to delete
 	roll    bool  // the oldest segment is active, and must be rolled so that the next pass can delete it
-	expired int64 // if a hold keeps a segment that is due, where the log would start without the hold
+	expired int64 // if a hold keeps a segment that is due, where the log would start without the hold; otherwise 0
 }
 
-// deleteOldest carries out the plan that decide returns, and returns how many segments it deleted. belowStart is how many were below the
-// log start offset. It calls decide with Log.mu held, so that the plan is still valid when the segments leave the log.
+// deleteOldest carries out the plan that decide returns, and returns how many segments it deleted. belowStart is how many
+// segments were below the log start offset. It calls decide with Log.mu held, so that the plan is still valid when the
+// segments leave the log.
 func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, belowStart int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
+	// Skip this pass if the log is closing, offline or being truncated, or if compaction, a patch or another pass is
+	// changing its sealed segments (swapping).
 	if !l.canMaintain() || l.swapping || l.dir.closed.Load() {
 		return 0, 0, nil
 	}
@@ -90,9 +101,12 @@ func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, 
 	n = plan.drop
 	belowStart = l.segments.countBelow(l.start.Load())
 	if n > 0 && n == len(l.segments) {
-		// Block appends: the next one would create a segment, which may get the name of the last one.
+		// All segments go. runFileOp blocks appends meanwhile: the next one would create a segment, whose file may get
+		// the name of the last segment that is being deleted.
 		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
 	}
+	// Keep one more segment if recovery could not tell from the remaining files where the log continues. canDropFirst may
+	// release Log.mu, so the state of the log is checked again afterwards.
 	if n > 0 && !l.canDropFirst(n) {
 		n--
 	}
@@ -119,7 +133,7 @@ func (r *retention) holdsOnlyDeleted() bool {
 	if !canRoll || !allDeleted {
 		return false
 	}
-	return s.size >= minRollBytes || l.dir.space.Released() // on a full disk, any size is worth it
+	return s.size >= minRollBytes || l.dir.space.Released() // Released means that the disk is full; then any size is worth it
 }
 
 // loadOldTimestamps loads the largest timestamps of the segments that retention by time will examine. It may read
@@ -142,7 +156,7 @@ func (r *retention) loadOldTimestamps() error {
 			return err
 		}
 		if age := l.dir.opts.AgeMs(ts); ts >= 0 && age >= 0 && age <= cfg.RetentionMs {
-			return nil
+			return nil // this segment has not expired, so retention by time does not look at later ones
 		}
 	}
 	return nil
@@ -171,20 +185,21 @@ func (r *retention) plan(ages fileAges, scope RetentionScope, mayRoll bool) (ret
 type retentionRules struct {
 	scope     RetentionScope
 	maxBytes  int64 // retention.bytes
-	mayRoll   bool
+	mayRoll   bool  // the plan may roll an active segment that is due
 	start     int64 // the log start offset
-	bound     int64 // no record from here on is due
-	held      int64 // records from here on are kept even if they are due
+	bound     int64 // the lowest of high watermark, durable offset and limit; no record from here on is due
+	held      int64 // the lowest hold; records from here on are kept even if they are due
 	isExpired func(*segment) (bool, error)
 }
 
-// plan selects the segments below the log start offset, and then those that exceed retention.ms or retention.bytes, up to maxDropBatch.
+// plan selects the segments below the log start offset, and then those that exceed retention.ms or retention.bytes. It
+// selects at most maxDropBatch, and stops at the first segment that must stay.
 func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 	n := min(segments.countBelow(r.start), maxDropBatch)
 	if r.scope == RetentionSuspended {
 		return retentionPlan{drop: n}, nil
 	}
-	excess := int64(-1)
+	excess := int64(-1) // bytes above retention.bytes; negative if there are none, or there is no such limit
 	if r.maxBytes >= 0 {
 		excess = segments[n:].size() - r.maxBytes
 	}
@@ -194,6 +209,8 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 		if s.nextOffset > r.bound || emptyAndUnsealed {
 			break
 		}
+		// A segment is due by size only if the log still has retention.bytes without it. Otherwise it must be due by age,
+		// which with RetentionBySize counts only if its records are all below the log start offset.
 		bySize := excess >= s.size && excess > 0
 		if !bySize && r.scope == RetentionBySize && s.nextOffset > r.start {
 			break
@@ -204,10 +221,11 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 			}
 		}
 		if !s.sealed() {
-			// Older segments are deleted first, since a full disk has no room for a roll.
+			// The segment is due, but must be rolled and sealed first. Roll it only when no older segment is left to
+			// delete, since a full disk has no room for a roll.
 			return retentionPlan{drop: n, roll: n == 0 && r.mayRoll && !s.rolled() && !s.rebuildingIndex}, nil
 		}
-		if s.nextOffset > r.held {
+		if s.nextOffset > r.held { // the segment is due, but a hold keeps it
 			return retentionPlan{drop: n, expired: r.expiredEnd(segments[n:], excess)}, nil
 		}
 		excess -= s.size
@@ -215,7 +233,8 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 	return retentionPlan{drop: n}, nil
 }
 
-// expiredEnd returns how far retention would go in segments without holds, given the bytes in excess of retention.bytes.
+// expiredEnd returns the offset up to which retention would delete the given segments if there were no holds. excess is
+// the number of bytes above retention.bytes.
 func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int64) {
 	for _, s := range segments {
 		byAge, _ := r.isExpired(s) // an error only ends the search
@@ -248,7 +267,9 @@ func (r *retention) report(err error) {
 	}
 }
 
-// isExpired reports whether a segment is older than retention.ms. Log.mu must be held.
+// isExpired reports whether a segment is older than retention.ms. Its age is that of its largest timestamp or, failing
+// that, of its file. A segment whose timestamps are not loaded, or whose file is missing from ages, does not expire in
+// this pass. Log.mu must be held.
 func (r *retention) isExpired(s *segment, ages fileAges) (bool, error) {
 	l := r.log
 	if l.cfg.RetentionMs < 0 || !s.timesKnown {
@@ -273,8 +294,9 @@ func (r *retention) timestampAge(s *segment) (ms int64, ok bool) {
 	return ms, ms >= 0 && s.maxTimestamp >= 0
 }
 
-// fileAges holds the time since segment files were modified. It is collected before Log.mu is taken, and its key makes
-// the entry of a segment that has changed since then unreachable. Such a segment waits for the next pass.
+// fileAges holds the time since segment files were modified. The ages are collected before the plan is made, because no
+// system call may run under Log.mu. The key includes the size and state of the segment, so a lookup misses if the segment
+// has changed in between. Such a segment waits for the next pass.
 type fileAges map[segmentVersion]fileAge
 
 type segmentVersion struct {
@@ -302,6 +324,7 @@ func (r *retention) statFileAges() fileAges {
 			}
 		}
 	}
+	// List all segments, because statFileAge may have to look at later ones.
 	for i := 0; len(needed) > 0 && i < len(l.segments); i++ {
 		s := l.segments[i]
 		versions = append(versions, segmentVersion{s, s.size, s.sealed()})

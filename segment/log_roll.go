@@ -15,8 +15,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// Several functions in this file are file operations. They must be called through Log.runFileOp, which runs one at a time
+// for each log and makes appends wait. They begin and end with Log.mu held, and release it around their system calls with
+// withoutLock. The log may begin to close or to be truncated in that time, which canMaintain then reports.
+
 // A segment file is preallocated in growing steps, so that thousands of small partitions do not fill the disk and a
-// busy partition seldom has to allocate. All are bytes.
+// busy partition seldom has to allocate. The size doubles from firstStep to lastStep, and then grows by lastStep.
+// The constants are in bytes.
 const (
 	firstStep = 1 << 20
 	lastStep  = 64 << 20
@@ -34,6 +39,7 @@ type roller struct {
 	prepared     *preparedFile // the next segment's file, or nil
 }
 
+// drawJitter picks a random jitter of up to segment.jitter.ms, but no more than segment.ms.
 func (r *roller) drawJitter(c *LogConfig) {
 	r.jitterMs = 0
 	if c.SegmentJitterMs > 0 {
@@ -69,9 +75,11 @@ func (p *preparedFile) discard(disk vfs.FS) {
 	}
 }
 
-// mustRoll reports whether a batch belongs in a new segment. The rule is Kafka's LogSegment.shouldRoll, except for
-// mayRollEarly.
+// mustRoll reports whether a batch with the given size, last offset and largest timestamp belongs in a new segment. The
+// rule is Kafka's LogSegment.shouldRoll, except that mayRollEarly may postpone a roll that is due by age or for a full
+// index.
 func (r *roller) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
+	// Offsets within a segment are 32 bits relative to its base. That is the only reason to roll an empty segment.
 	if seg.size == 0 {
 		return last-seg.baseOffset > math.MaxInt32
 	}
@@ -86,7 +94,8 @@ func (r *roller) mustRoll(seg *segment, size, last, maxTimestamp, now int64) boo
 	return dueEarly && r.mayRollEarly(seg, now)
 }
 
-// allocateTo returns the size to which a file of the given size should grow next, so that it holds need bytes.
+// allocateTo returns the size to which a file of allocated bytes should grow next, so that it holds need bytes. The file
+// grows by at least one step, but beyond segment.bytes only as far as need requires.
 func allocateTo(allocated, need int64, c *LogConfig) int64 {
 	limit := alignUp(int64(c.SegmentBytes), blockSize)
 	next := allocated
@@ -127,7 +136,8 @@ func (r *roller) extend(seg *segment, need int64, priority space.Priority) error
 	return nil
 }
 
-// allocateAhead asks the file worker for the next step before an append needs it.
+// allocateAhead asks the file worker for the next step before an append needs it, when about half of the last step is
+// used.
 func (r *roller) allocateAhead(seg *segment) {
 	ahead := min(seg.allocated/2, lastStep/2)
 	if seg.size < seg.allocated-ahead {
@@ -149,10 +159,10 @@ func (r *roller) extendAhead(seg *segment) {
 		out = seg.retainOut()
 	}
 	l.mu.Unlock()
-	err := error(unix.ENOSPC)
+	err := error(unix.ENOSPC) // stays set if no allocation is attempted; only err == nil matters below
 	if out != nil {
 		if l.dir.space.HasRoom(to - from) {
-			// The reserve is not for space that is not needed yet.
+			// The space is not needed yet, so ask with the lowest priority, which never uses the reserve.
 			to, err = l.dir.space.Allocate(out.Fd, from, to, to, space.Data)
 		}
 		out.Release()
@@ -160,12 +170,14 @@ func (r *roller) extendAhead(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.extending = false
+	// The space may be gone again if the file was truncated or closed while Log.mu was released.
 	if err == nil && !l.truncating() && seg.out == out {
 		seg.allocated = max(seg.allocated, to)
 	}
 }
 
 // prepareNextFile creates the next segment's file, unless it exists. It is a file operation.
+// The base offset is not known until the roll, so the file gets a temporary name.
 func (r *roller) prepareNextFile(priority space.Priority) error {
 	l := r.log
 	if r.prepared != nil {
@@ -186,9 +198,10 @@ func (r *roller) prepareNextFile(priority space.Priority) error {
 	return err
 }
 
-// createFirstActive creates an active segment for a log that has none. Its base offset is the log end offset minus below.
-// It is a file operation.
-func (r *roller) createFirstActive(priority space.Priority, below int64) error {
+// createFirstActive creates an active segment for a log that has none. It is a file operation. The segment begins
+// belowEnd offsets before the log end offset. belowEnd is 0 unless an empty follower must store a batch that contains
+// that offset.
+func (r *roller) createFirstActive(priority space.Priority, belowEnd int64) error {
 	l := r.log
 	if err := l.checkOpenLimit(); err != nil {
 		return err
@@ -203,11 +216,12 @@ func (r *roller) createFirstActive(priority space.Priority, below int64) error {
 		return err
 	}
 	if !l.canMaintain() {
-		return nil
+		return nil // the next attempt of the append finds out why
 	}
-	base := l.end.Load() - below
+	base := l.end.Load() - belowEnd
 	r.startSegment(base, l.dir.nowMs())
-	if below > 0 && l.producers.Len() > 0 { // only the snapshot at the base of a segment lasts as long as the segment
+	if belowEnd > 0 && l.producers.Len() > 0 {
+		// The producers need a snapshot at the new base, because only such a snapshot is kept as long as its segment.
 		l.queueSnapshot(base)
 	}
 	return nil
@@ -246,7 +260,8 @@ func (r *roller) roll(now int64) {
 	r.endSegment(old)
 }
 
-// rollActive is roll for background work, which may wait for the next file to be created. See runFileOp.
+// rollActive is roll for background work, which may wait for the next file to be created. Log.mu must be held, and is
+// released meanwhile. No file operation may be running.
 func (r *roller) rollActive(now int64) error {
 	return r.log.runFileOp(func() error {
 		if err := r.prepareNextFile(r.log.cfg.SpacePriority); err != nil {
@@ -260,8 +275,9 @@ func (r *roller) rollActive(now int64) error {
 	})
 }
 
-// rollIdle rolls an idle log, which stays idle. The new segment is an empty file without indexes, so the roll works on
-// a full disk, where deleting the old segment may be the only way to free space. See runFileOp.
+// rollIdle rolls an idle log, which stays idle. The new segment is an empty file without indexes, so the roll works on a
+// full disk, where deleting the old segment may be the only way to free space. Log.mu must be held, and is released
+// meanwhile. No file operation may be running.
 func (r *roller) rollIdle(old *segment, now int64) error {
 	l := r.log
 	return l.runFileOp(func() error {
@@ -271,7 +287,7 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 		next := newSegment(l.path, l.end.Load())
 		var out int
 		err := l.withoutLock(func() (err error) {
-			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs it
+			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs an open file
 				return err
 			}
 			if err = l.dir.space.RetryWithReserve(func() error { return vfs.Create(l.dir.disk, next.path+logSuffix, nil, false) }); err != nil {
@@ -283,7 +299,7 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 			return err
 		}
 		// The file has its final name, so the roll is completed even if the log has begun to close.
-		old.indexes.Swap(nil).release() // they are already truncated to size
+		old.indexes.Swap(nil).release() // the index files were truncated to size when the log became idle
 		old.out = newFile(out, l.dir.files)
 		next.state = segmentIdle
 		r.addSegment(next, next.path+logSuffix, now)
@@ -296,8 +312,9 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 func (r *roller) endSegment(old *segment) {
 	l := r.log
 	old.setState(segmentRolled)
-	// Remember that the segment has no aborted transactions. Otherwise readers would need the producer snapshot at its end
-	// to confirm that, and it is not written yet.
+	// If the segment has no aborted transactions, keep that fact in memory. Otherwise a reader would find no transaction
+	// index, and would need the producer snapshot at the segment's end to confirm that none is lost. That snapshot is not
+	// written yet.
 	old.aborts.cached = len(old.aborts.txns) == 0
 	l.checkpoint.bytesSinceSnapshot = 0
 	l.queueSnapshot(l.end.Load())
@@ -314,6 +331,7 @@ func (l *Log) createDirectory() error {
 	}
 	priority := l.cfg.SpacePriority
 	return l.withoutLock(func() error {
+		// Leader epochs that were assigned before the directory existed are only in memory, so their file is written now.
 		l.epochFile.mu.Lock()
 		defer l.epochFile.mu.Unlock()
 		l.mu.Lock()
@@ -321,6 +339,7 @@ func (l *Log) createDirectory() error {
 		hasEpochs := l.epochs.Latest() >= 0
 		l.mu.Unlock()
 		err := l.files.allocateAs(priority, func() error {
+			// checkPartitionMeta writes partition.metadata, or checks the topic ID in an existing one.
 			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
 				return err
 			}
@@ -330,7 +349,7 @@ func (l *Log) createDirectory() error {
 			return vfs.Create(l.dir.disk, l.files.epochPath(), epochs.bytes, false)
 		})
 		if vfs.IsNoSpace(err) {
-			// A later topic of the same name must not find this topic's ID.
+			// Undo what was created. A later topic of the same name must not find this topic's ID.
 			_ = l.dir.disk.Remove(l.files.metadataPath())
 			_ = l.dir.disk.Remove(l.path) // succeeds only if the directory is empty
 			return l.files.allocationFailed(l.path, 0, err)
@@ -341,7 +360,7 @@ func (l *Log) createDirectory() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.directory.set(directoryCreated)
-		l.epochFile.saved = epochs.required
+		l.epochFile.saved = epochs.required // the epoch file is up to date as of that content, but not synced
 		l.epochFile.markUnsynced()
 		return nil
 	})
@@ -355,7 +374,7 @@ func (r *roller) rollExpired(s *segment, now int64) error {
 	if s.idle() || r.log.closeIdle() {
 		err = r.rollIdle(s, now)
 	} else if err = r.rollActive(now); errors.Is(err, ErrNoSpace) {
-		r.log.dir.checkpointer.request() // an unflushed segment keeps the log from becoming idle
+		r.log.dir.checkpointer.request() // flush the segment, so that the next attempt can make the log idle
 	}
 	if err == nil {
 		r.log.dir.fileWorker.Submit(r.log.retention.job) // runs after the segment is sealed
@@ -364,14 +383,17 @@ func (r *roller) rollExpired(s *segment, now int64) error {
 }
 
 // compactionOverdue reports whether an idle segment must roll so that its records are compacted within
-// max.compaction.lag.ms. Log.mu must be held.
+// max.compaction.lag.ms. The active segment is never compacted. The broker lowers LogConfig.SegmentMs to that lag, so the
+// segment is overdue when it exceeds maxAgeMs. Log.mu must be held.
 func (r *roller) compactionOverdue(seg *segment, now int64) bool {
+	// A lag of math.MaxInt64 means no limit. A segment cannot roll while it is empty or its indexes are being rebuilt.
 	if !r.log.cfg.Compact || r.log.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
 		return false
 	}
 	since := seg.createdMs
 	if r.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
-		since = min(since, seg.firstTimestamp) // createdMs is only the time of the last start
+		// Nothing was appended since the broker started, so createdMs is only the time of that start.
+		since = min(since, seg.firstTimestamp)
 	}
 	return now-since > r.maxAgeMs(&r.log.cfg)
 }

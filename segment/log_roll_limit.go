@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// A client decides how often a log rolls: by segment.ms, by segment.index.bytes, or only by the timestamps of its
-// records. Each segment costs memory and files, and until it is sealed also a descriptor and preallocated space. With
-// DirOptions.MaxSegments, small segments therefore roll later than those settings ask, and appends wait for sealing.
+// A client decides how often a log rolls: by segment.ms, by segment.index.bytes, or merely by the timestamps of its
+// records. Each segment costs memory and files, and until it is sealed also a descriptor and preallocated space. If
+// DirOptions.MaxSegments is set, the log therefore limits that cost: small segments roll later than those settings ask,
+// and appends wait when the file worker is behind with sealing.
 const (
 	// smallSegmentBytes is the size below which a roll may be postponed. It is the smallest segment.bytes.
 	smallSegmentBytes = 1 << 20
@@ -16,15 +17,18 @@ const (
 	// by minAgeStepMs, so the number of segments grows only with the square root of time.
 	promptSegments = 32
 	minAgeStepMs   = 1000
-	// crowdedSegments is how many segments a log may reach by rolling small ones once the log dir has MaxSegments.
+	// Once the log dir has MaxSegments segments, a log with crowdedSegments or more no longer rolls small ones early.
 	crowdedSegments = 4
-	// maxSealBacklog is the number of jobs at which the file worker is behind. A roll adds two.
+	// maxSealBacklog is the number of queued jobs from which the file worker counts as behind. A roll adds two jobs: a
+	// producer snapshot, and the sealing of the old segment.
 	maxSealBacklog = 256
 )
 
-// segmentCount estimates the number of segments in a log dir. It includes those deleted since the last recount.
+// segmentCount estimates the number of segments in a log dir without locking its logs. The estimate is the result of the
+// last recount, which housekeeping does periodically, plus the segments created since. Deletions show only at the next
+// recount.
 type segmentCount struct {
-	beyondCreated atomic.Int64 // the count minus DirStats.SegmentsCreated
+	beyondCreated atomic.Int64 // the result of the last recount, minus DirStats.SegmentsCreated at that time
 }
 
 func (c *segmentCount) load(d *Dir) int64 {
@@ -42,7 +46,8 @@ func (c *segmentCount) recount(d *Dir, logs []*Log) {
 	c.beyondCreated.Store(n)
 }
 
-// mayRollEarly reports whether the active segment may roll because of its age or its index. Log.mu must be held.
+// mayRollEarly reports whether the active segment may roll because of its age or a full index, before it has reached
+// segment.bytes. Log.mu must be held.
 func (r *roller) mayRollEarly(seg *segment, now int64) bool {
 	l := r.log
 	limit := l.dir.opts.MaxSegments
@@ -55,10 +60,13 @@ func (r *roller) mayRollEarly(seg *segment, now int64) bool {
 	case l.dir.segmentCount.load(l.dir) >= limit && n >= crowdedSegments:
 		return false
 	}
+	// The minimum age is zero or negative for the first promptSegments segments.
 	return elapsedMs(&seg.createdMs, now) >= (n-promptSegments)*minAgeStepMs
 }
 
-// mustAwaitSealing reports whether the log rolls faster than the file worker seals. Log.mu must be held.
+// mustAwaitSealing reports whether an append that needs a roll must wait, because the log's previous segment is not
+// sealed yet and the file worker is behind. Logs that may use the disk space reserve, such as those of internal topics,
+// never wait. Log.mu must be held.
 func (r *roller) mustAwaitSealing() bool {
 	l := r.log
 	n := len(l.segments)
@@ -69,9 +77,11 @@ func (r *roller) mustAwaitSealing() bool {
 // ErrTooManySegments refuses a mirrored batch whose offsets are so far ahead that it would begin yet another small segment.
 var ErrTooManySegments = errors.New("the offsets leap ahead so often that the log dir has too many segments for the node's memory")
 
-// checkLeap returns an error if a copied batch that ends at last may not be appended now. A segment spans at most 2^31 offsets,
-// so one small batch after a large gap in the offsets forces a roll, which cannot be postponed. following is false for the
-// leader of a mirrored partition. Log.mu must be held.
+// checkLeap returns an error if a batch that is copied from another log, and ends at offset last, may not be appended
+// now. A segment spans at most 2^31 offsets, so one small batch after a large gap in the offsets forces a roll, which
+// cannot be postponed. Many such batches would create many small segments. The leader of a mirrored partition, for which
+// following is false, refuses them once the log dir has half of MaxSegments. Otherwise they are only slowed down to the
+// pace of sealing. Log.mu must be held.
 func (r *roller) checkLeap(last int64, following bool) error {
 	l := r.log
 	limit := l.dir.opts.MaxSegments
@@ -86,7 +96,7 @@ func (r *roller) checkLeap(last int64, following bool) error {
 		return nil
 	case !following && l.dir.segmentCount.load(l.dir) >= limit/2:
 		return ErrTooManySegments
-	case l.segments[n-crowdedSegments].state != segmentSealed: // it still has its preallocated space
+	case l.segments[n-crowdedSegments].state != segmentSealed: // that segment still has its preallocated space
 		return ErrBusy
 	}
 	return nil

@@ -7,15 +7,19 @@ import (
 	"millrace/segment/producer"
 )
 
-// Guard and TxnRules are described in package producer.
+// A Guard stands for the coordinator's verification of a producer's transaction, and becomes invalid when a marker may
+// have ended that transaction. TxnRules carries the Guard and other conditions of an append. See package producer.
 type (
 	Guard    = producer.Guard
 	TxnRules = producer.TxnRules
 )
 
-// unstableTxn is the result of producer.State.FirstUnstable, for goroutines that do not hold Log.mu. It is written under
-// Log.mu, and before the log end offset passes the batch that has changed it.
+// unstableTxn describes the earliest transaction that is not stable: it is open, or its marker is at or above the high
+// watermark. It is a copy of producer state for goroutines that do not hold Log.mu. It is written under Log.mu, before
+// the log end offset passes the batch that has changed it.
 type unstableTxn struct {
+	// Both are math.MaxInt64 if there is no such transaction. markerOffset is also math.MaxInt64 while the transaction is
+	// open.
 	firstOffset, markerOffset atomic.Int64
 }
 
@@ -31,13 +35,14 @@ func (l *Log) publishUnstable(highWatermark int64) {
 	l.unstable.markerOffset.Store(marker)
 }
 
-// setProducers replaces the producer state. Log.mu must be held.
+// setProducers replaces the producer state. The new producers count against the node's budget instead of the old ones.
+// Log.mu must be held.
 func (l *Log) setProducers(s *producer.State) {
 	l.producers.SetBudget(nil)
 	s.SetBudget(l.dir.opts.ProducerBudget)
 	l.producers = s
 	highWatermark := l.highWatermark.Load()
-	if highWatermark == noHighWatermark { // the owner has set none yet
+	if highWatermark == noHighWatermark { // the owner has set none yet, so use the checkpointed one
 		highWatermark, _ = l.dir.highWatermarks.Get(l.topic, l.partition)
 	}
 	l.publishUnstable(highWatermark)
@@ -72,15 +77,15 @@ func (l *Log) OpenTxns() int {
 	return l.producers.OpenTxns()
 }
 
-// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open. It also
-// returns false for a mirrored partition, whose transactions belong to the source cluster.
+// IdleTxnSinceMs returns the time of the last append to the open transaction that has been idle longest, or false if none
+// is open. It also returns false for a mirrored partition, whose transactions belong to the source cluster.
 func (l *Log) IdleTxnSinceMs() (int64, bool) {
-	if l.FirstUnstableOffset() == math.MaxInt64 {
+	if l.FirstUnstableOffset() == math.MaxInt64 { // no transaction is open, so the lock is not needed
 		return 0, false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cfg.Refusal.RefusesAll() {
+	if l.cfg.Refusal.RefusesAll() { // a mirrored partition
 		return 0, false
 	}
 	return l.producers.IdleTxnSinceMs()

@@ -6,10 +6,17 @@ import (
 	"time"
 )
 
+// The log start offset advances in three ways: by DeleteRecords on a leader, when a follower adopts the offset of its
+// leader, and when retention deletes the oldest segments. Log.start is the offset that readers see. The stored offset is
+// the log's entry in Dir.startOffsets, a checkpoint file of the log dir. storeStartOffset raises that entry in memory,
+// and Write makes it durable.
+//
+// Recovery must be able to tell deleted segments from lost ones, which decides the order of the steps below.
+
 // trimState is the state of AdvanceStartOffset.
 type trimState struct {
 	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
-	deletedTo int64      // highest start offset that was requested, and published, since the log was opened
+	deletedTo int64      // highest log start offset set on request, not by retention; dropSegments never goes back below it
 }
 
 // AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
@@ -32,6 +39,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		l.mu.Unlock()
 		return nil
 	}
+	// Write the offset without Log.mu. If that fails, take the entry back.
 	l.files.storeStartOffset(offset)
 	l.mu.Unlock()
 	err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
@@ -51,7 +59,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
 	l.startAdvanced(l.start.Swap(max(l.start.Load(), offset)))
 	l.dropEpochsBelow(offset)
-	l.limit.liveBytes() // locates the new offset before a producer needs it
+	l.limit.liveBytes() // only for its side effect: a log with an AppendLimit locates the new offset before a producer needs it
 	l.dir.fileWorker.Submit(l.retention.job)
 	return nil
 }
@@ -62,7 +70,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch err := l.readable(false); {
+	switch err := l.readable(false); { // false: do not wait for a truncation
 	case err != nil:
 		return err
 	case offset > l.end.Load():
@@ -73,6 +81,7 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	l.files.storeStartOffset(offset)
 	l.trim.deletedTo = offset
 	l.startAdvanced(l.start.Swap(offset))
+	// Run retention only if it has a segment to delete, or an active segment of deleted records to roll.
 	if l.segments.countBelow(l.start.Load()) > 0 || l.retention.holdsOnlyDeleted() {
 		l.dir.fileWorker.Submit(l.retention.job)
 	}
@@ -82,21 +91,24 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 // SyncStartOffset makes the log start offset durable, and returns it. Concurrent calls for the logs of one log dir share
 // a write. It waits for the disk.
 func (l *Log) SyncStartOffset() (int64, error) {
-	offset := l.start.Load() // the checkpoint entry was set before it
+	offset := l.start.Load() // the stored offset is raised before Log.start, so the write below covers this value
 	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
-// startAdvanced forgets the damage below the log start offset. before is the previous log start offset. Log.mu must be held.
-func (l *Log) startAdvanced(before int64) {
+// startAdvanced is called after the log start offset has changed from oldStart. If the first damaged offset is now below
+// the start, it moves to the next corrupt range that recovery has found, or the log is no longer damaged. Log.mu must be
+// held.
+func (l *Log) startAdvanced(oldStart int64) {
 	l.checkOffsets()
-	if start := l.start.Load(); start > before && l.integrity.damagedAt.Load() < start && !l.lifecycle.closed() {
+	if start := l.start.Load(); start > oldStart && l.integrity.damagedAt.Load() < start && !l.lifecycle.closed() {
 		l.integrity.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
 	}
 }
 
 // canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Usually the
-// file name of segment n gives that offset. On a full disk the file may keep its temporary name for long. The recovery point
-// then gives the offset instead, and is made durable here. Log.mu must be held, and may be released meanwhile.
+// file name of segment n gives that offset. But a new file begins with a temporary name, and on a full disk may keep it
+// for a long time. The recovery point can then give the offset instead, if it has reached segment n. canDropFirst makes
+// it durable. Log.mu must be held, and may be released meanwhile.
 func (l *Log) canDropFirst(n int) (ok bool) {
 	if l.segments[n].named {
 		return true
@@ -110,6 +122,7 @@ func (l *Log) canDropFirst(n int) (ok bool) {
 // dropSegments removes the first n segments from the log and schedules their files for deletion. After an error, only
 // the segments whose files were renamed are removed. Log.mu must be held, and is released meanwhile.
 func (l *Log) dropSegments(n int) error {
+	// Take the segments out of the log first, so that no new read finds them.
 	gone := l.segments[:n:n]
 	l.segments = append([]*segment(nil), l.segments[n:]...)
 	for _, s := range gone {
@@ -128,12 +141,15 @@ func (l *Log) dropSegments(n int) error {
 	delay := l.cfg.deleteDelay()
 	var paths []string
 	var err error
+	// Rename the files to *.deleted. whileSwapping releases Log.mu, and keeps others from removing or replacing segments.
+	// From here on, n is the number of segments that were renamed.
 	l.whileSwapping(func() {
 		for _, s := range gone {
 			s.forgetIndexes()
 		}
 		paths, n, err = l.files.renameDropped(gone)
 	})
+	// Put the other segments back, and lower the log start offset again unless it has changed in the meantime.
 	if stay := gone[n:]; len(stay) > 0 {
 		for _, s := range stay {
 			s.dropped = false
@@ -155,8 +171,9 @@ func (l *Log) dropSegments(n int) error {
 	return err
 }
 
-// deleteDropped schedules the removal of renamed files. Until the leader epochs or the log start offset are durable, only
-// those files tell recovery that the segments were not lost.
+// deleteDropped schedules the removal of the files that dropSegments has renamed. Those files are the evidence for
+// recovery that the segments were deleted and not lost. So other evidence is made durable first: the leader epochs, which
+// now begin at the new start of the log, or the log start offset if the epochs cannot be written.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 	l.epochFile.save()
 	l.mu.Lock()
@@ -174,7 +191,7 @@ func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 		}
 	}
 	l.dir.deleter.Schedule(delay, paths...)
-	if l.dir.space.Released() {
+	if l.dir.space.Released() { // the disk is full, so remove the files without the delay
 		l.dir.deleter.Expedite()
 	}
 }

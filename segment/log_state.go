@@ -2,6 +2,9 @@ package segment
 
 import "millrace/segment/invariant"
 
+// This file has the states of a log, of its directory and of its segments. Each state type has a table of the states that
+// may follow each one, and changes go through Transitions.Move, which asserts that the table allows them.
+
 // lifecycle is the state of a log as a whole. Guarded by Log.mu.
 type lifecycle uint8
 
@@ -21,7 +24,7 @@ var lifecycleTransitions = invariant.Transitions[lifecycle]{
 func (l *Log) setLifecycle(next lifecycle) {
 	lifecycleTransitions.Move(&l.lifecycle, next)
 	if next.closed() {
-		l.producers.SetBudget(nil)
+		l.producers.SetBudget(nil) // its producers no longer count against the node's limit
 	}
 }
 
@@ -31,7 +34,7 @@ func (s lifecycle) closed() bool { return s >= logClosed }
 // stopping reports whether the log is closing or closed.
 func (s lifecycle) stopping() bool { return s >= logClosing }
 
-// truncationState is the progress of Truncate. Guarded by Log.mu.
+// truncationState is the progress of Truncate or Restart. Guarded by Log.mu.
 type truncationState uint8
 
 const (
@@ -48,7 +51,7 @@ var truncationTransitions = invariant.Transitions[truncationState]{
 
 func (l *Log) setTruncation(next truncationState) { truncationTransitions.Move(&l.truncation, next) }
 
-// truncating reports whether Truncate is in progress. Log.mu must be held.
+// truncating reports whether Truncate or Restart is in progress. Log.mu must be held.
 func (l *Log) truncating() bool { return l.truncation != truncationNone }
 
 // canModify reports whether work that has already begun may go on changing the log's files and state. Log.mu must be
@@ -66,7 +69,7 @@ type directoryState uint8
 const (
 	directoryAbsent  directoryState = iota // nothing was ever appended, so there is no directory
 	directoryCreated                       // the directory exists, but may not be on disk
-	directoryDurable
+	directoryDurable                       // the directory is on disk
 )
 
 var directoryTransitions = invariant.Transitions[directoryState]{
@@ -79,7 +82,7 @@ var directoryTransitions = invariant.Transitions[directoryState]{
 type partitionDirectory struct {
 	state           directoryState
 	metadataMtimeNs int64 // when partition.metadata was last changed, if known
-	checkedTo       int64 // the log end offset at the last checkActiveFile
+	checkedTo       int64 // the log end offset when checkActiveFile last looked whether the segment's file still exists
 }
 
 func (d *partitionDirectory) set(next directoryState) { directoryTransitions.Move(&d.state, next) }
@@ -117,7 +120,7 @@ func (s *segment) rolled() bool { return s.state >= segmentRolled }
 func (l *Log) checkOffsets() {
 	if invariant.Enabled {
 		start, durable, end := l.start.Load(), l.durable.Load(), l.end.Load()
-		if start > end || durable > end { // the arguments would be allocated for every append
+		if start > end || durable > end { // tested here, because the arguments of Check would be allocated for every append
 			invariant.Check(false, "%s: log start offset %d, durable offset %d, log end offset %d", l.path, start, durable, end)
 		}
 	}

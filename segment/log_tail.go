@@ -17,7 +17,7 @@ import (
 // tailSlab is a slab that holds a range of a segment.
 type tailSlab struct {
 	slab *slab.Slab
-	gen  uint32
+	gen  uint32 // the slab's generation when the log got it; the pool changes that when it recycles the slab
 	seg  *segment
 	pos  int64 // position in the file of the slab's first byte; a multiple of 4 KiB with direct I/O
 	used int   // number of bytes filled
@@ -26,13 +26,15 @@ type tailSlab struct {
 
 func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 
-// tail is the sequence of slabs that hold the end of a log. Guarded by Log.mu.
+// tail is the sequence of slabs that hold the end of a log, in the order of their segments and positions. An append calls
+// reserve and then write to copy a batch into them. The writer and readers take the bytes from there. Guarded by Log.mu.
 //
 //	slabs  [ parked | parked | ... | owned | owned | current ]
 //	                                 ^ owned
 //
-// The pool may recycle a parked slab, or move it to its cache, at any time. Reads of the slab detect that. Parked slabs
-// need not be adjacent in the file.
+// The log owns a slab until all of its bytes are in the segment's file. It then parks the slab: it hands its reference to
+// the pool, but keeps the entry for readers. The pool may recycle a parked slab, or move it to its cache, at any time.
+// Reads of the slab detect that. Parked slabs need not be adjacent in the file.
 type tail struct {
 	pool  *slab.Pool
 	align int64 // slabs begin at multiples of this in the file
@@ -47,7 +49,7 @@ type tail struct {
 	// [alignDown(size), size) of the active segment.
 	partial []byte
 
-	class    slab.Class   // of the next slab
+	class    slab.Class   // the size of the next slab
 	openedAt time.Time    // when the current slab was opened
 	spare    []*slab.Slab // reserved and not yet used
 
@@ -60,8 +62,9 @@ type tail struct {
 // consumerTimeout is how long after a consumer's last read a follower still caches new data.
 const consumerTimeout = time.Minute
 
-// cacheable reports whether a new slab for need bytes should outlast the hot tail. Most followers have no readers, and a
-// log that gets a few bytes now and then would fill the cache with empty space.
+// cacheable reports whether a new slab for need bytes should move to the pool's cache when it is evicted. It should not
+// on a follower without consumers, which is the usual follower. Nor should it if the log gets only a few bytes now and
+// then, because the cache would fill up with empty space.
 func (t *tail) cacheable(need int) bool {
 	hasReaders := !t.following || t.consumed.Age() < consumerTimeout
 	staysMostlyEmpty := t.sparse && need < slab.Small.Bytes()/4
@@ -83,6 +86,7 @@ const fastFill = time.Second
 // reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
 // is used up. Urgent bytes may exceed the budget.
 func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
+	// Work out how many bytes need new slabs. When a slab fills up, adapt the size of the next one to the log's rate.
 	need := n
 	if t.current && t.slabs[len(t.slabs)-1].seg == seg {
 		need -= t.room()
@@ -98,11 +102,12 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 			t.class++
 		}
 	} else {
-		need += int(seg.size % t.align)
+		need += int(seg.size % t.align) // a new slab begins with a copy of the last, partial block
 	}
 	for _, s := range t.spare {
 		need -= len(s.Bytes())
 	}
+	// A large batch gets larger slabs, without changing the size for later batches.
 	class := t.class
 	for class < slab.Large && targetSlabsPerBatch*class.Bytes() < need {
 		class++
@@ -144,6 +149,7 @@ func (t *tail) releaseSpare() {
 	t.spare = t.spare[:0]
 }
 
+// get takes a slab from the pool, or returns nil if there is no memory. The slab may be of another class than c.
 func (t *tail) get(c slab.Class, urgent, cacheable bool) *slab.Slab {
 	switch {
 	case urgent || t.urgent:
@@ -193,7 +199,8 @@ func (t *tail) next(seg *segment, pos int64) {
 // close stops appending to the current slab.
 func (t *tail) close() { t.current = false }
 
-// prune removes the recycled slabs from the list, and drops those of deleted segments.
+// prune removes the entries of parked slabs that the pool has recycled. It also removes those of deleted segments, and
+// tells the pool that their data is no longer needed.
 func (t *tail) prune() {
 	kept := slices.DeleteFunc(t.slabs[:t.owned], func(ts tailSlab) bool {
 		if ts.seg.dropped {
@@ -203,12 +210,13 @@ func (t *tail) prune() {
 	})
 	t.slabs = slices.Delete(t.slabs, len(kept), t.owned)
 	t.owned = len(kept)
-	if len(t.slabs) < cap(t.slabs)/8 || len(t.slabs) == 0 {
+	if len(t.slabs) < cap(t.slabs)/8 || len(t.slabs) == 0 { // free a mostly unused array
 		t.slabs = append([]tailSlab(nil), t.slabs...)
 	}
 }
 
-// park hands the slabs that are full and completely written to the pool. The caller has updated seg.written.
+// park hands the oldest owned slabs to the pool, as far as they take no more bytes and all of their bytes are in the
+// file. The caller has updated seg.written.
 func (t *tail) park() {
 	for t.owned < len(t.slabs) {
 		ts := &t.slabs[t.owned]
@@ -226,10 +234,12 @@ func (t *tail) park() {
 	}
 }
 
-// uncommitted yields the uncommitted bytes of seg in order. The log owns their slabs, so they need no further reference.
+// uncommitted yields the bytes of seg that are not durable yet, in order. The log owns their slabs, so the caller needs
+// no reference of its own.
 func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		// Search backwards, because their slabs are at the end. A binary search would read entries that are not in the CPU cache.
+		// Find the slab that holds the first such byte. It is near the end, so search backwards. A binary search would
+		// read entries that are not in the CPU cache.
 		pos := seg.durablePos
 		i := len(t.slabs) - 1
 		for ; i >= t.owned; i-- {
@@ -250,8 +260,9 @@ func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 	}
 }
 
-// firstFull returns the unwritten bytes in the oldest owned slab, if that slab is full and belongs to seg. Otherwise it
-// returns math.MaxInt64.
+// firstFull returns how many bytes of seg must be written back before the oldest owned slab can be parked. It returns
+// math.MaxInt64 if write-back would free no slab: the log owns none, or the oldest is still being filled or belongs to
+// another segment.
 func (t *tail) firstFull(seg *segment) int64 {
 	ownsNone := t.owned == len(t.slabs)
 	ownsOnlyCurrent := t.current && t.owned == len(t.slabs)-1
@@ -261,10 +272,10 @@ func (t *tail) firstFull(seg *segment) int64 {
 	return t.slabs[t.owned].end() - seg.written
 }
 
-// releaseIdle parks the current slab if it is completely written and was opened at least idle ago. The last, partial
-// block is kept for the next append.
-func (t *tail) releaseIdle(idle time.Duration) {
-	if !t.current || t.owned != len(t.slabs)-1 || time.Since(t.openedAt) < idle {
+// releaseIdle parks the current slab if it is the only owned one, is completely written, and was opened at least minAge
+// ago. The last, partial block is kept for the next append.
+func (t *tail) releaseIdle(minAge time.Duration) {
+	if !t.current || t.owned != len(t.slabs)-1 || time.Since(t.openedAt) < minAge {
 		return
 	}
 	last := &t.slabs[len(t.slabs)-1]
@@ -292,7 +303,7 @@ func (t *tail) parkAll() {
 // drop releases all slabs when the log is deleted, truncated or closed. No write may be in flight.
 func (t *tail) drop() {
 	for i := range t.slabs {
-		if i < t.owned {
+		if i < t.owned { // parked, so the pool has the reference
 			t.pool.Drop(t.slabs[i].slab, t.slabs[i].gen)
 		} else {
 			t.slabs[i].slab.Release()
@@ -305,7 +316,8 @@ func (t *tail) drop() {
 	t.partial = nil
 }
 
-// holding returns the slab for position pos of seg, which may have been recycled, or nil. next is the index after it.
+// holding returns the entry that covers position pos of seg, or nil. Its slab may have been recycled. next is the index
+// of the first entry that begins after pos.
 func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
 	i := t.search(seg, pos)
 	if i >= 0 && pos < t.slabs[i].end() && t.slabs[i].seg == seg {
@@ -314,11 +326,12 @@ func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
 	return ts, i + 1
 }
 
-// longScan is the number of recycled slabs after which a read prunes the list.
+// longScan is how many recycled slabs a read may have to skip before it prunes the list.
 const longScan = 32
 
-// read returns up to n bytes at pos of seg from one slab. If they are not in memory, r.Mem is nil and until is the
-// position of the next slab of seg that is, or seg.size.
+// read returns up to n bytes at pos of seg from one slab. If they are not in memory, r.Mem is nil, and the caller must
+// read the file up to the position until. That is where the next readable slab of seg begins, or seg.size if there is
+// none.
 func (t *tail) read(seg *segment, pos, n int64) (r Range, until int64) {
 	ts, next := t.holding(seg, pos)
 	if ts != nil {

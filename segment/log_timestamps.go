@@ -9,10 +9,15 @@ import (
 	"millrace/segment/scan"
 )
 
+// This file finds records by timestamp, as ListOffsets does. A search picks a segment by its largest timestamp, finds a
+// starting point in the segment's time index, and reads batches from there. Timestamps come from clients, so they need
+// not rise with the offsets. A time index may be corrupt, so its entries are compared with the log before they are used.
+
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
 
-// TimeSearch searches a log by time. It holds the caller's Slot while it decompresses a batch or has a large read in memory.
+// TimeSearch searches a log by time. Slot bounds the memory that the node uses for work on batches. The search holds it
+// while it decompresses a batch or has a large read in memory.
 type TimeSearch struct {
 	*Log
 	Slot batch.Slot
@@ -31,8 +36,9 @@ func (l TimeSearch) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
 	}
 }
 
+// offsetForTimestamp is one attempt of OffsetForTimestamp.
 func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
-	none := TimestampOffset{-1, -1, -1}
+	none := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	segments, err := l.segmentTimes()
 	if err != nil {
 		return none, err
@@ -41,6 +47,8 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		if s.maxTimestamp < ts || s.next <= l.start.Load() { // too old, or about to be deleted
 			continue
 		}
+		// Without indexes, search the whole segment. That includes one that compaction has replaced, because the search
+		// reads by offset, and so reads the new segment.
 		from := s.seg.baseOffset
 		if x, err := l.indexesOf(s.seg, true); err != nil && !errors.Is(err, errReplaced) {
 			return none, err
@@ -62,6 +70,7 @@ func (l TimeSearch) searchStart(seg *segment, x *indexes, ts int64) int64 {
 	if entryTs < 0 || offset < l.start.Load() {
 		return seg.baseOffset
 	}
+	// MaxBytes 1 reads only the batch that the entry points to.
 	matches := false
 	err := l.Batches(BatchOptions{Offset: offset, UpTo: l.LogEndOffset(), MaxBytes: 1, Slot: l.Slot}, func(b batch.Batch) error {
 		matches = b.MaxTimestamp() == entryTs
@@ -70,7 +79,7 @@ func (l TimeSearch) searchStart(seg *segment, x *indexes, ts int64) int64 {
 	if matches {
 		return offset
 	}
-	if err == nil {
+	if err == nil { // the batch was read and has another timestamp, so the index is wrong
 		l.rebuildBadIndexes(seg)
 	}
 	return seg.baseOffset
@@ -87,19 +96,20 @@ func (l TimeSearch) MaxTimestamp() (TimestampOffset, error) {
 		if err != nil || found.Offset >= 0 || seg == nil || !seg.replaced.Load() {
 			return found, err
 		}
-		// Compaction has removed the record in the meantime.
+		// The record was not found because compaction has replaced its segment in the meantime, so search again.
 	}
 }
 
 // findMaxTimestamp returns the first record with the largest timestamp, and its segment. The segment is nil if no
 // record has a timestamp.
 func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
-	none := TimestampOffset{-1, -1, -1}
+	none := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	segments, err := l.segmentTimes()
 	if err != nil {
 		return none, nil, err
 	}
 	for {
+		// Pick the first segment with the largest timestamp, and look for the record in it.
 		best := -1
 		for i, s := range segments {
 			largestSoFar := best < 0 || s.maxTimestamp > segments[best].maxTimestamp
@@ -116,7 +126,8 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 		if err != nil || found.Offset >= 0 || s.seg.baseOffset >= start || s.recomputed {
 			return found, s.seg, err
 		}
-		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without it.
+		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without the
+		// deleted records, and pick again.
 		s.searchFrom = start
 		s.recomputed = true
 		if s.maxTimestamp, err = l.maxTimestampFrom(start, s.next); err != nil {
@@ -129,6 +140,7 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 func (l TimeSearch) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 	ts = -1
 	err = l.Batches(BatchOptions{Offset: start, UpTo: upTo, Slot: l.Slot}, func(b batch.Batch) error {
+		// The header is enough, unless the batch begins below start and its records have timestamps of their own.
 		if b.BaseOffset() >= start || b.IsLogAppendTime() {
 			if b.Count() > 0 {
 				ts = max(ts, b.MaxTimestamp())
@@ -160,13 +172,14 @@ func (l TimeSearch) forEachRecord(b batch.Batch, f func(*batch.Record) error) er
 // segmentTime is a segment with its largest timestamp.
 type segmentTime struct {
 	seg          *segment
-	next         int64
+	next         int64 // one past the segment's last offset
 	maxTimestamp int64
 	searchFrom   int64 // an offset in or before the batch with maxTimestamp
 	recomputed   bool  // maxTimestamp excludes records below the log start offset
 }
 
-// segmentTimes returns all segments with their largest timestamps.
+// segmentTimes returns all segments with their largest timestamps. It starts over if compaction replaces a segment
+// meanwhile.
 func (l *Log) segmentTimes() ([]segmentTime, error) {
 	for {
 		out, err := l.trySegmentTimes()
@@ -176,9 +189,10 @@ func (l *Log) segmentTimes() ([]segmentTime, error) {
 	}
 }
 
+// trySegmentTimes is one attempt of segmentTimes.
 func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 	l.mu.Lock()
-	if err := l.readable(true); err != nil {
+	if err := l.readable(true); err != nil { // waits for a truncation to end
 		l.mu.Unlock()
 		return nil, err
 	}
@@ -194,10 +208,11 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 			return nil, err
 		}
 		l.mu.Lock()
-		out = append(out, segmentTime{s, s.nextOffset, ts, max(at, s.baseOffset), false})
+		out = append(out, segmentTime{seg: s, next: s.nextOffset, maxTimestamp: ts, searchFrom: max(at, s.baseOffset)})
 		unknown := !s.timesKnown && s.nextOffset > l.start.Load()
 		l.mu.Unlock()
-		// A segment that cannot be opened may have the answer. It is left out only if its records are lost for good.
+		// A segment whose file cannot be opened may hold the answer, so the search fails. It goes on without the segment
+		// only if the records are lost for good: the file is gone, and no other replica can restore it.
 		if failure := s.openFailure.Load(); unknown && failure != nil {
 			lostForGood := !l.replicated.Load() && failure.lost()
 			if !lostForGood {
@@ -210,7 +225,7 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 
 // firstAtOrAfter walks batches in [from, upTo) for the first record with a timestamp of at least ts.
 func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
-	found := TimestampOffset{-1, -1, -1}
+	found := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	start := l.start.Load()
 	err := l.Batches(BatchOptions{Offset: from, UpTo: upTo, Slot: l.Slot}, func(b batch.Batch) (err error) {
 		if found, err = l.FindInBatch(b, start, ts); found.Offset >= 0 {
@@ -226,17 +241,19 @@ func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error
 
 // FindInBatch finds the first record of b from offset start on whose timestamp is at least ts. The offset is -1 if there is none.
 func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset, error) {
-	found := TimestampOffset{-1, -1, -1}
+	found := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	if b.MaxTimestamp() < ts || b.Count() == 0 {
 		return found, nil
 	}
-	if b.IsLogAppendTime() {
-		return TimestampOffset{b.MaxTimestamp(), max(b.BaseOffset(), start), b.LeaderEpoch()}, nil
+	if b.IsLogAppendTime() { // all records have the timestamp of the batch
+		return TimestampOffset{Timestamp: b.MaxTimestamp(), Offset: max(b.BaseOffset(), start), LeaderEpoch: b.LeaderEpoch()}, nil
 	}
 	err := l.forEachRecord(b, func(r *batch.Record) error {
 		timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
-		if b.HasHidden() && offset == b.LastOffset() { // a batch of a queue, such as one with delayed messages
-			timestamp = max(timestamp, b.MaxTimestamp()) // the leader's time, which may be above that of every record
+		// In a queue's batch with hidden records, such as delayed messages, the header has the leader's time, which may
+		// be above that of every record. The last record stands for that time, so that a search for it finds something.
+		if b.HasHidden() && offset == b.LastOffset() {
+			timestamp = max(timestamp, b.MaxTimestamp())
 		}
 		if timestamp < ts || offset < start {
 			return nil
@@ -259,6 +276,8 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 		return s.maxTimestamp, s.maxTimestampAt, nil
 	}
 	l.mu.Unlock()
+	// The timestamp is the last entry of the time index, if the log confirms that entry. Otherwise rebuild the index. If
+	// the wrong index is still in place after that, scan the segment, which sets s.timesKnown.
 	x, err := l.indexesOf(s, true)
 	matches := true
 	if err == nil && x != nil {
@@ -272,7 +291,7 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 		}
 	}
 	if err != nil {
-		l.integrity.checkFilesAfter(err)
+		l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its segment becomes a corrupt range
 		return 0, 0, err
 	}
 	l.mu.Lock()
@@ -302,13 +321,15 @@ func (l *Log) scanTimestamps(seg *segment) error {
 func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	ts, at, ok := x.times.Last()
 	if !ok {
-		return true, nil
+		return true, nil // no entry to check; an index that wrongly has none is rebuilt when it is loaded
 	}
 	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
 	defer scan.Close()
+	// Follow the headers to the batch with offset at. BatchAt accepts any leader epoch here and checks no CRC. It returns
+	// nil if there is no valid batch at pos.
 	pos, least := seg.seek(scan, x, at)
 	for {
 		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
@@ -329,19 +350,20 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	}
 }
 
-// hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. It examines only timestampScanBytes
-// and the end of the segment, so that a lookup by time does not read whole logs. With rising timestamps that covers
-// everything after the largest one.
+// hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. It examines only the next
+// timestampScanBytes, and the batches from the last entry of the offset index on, so that a lookup by time does not read
+// whole logs. If timestamps rise, a larger one would be among those batches.
 func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) (bool, error) {
 	for leap := pos + timestampScanBytes; ; {
 		b, err := sc.BatchAt(pos, s.baseOffset, math.MinInt32, false)
 		if err != nil || b == nil {
 			return false, err
 		}
-		if b.MaxTimestamp() > ts && b.Count() > 0 { // as countTimestamp
+		if b.MaxTimestamp() > ts && b.Count() > 0 { // the timestamp of a batch that compaction has emptied does not count
 			return true, nil
 		}
 		if pos += int64(b.Size()); pos > leap {
+			// Leap to the last index entry, by seeking the highest offset that a segment can have. Then go on to the end.
 			last, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)
 			pos, leap = max(pos, last), math.MaxInt64
 		}

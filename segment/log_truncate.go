@@ -12,18 +12,33 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs
-// that have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends
-// wait, and reads that may not block return ErrWouldBlock. Concurrent calls for the logs of one log dir share their
-// checkpoints. A call that removes no records does no I/O, unless it ends damage (see Damaged).
+// Truncation removes the end of a log, for example when a follower finds that its log has diverged from the leader's. It
+// has four steps:
 //
-// Ranges that were read before stay safe to use. Those of removed records may end early, but never hold newer records.
+//  1. Wait until every appended record is durable (awaitDrained).
+//  2. Stop appends, and wait until the records are on disk in the segment files and the journal holds none of them
+//     (whileCutting). Otherwise a recovery would replay the removed records from the journal.
+//  3. Find where to cut, and lower the recovery point (truncation.prepare). After a failure the log is still intact.
+//  4. Change the files, and rebuild the state of the log from them with the code that recovers a log at startup
+//     (truncation.apply). A failure takes the log dir offline.
 //
-// If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is
-// intact and the call can be repeated. A later failure takes the log dir offline.
+// Restart (log_restart.go) shares the first two steps.
+
+// Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs that
+// have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends wait,
+// and non-blocking reads return ErrWouldBlock. Concurrent calls for the logs of one log dir share their checkpoints. A
+// call that removes no records does no I/O, except to record that the log is no longer Damaged.
+//
+// A Range that Read returned earlier stays safe to use. If its records were removed it may end early, but it never holds
+// newer records.
+//
+// If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is intact
+// and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	repaired, err := l.truncateLocking(offset)
-	l.integrity.checkFilesAfter(err) // records files that cannot be opened, so that the next attempt does not need them
+	// If err may come from a segment file that cannot be opened, mark that segment. The next attempt then removes or
+	// empties the segment without reading it.
+	l.integrity.checkFilesAfter(err)
 	if repaired {
 		// If this write fails, the log may count as damaged again after a crash, which costs only another truncation.
 		l.dir.saveDamage()
@@ -40,6 +55,7 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 		return false, err
 	}
 	end := l.end.Load()
+	// There are no records to remove.
 	if offset >= end {
 		l.epochs.TruncateFromEnd(end) // a leader that was deposed before its first write leaves an epoch there
 		return l.integrity.endDamageFrom(end), nil
@@ -52,6 +68,8 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 		return false, err
 	}
 	repaired = l.integrity.endDamageFrom(l.end.Load())
+	// New records must not go into a file of which readers still hold ranges, so begin a new segment. changeFiles has
+	// given an empty segment a new file already. The truncation itself has succeeded, so a failure is only logged.
 	if seg := l.segments.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
 		if err := l.roller.rollIdle(seg, l.dir.nowMs()); err != nil {
 			l.dir.log.Warn("failed to roll a truncated segment that is still being read", "file", seg.path+logSuffix, "err", err)
@@ -60,9 +78,10 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	return repaired, nil
 }
 
-// awaitDrained waits until no other truncation and no file operation is in progress and, if removes returns true, until
-// the whole log is durable. Log.mu must be held.
-func (l *Log) awaitDrained(removes func() bool) error {
+// awaitDrained waits until no other truncation and no file operation (a roll, for example; see log_fileop.go) is in
+// progress. If removesRecords returns true, it also waits until the whole log is durable. It fails if the log is closing
+// or the log dir is offline. Log.mu must be held, and is released while waiting.
+func (l *Log) awaitDrained(removesRecords func() bool) error {
 	for ; ; l.changed.Wait() {
 		end := l.end.Load()
 		switch err := l.dir.offline(); {
@@ -72,10 +91,10 @@ func (l *Log) awaitDrained(removes func() bool) error {
 			return err
 		case l.truncating() || l.fileOp.running:
 			continue
-		case !removes() || l.durable.Load() >= end:
+		case !removesRecords() || l.durable.Load() >= end:
 			return nil
 		}
-		l.write.submit()
+		l.write.submit() // have the writer commit the remaining records
 	}
 }
 
@@ -84,8 +103,8 @@ func (l *Log) awaitDrained(removes func() bool) error {
 func (l *Log) Truncations() int64 { return l.truncations.Load() }
 
 // whileCutting calls cut when all records are on disk in the segment files, the journal holds none of them, and nothing
-// else uses the files. Log.mu must be held since awaitDrained. It is released during all I/O and during cut, when the
-// log's truncation state keeps other goroutines away.
+// else uses the files. The caller must have held Log.mu ever since awaitDrained returned. whileCutting releases Log.mu
+// during all I/O and during cut. In that time Log.truncation makes appends, reads and background work wait.
 func (l *Log) whileCutting(cut func() error) error {
 	l.setTruncation(truncationDraining)
 	l.truncations.Add(1)
@@ -94,6 +113,8 @@ func (l *Log) whileCutting(cut func() error) error {
 	if err == nil && l.lifecycle.stopping() {
 		err = ErrClosed
 	}
+	// Abandon a checkpoint that is in progress. It would advance the recovery point to an offset from before the
+	// truncation.
 	l.checkpoint.pending = nil
 	l.changed.Broadcast()
 	if err == nil {
@@ -104,8 +125,9 @@ func (l *Log) whileCutting(cut func() error) error {
 	}
 	l.setTruncation(truncationNone)
 	l.changed.Broadcast()
+	// The file worker skips its sealing jobs during a truncation, so submit them again.
 	for _, s := range l.segments {
-		if s.state == segmentSealing { // the file worker skips its job during a truncation
+		if s.state == segmentSealing {
 			s.setState(segmentRolled)
 		}
 		l.sealWhenWritten(s)
@@ -113,21 +135,21 @@ func (l *Log) whileCutting(cut func() error) error {
 	return err
 }
 
-// truncation is one call of Truncate, from the moment that the writer leaves the log alone.
+// truncation holds the state of one call of Truncate, from the moment when nothing else uses the log's files.
 type truncation struct {
 	log       *Log
 	last      *segment   // becomes the last segment
-	removed   []*segment // the segments after it
+	removed   []*segment // the segments after last
 	pos       int64      // the new size of last
 	next      int64      // the offset that is appended next
 	snapshots []int64    // the offsets of all producer snapshots
 	repairs   bool       // the truncation removes all corruption of last
-	// beingRead is set if readers hold ranges of last's file. Nothing is appended to that file again, or they would
-	// send the new records as if they followed the old ones.
+	// beingRead is set if readers hold ranges of last's file. Nothing may be appended to that file again. Otherwise those
+	// readers would send the new records in place of the removed ones.
 	beingRead bool
 }
 
-// run does the work of Truncate. See whileCutting.
+// run truncates the files and updates the log. whileCutting calls it, without Log.mu.
 func (t *truncation) run(offset int64) error {
 	l := t.log
 	if err := t.prepare(offset); err != nil {
@@ -135,13 +157,15 @@ func (t *truncation) run(offset int64) error {
 	}
 	if err := t.apply(); err != nil {
 		err = fmt.Errorf("truncate %s to offset %d: %w", l.path, offset, err)
-		l.dir.failSoon(err)
+		l.dir.failSoon(err) // takes the log dir offline
 		return err
 	}
 	return nil
 }
 
-// awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
+// awaitWritesInFlight waits until nothing changes the log's files: no file operation, no retention, compaction or patch
+// (Log.swapping), no checkpoint and no write of the writer. It does not wait for a writer that is dead. Log.mu must be
+// held, and is released while waiting.
 func (l *Log) awaitWritesInFlight() {
 	writerBusy := func() bool { return l.write.inFlight() && !l.dir.writer.Dead() }
 	for l.fileOp.running || l.swapping || l.checkpoint.writingSnapshot || writerBusy() {
@@ -153,6 +177,8 @@ func (l *Log) awaitWritesInFlight() {
 // Otherwise recovery would replay old entries over the truncated files. A checkpoint does that for all logs at once.
 // Log.mu must be held, and is released meanwhile.
 func (l *Log) evictFromJournal() (err error) {
+	// Journal files are numbered by generation. The journal holds data of the log as long as the last generation that the
+	// log has used is at or above Live, the oldest generation that has not been recycled.
 	for l.write.journalGeneration >= l.dir.journal.Live() || l.segments.firstUnwritten() != nil {
 		if err := l.dir.offline(); err != nil {
 			return err
@@ -161,14 +187,17 @@ func (l *Log) evictFromJournal() (err error) {
 			return ErrClosed
 		}
 		l.write.submit()
+		// If the journal is already free of the log's data, only writes to the segment files remain to be waited for.
 		if l.write.journalGeneration < l.dir.journal.Live() {
 			l.changed.Wait()
 			continue
 		}
 		l.mu.Unlock()
-		l.dir.checkpointer.recycle()
+		l.dir.checkpointer.recycle() // waits for a checkpoint; if that fails, the loop tries again
 		l.mu.Lock()
 	}
+	// Everything is in the segment files. Keep the writer away from the log, and flush the files. After an error the loop
+	// only releases the remaining ones.
 	l.setTruncation(truncationCutting)
 	l.mu.Unlock()
 	defer l.mu.Lock()
@@ -194,6 +223,8 @@ func (t *truncation) prepare(offset int64) error {
 	if err := t.readFiles(offset); err != nil {
 		return err
 	}
+	// The truncation repairs t.last if it cuts at or below the log's first damaged offset, and also removes the segment's
+	// first corrupt range, if there is one.
 	bad, corrupt := t.last.badAt(0)
 	damagedAt, damaged := l.FirstDamagedOffset()
 	removesDamage := damaged && damagedAt >= t.next
@@ -203,10 +234,10 @@ func (t *truncation) prepare(offset int64) error {
 	return t.lowerRecoveryPoint(t.next)
 }
 
-// readFiles finds where to cut, and what else to remove.
+// readFiles finds where to cut, and lists the producer snapshots. It also writes the transaction indexes.
 func (t *truncation) readFiles(offset int64) (err error) {
 	l := t.log
-	l.dir.truncationSlots <- struct{}{}
+	l.dir.truncationSlots <- struct{}{} // limits how many truncations of the log dir do I/O at once
 	defer func() { <-l.dir.truncationSlots }()
 	if t.pos, t.next, err = t.positionOf(offset); err != nil {
 		return err
@@ -214,11 +245,13 @@ func (t *truncation) readFiles(offset int64) (err error) {
 	if t.snapshots, err = l.files.snapshotOffsets(); err != nil {
 		return err
 	}
-	// The aborted transactions that remain are read back from the file afterwards.
+	// recover will read the aborted transactions back from their file, so those that are only in memory must be written.
 	return l.aborts.write()
 }
 
-// positionOf returns the position in t.last of the batch that contains offset, and the offset after the batch before it.
+// positionOf returns the position in t.last at which to cut, which is that of the batch that contains offset. next is the
+// offset after the last batch that remains. The cut is earlier if an invalid header comes first, and at the start of the
+// segment if its file cannot be opened.
 func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
 	seg := t.last
 	if seg.openFailure.Load() != nil {
@@ -231,7 +264,7 @@ func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
 	defer scan.Close()
 	pos, next = seg.seek(scan, seg.indexes.Load(), offset-1)
 	for pos < seg.size {
-		b, err := scan.BatchAt(pos, next, math.MinInt32, false)
+		b, err := scan.BatchAt(pos, next, math.MinInt32, false) // any leader epoch; only the header
 		if err != nil {
 			return 0, 0, err
 		}
@@ -243,7 +276,8 @@ func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
 	return pos, next, nil
 }
 
-// lowerRecoveryPoint durably moves the recovery point and the high watermark back to offset, if they are higher.
+// lowerRecoveryPoint durably moves the recovery point back to offset, if it is higher. It does the same for the high
+// watermark, the stored end offset and the offset up to which the log is compacted.
 func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	l := t.log
 	l.mu.Lock()
@@ -259,13 +293,15 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	}
 	l.files.lowerStoredEnds(end)
 	l.mu.Unlock()
-	// Even if it was not higher: an earlier attempt may have lowered it in memory only.
+	// Write the checkpoint files even if nothing was lowered above: an earlier attempt may have lowered the offsets in
+	// memory and then failed to write them.
 	return l.dir.space.RetryWithReserve(func() error {
 		return errors.Join(l.dir.recoveryPoints.Write(), l.dir.compaction.write(), l.dir.saveOffsets(false), l.dir.highWatermarks.Write())
 	})
 }
 
-// apply changes the files and then the state of the log. There is no way back, so it waits for file descriptors.
+// apply changes the files and then the state of the log. It cannot be undone, so if the process is out of file
+// descriptors it waits and retries instead of failing.
 func (t *truncation) apply() error {
 	l := t.log
 	l.dir.truncationSlots <- struct{}{}
@@ -284,15 +320,18 @@ func (t *truncation) apply() error {
 		return err
 	}
 	t.install(recovered)
-	// If this fails the file keeps entries at or above the recovery point, which nothing trusts, until the next try.
+	// Remove the truncated transactions from the transaction index. A failure is harmless: the stale entries are at or
+	// above the recovery point, where recovery ignores them.
 	if err := l.aborts.write(); err != nil {
 		l.dir.log.Warn("failed to truncate the transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
 	}
 	return nil
 }
 
-// detach takes the removed segments out of the log, and closes their files and those of the last one.
+// detach takes t.removed out of the log, and closes the files of those segments and of t.last. It sets t.beingRead.
 func (t *truncation) detach() {
+	// Take a reference to the file first. Once detachSegments has dropped the segment's own reference, any further
+	// reference belongs to a reader.
 	read := t.last.handle.Get()
 	t.log.detachSegments(len(t.removed)+1, t.last)
 	if read != nil {
@@ -301,8 +340,10 @@ func (t *truncation) detach() {
 	}
 }
 
-// detachSegments closes the files of the log's last n segments, and takes them out of the log. The first of them stays
-// in the log if it is kept, until the caller replaces it.
+// detachSegments closes the files of the log's last n segments, and takes those segments out of the log. It also drops
+// the log's recent data in memory, and the file that was prepared for the next roll. kept is nil or the first of the n
+// segments. It is closed like the others, but stays in Log.segments until the caller replaces it. Log.mu must not be
+// held.
 func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
@@ -331,9 +372,9 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	for _, s := range detached {
 		s.handle.Close()
 		if s == kept {
-			s.closeIndexes()
+			s.closeIndexes() // writes the indexes
 		} else {
-			s.forgetIndexes()
+			s.forgetIndexes() // writes nothing
 		}
 	}
 }
@@ -350,6 +391,7 @@ func (t *truncation) changeFiles() error {
 			return err
 		}
 	}
+	// Remove the producer snapshots that include truncated batches.
 	for _, at := range t.snapshots {
 		if at <= t.next {
 			continue
@@ -359,15 +401,16 @@ func (t *truncation) changeFiles() error {
 		}
 	}
 	if t.repairs {
-		t.last.removeCorruptMarker(disk)
+		t.last.removeCorruptMarker(disk) // or the next start would have the segment scrubbed
 	}
 	// A file that readers hold must get no new records (see beingRead). Usually the log rolls to avoid that. An empty segment
 	// cannot roll, so it gets a new file, as does a segment whose file cannot be opened.
 	emptiedWhileRead := t.beingRead && t.pos == 0
 	if emptiedWhileRead || t.last.openFailure.Load() != nil {
-		removeDirectory(disk, t.last.path+logSuffix)
+		removeDirectory(disk, t.last.path+logSuffix) // in case a directory has taken the file's place
 		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
 	}
+	// Make the removals durable, and then shorten the file.
 	if err := vfs.SyncDir(disk, dir); err != nil {
 		return err
 	}
@@ -382,8 +425,8 @@ func (t *truncation) changeFiles() error {
 	return disk.Fsync(fd)
 }
 
-// recover recovers the last segment and the producer state from the files, as a restart would, without Log.mu. The recovery shares
-// the earlier segments, which do not change during a truncation.
+// recover rebuilds the last segment and the producer state from the files, as a startup would. It does the I/O without
+// Log.mu. It can share the earlier segments with the log, because they do not change during a truncation.
 func (t *truncation) recover() (*logRecovery, error) {
 	l := t.log
 	l.mu.Lock()
@@ -397,13 +440,13 @@ func (t *truncation) recover() (*logRecovery, error) {
 	i := len(r.segments) - 1
 	last := newSegment(r.path, t.last.baseOffset)
 	r.segments[i] = last
-	err := r.recoverSegment(i, t.next)
+	err := r.recoverSegment(i, t.next) // with t.next as the recovery point, since all of the file is on disk
 	if err == nil {
 		err = r.recoverProducers(max(last.nextOffset, r.start))
 	}
 	if err != nil {
 		last.closeIndexes()
-		r.producers.SetBudget(nil)
+		r.producers.SetBudget(nil) // the discarded producers no longer count against the node's limit
 	}
 	return r, err
 }
@@ -422,8 +465,10 @@ func (t *truncation) install(r *logRecovery) {
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(r.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
+	// Record the damage that the recovery has found. Each of these offsets is notDamaged if there is none.
 	l.integrity.noteDamage(min(r.damagedAt, r.txnDamage(l.start.Load())))
-	if r.unread { // the scrub makes the log corrupt, which tells its owner
+	// The recovery has skipped a corrupt batch. Request a scrub, which marks the log as Corrupt and so informs its owner.
+	if r.unread {
 		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}
 	for _, b := range last.bad {

@@ -10,16 +10,22 @@ import (
 	"millrace/segment/producer"
 )
 
+// A read_committed consumer gets, with its batches, a list of the aborted transactions that overlap them, so that it can
+// drop their records. This file keeps those transactions and answers the query (Log.Aborted).
+//
 // An aborted transaction belongs to the segment that holds its abort marker. An append only records it in memory. The
-// segment's .txnindex is replaced atomically before the recovery point passes the marker: when the segment is sealed,
-// at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery point and rebuilds the
-// others. An index that does not match its checksum file is rebuilt when it is loaded (log_txn_rebuild.go). So is a
-// missing one, if the producer state shows that the segment may hold an abort marker.
+// segment's transaction index, the .txnindex file, is replaced atomically before the recovery point passes the marker:
+// when the segment is sealed, at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery
+// point and rebuilds the others.
+//
+// The entries of a rolled segment leave memory once they are written, and are loaded again when a reader needs them. An
+// index that does not match its checksum file is then rebuilt from the log (log_txn_rebuild.go). So is a missing one, if
+// the producer state shows that the segment may hold an abort marker.
 
 // abortIndex finds and stores the aborted transactions of one log, and owns the segmentAborts of its segments.
 type abortIndex struct {
 	log     *Log
-	end     atomic.Int64 // an offset after the last abort marker, or abortsUnknown
+	end     atomic.Int64 // no abort marker is at or above this offset, so later reads skip the search
 	writeMu sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
 	loadMu  sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
 	// replacements counts the segments that compaction has replaced. Written under Log.mu.
@@ -27,12 +33,13 @@ type abortIndex struct {
 	cached       bool // a rolled segment may have entries in memory for readers; guarded by Log.mu
 }
 
-// abortsUnknown is abortIndex.end until a reader has looked: there may be aborted transactions anywhere.
+// abortsUnknown is the value of abortIndex.end until findEnd has searched the indexes or an abort marker is appended. It
+// means that there may be aborted transactions anywhere.
 const abortsUnknown = math.MaxInt64
 
 // segmentAborts is the aborted transactions of one segment. Guarded by Log.mu.
 type segmentAborts struct {
-	// txns is complete while the segment takes appends, or dirty or cached is set. Otherwise only the file counts.
+	// txns has all entries of the segment if segment.abortsInMemory is true. Otherwise they must be read from the file.
 	// Entries never change, so a copy of the slice may be read without the lock.
 	txns   index.Txns
 	dirty  bool  // the file on disk may differ from txns
@@ -42,6 +49,7 @@ type segmentAborts struct {
 
 // add records an aborted transaction. producers is the state just after its marker.
 func (a *segmentAborts) add(t producer.CompletedTxn, producers *producer.State) {
+	// As in Kafka, each entry has the last stable offset after its marker. That lets a search stop early.
 	stable, open := producers.FirstOpenOffset()
 	if !open {
 		stable = t.LastOffset + 1
@@ -68,6 +76,7 @@ func (x *abortIndex) write() error {
 		seg  *segment
 		txns index.Txns
 	}
+	// Collect the changed indexes under Log.mu, and then write them without it.
 	var writes []write
 	l.mu.Lock()
 	for _, s := range l.segments {
@@ -82,6 +91,7 @@ func (x *abortIndex) write() error {
 			return err
 		}
 		l.mu.Lock()
+		// The segment stays dirty if more transactions were aborted during the write.
 		w.seg.aborts.dirty = len(w.seg.aborts.txns) > len(w.txns)
 		w.seg.evictAborts()
 		l.mu.Unlock()
@@ -89,8 +99,10 @@ func (x *abortIndex) write() error {
 	return nil
 }
 
+// abortsInMemory reports whether s.aborts.txns has all aborted transactions of the segment. Log.mu must be held.
 func (s *segment) abortsInMemory() bool { return !s.rolled() || s.aborts.dirty || s.aborts.cached }
 
+// evictAborts frees the entries of a rolled segment, unless they still have to be written or are cached for readers.
 func (s *segment) evictAborts() {
 	if !s.abortsInMemory() {
 		s.aborts.txns = nil
@@ -108,7 +120,8 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 	x.cached = false
 	for _, s := range x.log.segments {
 		switch a := &s.aborts; {
-		case !a.cached || len(a.txns) == 0: // an empty list takes no memory, and saves reading the file again
+		case !a.cached || len(a.txns) == 0:
+			// Nothing to free. An empty list stays cached, which saves reading the file again.
 		case elapsedMs(&a.usedMs, nowMs) > abortsIdleMs:
 			a.cached = false
 			s.evictAborts()
@@ -119,8 +132,8 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 }
 
 // Aborted appends to dst the aborted transactions that overlap the offsets in [from, upTo). If block is false and a file
-// would have to be read, it returns ErrWouldBlock. If the outcome of one of the transactions is lost, it returns
-// ErrCorrupt. After an error it returns dst unchanged.
+// would have to be read, it returns ErrWouldBlock. It returns ErrCorrupt if the offsets overlap a transaction whose
+// outcome is unknown, because its marker may be in a corrupt range. After an error it returns dst unchanged.
 func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
 	if found, err := l.aborts.hasAbortsFrom(from, block); !found {
 		return dst, err
@@ -129,6 +142,8 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	defer l.mu.Unlock()
 	found := dst
 	now := l.dir.nowMs()
+	// A transaction may end in a later segment than the one with its records. So visit the segments from the one that
+	// contains from, until Collect reports that no later segment can have an overlapping transaction.
 	for complete := false; !complete; {
 		if err := l.readable(block); err != nil {
 			return dst, err
@@ -142,7 +157,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 			if err := l.aborts.cache(seg, block); err != nil {
 				return dst, err
 			}
-			continue
+			continue // cache has released Log.mu, so look the segment up again
 		}
 		seg.aborts.usedMs = now
 		found, complete = seg.aborts.txns.Collect(found, from, upTo)
@@ -152,6 +167,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		from = l.segments[i+1].baseOffset
 	}
 	for _, t := range found[len(dst):] {
+		// Such an entry stands for transactions with an unknown outcome (log_txn_rebuild.go).
 		if t.LastStableOffset == undecided {
 			return dst, &undecidedError{l.path, t}
 		}
@@ -159,8 +175,9 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	return found, nil
 }
 
-// cache reads the transaction index of a rolled segment into memory, unless the log changes meanwhile. Log.mu
-// must be held, and is released meanwhile.
+// cache reads the transaction index of a rolled segment into memory. Log.mu must be held, and is released meanwhile. If
+// the segment is removed, replaced or truncated in that time, cache returns nil without having cached anything. The
+// caller must therefore look the segment up again.
 func (x *abortIndex) cache(seg *segment, block bool) error {
 	l := x.log
 	if !block {
@@ -170,14 +187,17 @@ func (x *abortIndex) cache(seg *segment, block bool) error {
 	x.loadMu.Lock()
 	defer x.loadMu.Unlock()
 	l.mu.Lock()
+	// Log.mu was released to take loadMu, which comes first in the lock order. Meanwhile another reader may have loaded
+	// the index, or the log may have changed.
 	if seg.dropped || seg.abortsInMemory() || l.truncating() {
 		return nil
 	}
 	truncations := l.truncations.Load()
 	l.mu.Unlock()
 	txns, err := x.load(seg)
-	l.integrity.checkFilesAfter(err)
+	l.integrity.checkFilesAfter(err) // marks the segments whose files cannot be opened
 	l.mu.Lock()
+	// Discard the result, even an error, if the segment has changed during the load.
 	if seg.dropped || seg.abortsInMemory() || errors.Is(err, errReplaced) || l.truncations.Load() != truncations {
 		return nil
 	}
@@ -188,8 +208,8 @@ func (x *abortIndex) cache(seg *segment, block bool) error {
 	return err
 }
 
-// forgetCached has the indexes of rolled segments loaded again. One that was rebuilt around a corrupt range may be
-// incomplete. Log.mu must be held.
+// forgetCached drops the cached entries of rolled segments, so that readers load them again. It is called when a corrupt
+// range has become readable, because an index that was rebuilt without that range may be incomplete. Log.mu must be held.
 func (x *abortIndex) forgetCached() {
 	for _, s := range x.log.segments {
 		s.aborts.cached = false
@@ -208,21 +228,24 @@ func (x *abortIndex) hasAbortsFrom(offset int64, block bool) (bool, error) {
 	return offset < x.end.Load(), nil
 }
 
-// findEnd sets abortIndex.end, unless an append has done so meanwhile.
+// findEnd searches the segments, newest first, for the last abort marker. It sets abortIndex.end to the offset after that
+// marker, or to 0 if there is none. If an append has set abortIndex.end meanwhile, that value stays.
 func (x *abortIndex) findEnd(block bool) error {
 	l := x.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var end int64
-	for below := int64(math.MaxInt64); end == 0; {
+	// The segments from searchedFrom on have no abort marker. The loop advances by offset instead of by index, because
+	// cache releases Log.mu.
+	for searchedFrom := int64(math.MaxInt64); end == 0; {
 		if err := l.readable(block); err != nil {
 			return err
 		}
-		if len(l.segments) == 0 || below <= l.segments[0].baseOffset {
+		if len(l.segments) == 0 || searchedFrom <= l.segments[0].baseOffset {
 			break
 		}
-		if seg := l.segments.at(below - 1); seg.abortsInMemory() {
-			end, below = seg.aborts.txns.EndOffset(), seg.baseOffset
+		if seg := l.segments.at(searchedFrom - 1); seg.abortsInMemory() {
+			end, searchedFrom = seg.aborts.txns.EndOffset(), seg.baseOffset
 		} else if err := x.cache(seg, block); err != nil {
 			return err
 		}

@@ -13,12 +13,17 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file loads the transaction index of a rolled segment when a read_committed consumer needs it. A wrong or missing
+// index would show aborted records to the consumer. So Millrace keeps a checksum file (.txnsum) beside each index, and
+// rebuilds an index that it cannot trust by replaying the segment's batches.
+
 // undecided is the LastStableOffset of an index entry that stands for transactions whose outcome is unknown, because
-// their markers may lie in a corrupt range. The entry reaches from the first offset of the earliest one to that range.
-// Millrace serves none of these offsets to read_committed consumers. Kafka takes the earliest one for aborted.
+// their markers may lie in a corrupt range. The entry's FirstOffset is the first offset of the earliest such transaction,
+// and its LastOffset is where the corrupt range begins. Millrace serves none of these offsets to read_committed
+// consumers. If Kafka reads the file, it treats the earliest transaction as aborted.
 const undecided = -1
 
-// undecidedError is the error for a read that overlaps such an entry.
+// undecidedError is the error for a read that overlaps an undecided entry.
 type undecidedError struct {
 	path string
 	txn  AbortedTxn
@@ -31,20 +36,27 @@ func (e *undecidedError) Error() string {
 
 func (e *undecidedError) Unwrap() error { return ErrCorrupt }
 
-// addUndecided records that the open transactions may have ended in a corrupt range.
+// addUndecided adds an undecided entry if the transactions that are open in producers may have ended in the corrupt range
+// r. producers is the state of a replay that has reached r.
 func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) {
 	first, open := producers.FirstOpenOffset()
+	// The last condition keeps the entries in the order of their LastOffset, and skips a range that has an entry already.
 	if open && r.mayHoldMarker && first <= r.offset && r.offset >= a.txns.EndOffset() {
-		producers := producers.Producers()
-		i := slices.IndexFunc(producers, func(p producer.Info) bool { return p.CurrentTxnStartOffset == first })
-		a.txns = append(a.txns, AbortedTxn{ProducerID: producers[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
+		infos := producers.Producers()
+		i := slices.IndexFunc(infos, func(p producer.Info) bool { return p.CurrentTxnStartOffset == first })
+		a.txns = append(a.txns, AbortedTxn{ProducerID: infos[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
 		a.dirty = true
 	}
 }
 
-// load returns the aborted transactions of a rolled segment. It derives them from the log if the transaction index does not
-// match its checksum file, or if both files may have been lost. It returns errReplaced if the log has changed meanwhile.
-// No lock may be held but abortIndex.loadMu.
+// load returns the aborted transactions of a rolled segment. It derives them from the log instead of trusting the files
+// in three cases:
+//
+//   - unchecked: the index has no checksum file, as when Kafka wrote it.
+//   - corrupt: the index is invalid, or does not match its checksum file.
+//   - mayBeLost: neither file exists, but the producer state shows that the segment may hold an abort marker.
+//
+// It returns errReplaced if the log has changed meanwhile. No lock may be held but abortIndex.loadMu.
 func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	l := x.log
 	var stored index.Txns
@@ -53,7 +65,7 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	if cause == nil {
 		stored, cause = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
 	}
-	missing := false
+	missing := false // there are no entries and no checksum file, which is normal for a segment without aborts
 	if cause == nil && len(stored) == 0 {
 		_, err := os.Stat(seg.path + txnChecksumSuffix)
 		missing = err != nil
@@ -63,7 +75,7 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	corrupt := errors.Is(cause, index.ErrCorrupt)
 	mayBeLost := missing && x.mayHaveAborts(seg)
 	if !unchecked && !corrupt && !mayBeLost {
-		return stored, cause
+		return stored, cause // either the index is good, or cause is an error that a rebuild would not cure
 	}
 	derived, complete, err := x.derive(seg)
 	switch {
@@ -75,17 +87,19 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 		if len(derived) > 0 {
 			l.dir.log.Warn("transaction index is missing; rebuilt it from the log", "file", seg.path+txnSuffix)
 		}
-	case !unchecked || !slices.Equal(stored, derived):
+	case !unchecked || !slices.Equal(stored, derived): // an index that lacks only its checksum needs no warning
 		l.dir.log.Warn("transaction index does not match its checksum; rebuilt it from the log", "file", seg.path+txnSuffix, "cause", cause)
 	}
-	if complete { // otherwise a patch may yet restore the missing batches
+	// An incomplete result is not stored, because a patch from another replica may yet restore the skipped batches.
+	if complete {
 		x.storeRebuilt(seg, derived)
 	}
 	return derived, nil
 }
 
-// mayHaveAborts reports whether a rolled segment may hold an abort marker, according to the current producer state and
-// to the snapshot at the segment's end. A log that has never had an abort needs no file for the answer.
+// mayHaveAborts reports whether a rolled segment may hold an abort marker. A producer state knows the offset after its
+// last abort marker (AbortsEnd). The current state is asked first, because that needs no I/O, and then the snapshot at
+// the segment's end. If that snapshot cannot be read, the answer is true.
 func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 	x.log.mu.Lock()
 	abortsEnd := x.log.producers.AbortsEnd()
@@ -94,17 +108,18 @@ func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 	if abortsEnd <= seg.baseOffset {
 		return false
 	}
-	atEnd := producer.New(0)
+	atEnd := producer.New(0) // the expiration time of producers does not matter here
 	err := atEnd.ReadSnapshot(x.log.files.snapshotPath(next))
 	return err != nil || atEnd.AbortsEnd() > seg.baseOffset
 }
 
-// derive reads the aborted transactions of a rolled segment from the log. complete is false if it has skipped a
-// corrupt range.
+// derive computes the aborted transactions of a rolled segment by replaying batches. complete is false if it has skipped
+// a corrupt range. It returns errReplaced if a segment that it needs has left the log, and ErrBusy if a part of seg is
+// not in its file yet.
 func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err error) {
 	l := x.log
 	l.mu.Lock()
-	l.write.awaitWriteback()
+	l.write.awaitWriteback() // the replay reads only the segment files
 	i := slices.Index(l.segments, seg)
 	segments := slices.Clone(l.segments[:i+1])
 	gapsBelow := l.compaction.gapsBelow
@@ -116,6 +131,8 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	if !written {
 		return nil, false, ErrBusy
 	}
+	// A transaction may begin in an earlier segment than its marker. So start from the newest producer snapshot at or
+	// before the base offset of seg, or else from the start of the log.
 	snapshots, err := l.files.snapshotOffsets()
 	if err != nil {
 		return nil, false, err
@@ -137,6 +154,7 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 			}
 		},
 	}
+	// Replay from the snapshot to the end of seg. Holding openMu keeps compaction from renaming a segment's files.
 	for _, s := range segments {
 		if s.nextOffset <= from {
 			continue
@@ -157,9 +175,11 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	return found.txns, complete, nil
 }
 
-// storeRebuilt replaces the transaction index of a rolled segment. Like installRebuilt it is a file operation. After a
-// failure the index is rebuilt again when it is next loaded. An empty index is stored as a checksum alone, so that the
-// segment is not searched again.
+// storeRebuilt replaces the transaction index of a rolled segment. It writes within runFileOp, so truncation, deletion,
+// closing and retention wait until it is done. An empty index is stored as a checksum file alone, so that load does not
+// take it for lost and replay the segment again.
+//
+// Storing is optional: if it fails or is skipped, the index is rebuilt again when it is next loaded.
 func (x *abortIndex) storeRebuilt(seg *segment, txns index.Txns) {
 	l := x.log
 	seg.openMu.Lock()
@@ -167,6 +187,8 @@ func (x *abortIndex) storeRebuilt(seg *segment, txns index.Txns) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
+	// Skip the write if the segment has left the log, if the log is closing, truncating or offline, or if retention,
+	// compaction or a patch is changing the sealed segments.
 	if seg.checkPathValid() != nil || !l.canMaintain() || seg.dropped || l.swapping {
 		return
 	}

@@ -11,12 +11,15 @@ import (
 	"millrace/segment/filecache"
 )
 
-// File ranges are sent with sendfile, so only the client would see that they are corrupt, and many clients do not look.
-// A log that has other replicas therefore checks them first: its readers can be sent elsewhere. Ranges in memory were
-// checked when they were appended, so reads at the end of a log cost nothing more.
+// This file verifies the file ranges that a read returns. They are sent with sendfile, so the broker would not notice
+// that they are corrupt, and many clients do not check CRCs. A log that has other replicas therefore reads and checks the
+// ranges first, because its readers can get an intact copy from another replica. Ranges in memory were checked when they
+// were appended, so reads at the end of a log cost nothing more.
 //
 // A range that consumers read again is not checked again while it stays in the page cache; see
 // filecache.File.MarkVerified.
+//
+// Throughout this file, least is the lowest base offset that the next batch may have.
 
 // verification says what a read checks in the file ranges that it returns.
 type verification uint8
@@ -24,20 +27,22 @@ type verification uint8
 const (
 	// verifyHeaders checks the base offsets and leader epochs, which no CRC covers. A follower checks the CRCs itself.
 	verifyHeaders  verification = iota
-	verifyCRCs                  // the headers too
-	verifyCRCsOnce              // likewise, but not in ranges that have been verified
+	verifyCRCs                  // checks the headers and the CRCs; for the mode ForVerifier
+	verifyCRCsOnce              // like verifyCRCs, but skips what was verified before; for consumers
 )
 
 // SetReplicated tells the log whether it has other replicas. If so, Read verifies what it takes from files, in every
 // mode but ForBroker. A read that has to verify returns ErrWouldBlock unless Block is set. SetReplicated takes no lock.
 func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
 
-// verifyRanges checks the result of a read at offset, which begins with the batch at.
+// verifyRanges checks ranges, the result of a read at offset. at is the location of their first batch. It does nothing if
+// the log has no other replicas, or if all ranges are in memory.
 func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification) error {
 	if !r.log.replicated.Load() || !slices.ContainsFunc(ranges, func(part Range) bool { return part.Mem == nil }) {
 		return nil
 	}
 	seg, pos, least := at.seg, at.pos, min(offset, at.base)
+	// The ranges are consecutive bytes of the log, and may span segments. Each iteration checks the part in one segment.
 	for left := int64(BytesIn(ranges)); ; {
 		r.log.mu.Lock()
 		c := segmentCheck{reader: r, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
@@ -51,14 +56,15 @@ func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v v
 			return nil
 		}
 		if next == nil {
-			return errReplaced
+			return errReplaced // the segments have changed since the read, so the reader starts over
 		}
 		seg, pos, least = next, 0, next.baseOffset
 	}
 }
 
-// hasOwnEpoch reports whether the leader epoch in a batch's header is the one that the log has for its offsets. An empty
-// batch may stand for those of several epochs.
+// hasOwnEpoch reports whether the leader epoch in a batch's header is the one that the log's epoch cache has for the
+// batch's offsets. It also returns true if the two cannot be compared: the cache has no epoch for the offsets, the batch
+// has no epoch (-1), or the batch is empty. An empty batch, which compaction leaves, may span several epochs.
 func (l *Log) hasOwnEpoch(b batch.Batch) bool {
 	own := l.EpochForOffset(b.LastOffset())
 	return own == b.LeaderEpoch() || own < 0 || b.LeaderEpoch() == -1 || b.Count() == 0
@@ -75,7 +81,8 @@ type segmentCheck struct {
 	good filecache.Boundary
 }
 
-// run verifies the batches from pos to end, as far as they lie below written. least is the lowest offset that they may have.
+// run verifies the batches between the positions pos and end. It stops at written, because the bytes from there on are
+// not in the file yet and are served from memory. It also stops at a corrupt range that is already known.
 func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if bad, ok := c.seg.badAt(pos); ok {
 		written = min(written, bad.From)
@@ -83,6 +90,7 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if pos >= written {
 		return nil
 	}
+	// Verifying may wait for the disk. A non-blocking read can succeed only if the range was verified before.
 	if !c.block && c.verification != verifyCRCsOnce {
 		return ErrWouldBlock
 	}
@@ -91,7 +99,8 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 		return err
 	}
 	defer f.Release()
-	f.MarkStable(written)
+	f.MarkStable(written) // lets Prefetch read up to there
+	// Skip the part that an earlier read has verified.
 	if c.verification == verifyCRCsOnce {
 		if known, ok := f.VerifiedFrom(pos); ok {
 			pos, least = known.Pos, known.NextOffset
@@ -105,6 +114,7 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	}
 	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
 	defer verifyBuffers.Put(buf)
+	// The window includes one header beyond end, which walk needs after a gap in the offsets.
 	c.window = fileWindow{file: f, buf: buf[:], limit: min(written, end+headerSize), reach: len(buf)}
 	if end-pos >= verifyBufferBytes { // a reader that is catching up
 		f.Prefetch(end)
@@ -114,17 +124,22 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	if err == nil && c.good.Pos > from {
 		f.MarkVerified(from, c.good)
 	}
+	// Where the corruption ends is not known, so report the rest of the segment. That requests a scrub, which finds the
+	// exact range.
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
 		return c.log.integrity.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
 	}
 	return err
 }
 
-// walk returns the position and the offset that it has reached.
+// walk checks the batches from pos to end, and advances c.good. It returns the position and the offset that it has
+// reached. After an error, those are where the bad batch begins.
 func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
-	// After a gap, only the next header can tell compaction from a corrupt base offset.
+	// afterGap is set if the previous batch began above the expected offset. Either compaction has left a gap, or that
+	// batch's base offset is corrupt. The next header decides: after a base offset that is too high, its offsets go
+	// backwards. So the batch counts as good only once the next header has passed, even if that header lies at end.
 	afterGap := false
-	checkedEpoch := int32(-1)
+	checkedEpoch := int32(-1) // of the previous batch; hasOwnEpoch is called only when the epoch changes
 	for pos+headerSize <= c.window.limit {
 		confirmsGap := pos == end && afterGap
 		if pos >= end && !confirmsGap {
@@ -142,6 +157,7 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 		if b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
 			return pos, least, batch.ErrCorrupt
 		}
+		// This header confirms the gap before the previous batch.
 		if afterGap && c.verification != verifyHeaders {
 			c.good = filecache.Boundary{Pos: pos, NextOffset: least}
 		}
@@ -149,10 +165,10 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 		afterGap = p.base > least
 		switch {
 		case c.verification == verifyHeaders && p.size >= int64(len(headerWindow{}.b)):
-			c.window.reach = headerSize
+			c.window.reach = headerSize // batches are large, so read only the next header
 		case c.verification == verifyHeaders:
-			c.window.reach = len(c.window.buf)
-		case pos+p.size <= min(end, c.window.limit): // clients drop a partial batch
+			c.window.reach = len(c.window.buf) // batches are small, so one read gets many headers
+		case pos+p.size <= min(end, c.window.limit): // only a whole batch is checked; clients drop a partial one
 			if err := c.checkCRC(p, b.CRC()); err != nil {
 				return pos, least, err
 			}
@@ -165,6 +181,7 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 	return pos, least, nil
 }
 
+// checkCRC returns batch.ErrCorrupt unless the batch at p has the CRC want. The batch may be larger than the window.
 func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
 	var sum uint32
 	for pos, end := p.pos+batch.CRCStart, p.pos+p.size; pos < end; {
@@ -195,7 +212,7 @@ type fileWindow struct {
 	reach int   // the size of the next read
 
 	from int64 // the position of buf[0]
-	have int
+	have int   // the number of valid bytes in buf
 }
 
 // at returns at least n bytes from pos on. It returns batch.ErrCorrupt if the file is too short.
@@ -213,7 +230,8 @@ func (w *fileWindow) at(pos int64, n int) (_ []byte, err error) {
 	return w.buf[pos-w.from : w.have], nil
 }
 
-// verifyBatch checks the CRC of the batch at p in a suspect segment.
+// verifyBatch checks the CRC of the batch at p. Reads call it for a suspect segment, one that is believed to have corrupt
+// ranges which the scrubber has not located yet. Such a segment is served one checked batch at a time.
 func (r reader) verifyBatch(p batchLocation) error {
 	r.log.mu.Lock()
 	written := p.seg.written

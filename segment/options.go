@@ -28,43 +28,46 @@ type DirOptions struct {
 	ClusterID string
 	Logger    *slog.Logger
 
-	Engine       string // "auto", "ring" or "pwritev2"
-	IO           string // "auto", "direct" or "buffered"
-	Commit       string // how appended bytes become durable: "auto", "direct" or "journal" (auto)
-	SlabBytes    int64  // memory for write buffers and the hot tail (256 MiB)
+	Engine       string // how writes are submitted: "ring" (io_uring), "pwritev2", or "auto" to probe for io_uring
+	IO           string // "direct" (O_DIRECT), "buffered" (through the page cache), or "auto" to probe the file system
+	Commit       string // commits go "direct" to their segment, to the "journal", or by their size with "auto" (auto)
+	SlabBytes    int64  // memory for write buffers and the hot tail, the newest data of each log (256 MiB)
 	JournalBytes int64  // size of the largest journal file (128 MiB, less on a small file system)
-	// CheckpointBytes is how many bytes one log may get between checkpoints (64 MiB). All logs together may get at
-	// least twice as many.
+	// CheckpointBytes is how many bytes may be appended to one log before a checkpoint is due. The limit for all logs
+	// together is at least twice as high (64 MiB).
 	CheckpointBytes int64
-	// CopierBytes is the size from which a commit group is copied by a goroutine other than the writer (never).
+	// CopierBytes is the size from which a commit group is copied into the journal's buffer by a separate goroutine, so
+	// that the writer can go on (never).
 	CopierBytes int
 	// Cache keeps data that has left the hot tail. The log dirs of a node share it (none).
 	Cache *slab.Cache
 
-	EmergencyReserve bool // keep the file .reserve-emergency; see package space
-	// SideFilePrefixes lists the prefixes of side files whose names do not begin with an offset, such as the delay index of a
-	// queue. If a partition directory is a symbolic link, only files with known names are deleted with the log.
+	EmergencyReserve bool // keep .reserve-emergency, a second reserve of disk space; see package space
+	// SideFilePrefixes lists the prefixes of side files whose names do not begin with an offset, such as the delay index
+	// of a queue. Side files are files that other packages keep in a partition directory (Log.SideFiles). The list
+	// matters if a partition directory is a symbolic link: then only files with known names are deleted with the log.
 	SideFilePrefixes []string
 
 	Device *Device // the log dir's file system, as Devices returns it (a Device that no other log dir shares)
 
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
-	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
+	MaxOpenLogs     int // logs whose active segment may be open at once (derived from the limit of open files)
 	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
-	// NewSlot returns a batch.Slot, which bounds the memory of the node's own work on stored batches (batch.Unlimited).
+	// NewSlot returns a batch.Slot, which bounds the memory that the node uses to copy and decompress stored batches for
+	// its own purposes (batch.Unlimited).
 	NewSlot func() batch.Slot
 
 	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
 	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)
 	ScrubInterval          time.Duration // between the starts of two scrub passes (7 days)
-	ScrubBytesPerSecond    int64         // rate of those passes; with 0 only suspect segments are scrubbed
+	ScrubBytesPerSecond    int64         // rate of those passes (no passes; only suspect segments are scrubbed)
 	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second (5 s).
 	HighWatermarkCheckpointInterval time.Duration
 
-	Now      func() time.Time
-	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
+	Now      func() time.Time // (time.Now)
+	ExpiryMs func() int64     // the clock by which records and producers expire (Now)
 
-	ProducerBudget *producer.Budget // shared by all log dirs of a node (no limit)
+	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember (no limit)
 	// MaxSegments is the number of segments in the log dir from which logs postpone rolling small segments; see
 	// log_roll_limit.go (no limit).
 	MaxSegments int64
@@ -72,7 +75,8 @@ type DirOptions struct {
 	AgeMs func(ms int64) int64
 	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).
 	FileTimeMs func(time.Time) int64
-	// RetentionScope says which retention limits a log applies at the moment. It is called without a lock (size and age).
+	// RetentionScope says which retention limits apply to a log at the moment. It is called with no lock held (size and
+	// age).
 	RetentionScope func(*Log) RetentionScope
 
 	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
@@ -121,7 +125,9 @@ func (o DirOptions) withDefaults() DirOptions {
 	return o
 }
 
-// LogConfig is the part of a topic's configuration that the log acts on.
+// LogConfig is the part of a topic's configuration that the log acts on. Most fields are Kafka's topic configs of a
+// similar name, such as segment.bytes. The others serve Millrace's queues, mirrors and tiering; see "Hooks" in the
+// package documentation.
 type LogConfig struct {
 	SegmentBytes         int32
 	SegmentMs            int64
@@ -137,28 +143,29 @@ type LogConfig struct {
 	MaxCompactionLagMs   int64
 	DeleteRetentionMs    int64
 	CompressionLevels    [5]int // by codec, for recompression; see batch.DefaultLevel
-	FlushMessages        int64
+	FlushMessages        int64  // flush.messages: with Async, an append waits for the disk after so many records; 0: never
 	FileDeleteDelayMs    int64
 	Preallocate          bool           // preallocate whole segments instead of steps
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
-	CopiesRecords        bool           // a queue with delays appends copies of records, which may use the headroom of package space
-	DeadLetters          bool           // the broker appends dead letters, which may use that headroom too
+	CopiesRecords        bool           // set for a queue with delays, whose copies of records may use the space headroom
+	DeadLetters          bool           // the broker appends dead letters to the log, which may use that headroom too
 	Durability           Durability
 	ProducerExpirationMs int64
 	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue
 	// their sequences, so the first batch of an empty log need not have sequence 0.
 	Recreated       bool
-	AppendLimit     AppendLimit // queue.max.bytes
-	UnusedSideFiles string      // recovery removes side files with this suffix, such as the key indexes that a queue no longer uses
-	Holds           string      // names of the holds on retention, separated by spaces; delays use one (see Log.RaiseHold)
+	AppendLimit     AppendLimit // the size at which a queue refuses appends: queue.max.bytes
+	UnusedSideFiles string      // recovery removes files with this suffix, such as a queue's obsolete key indexes
+	Holds           string      // space-separated names of the holds that restrain retention; see Log.RaiseHold
 	Refusal         Refusal     // set for mirrored topics and read-only topics
 	// AwaitsLimit is set by tiering. It makes retention delete nothing until Log.LimitRetention has set a limit.
 	AwaitsLimit bool
 }
 
-// Refusal makes a log refuse the batches to which it would assign offsets. The zero value refuses nothing.
+// Refusal makes a log refuse the appends of a leader, that is, the batches to which the log would assign offsets. Batches
+// that a follower or a mirror copies have their offsets already, and are accepted. The zero value refuses nothing.
 type Refusal struct {
-	Err error
+	Err error // what a refused append returns
 	// KeepsProducers is set for a read-only topic, so that its producers can finish: the log still takes transaction markers,
 	// and recognizes the retries of stored batches. It is not set for a mirrored topic, whose producers write to another cluster.
 	KeepsProducers bool
@@ -203,11 +210,11 @@ type AppendInfo struct {
 // Range is a part of the result of Read: either slab memory or a range of a file. The holder must call Ref.Release
 // exactly once.
 type Range struct {
-	Mem []byte // nil for a file range
-	Fd  int    // never 0 for a file range
-	Off int64
-	Len int
-	Ref interface{ Release() }
+	Mem []byte                 // nil for a file range
+	Fd  int                    // the file of a file range, never 0
+	Off int64                  // the position of a file range in its file
+	Len int                    // in bytes, for both kinds
+	Ref interface{ Release() } // keeps Mem or Fd valid
 }
 
 // TimestampOffset is the result of a lookup by time.

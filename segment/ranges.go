@@ -9,6 +9,10 @@ import (
 	"millrace/segment/filecache"
 )
 
+// Log.Read returns a list of Ranges, each of which refers to memory or to a part of a segment file. The functions in this
+// file treat such a list as one sequence of bytes, and their positions count from its start. The sequence begins with a
+// batch, and may end in the middle of one.
+
 // EachHeader calls f with the header of each whole batch in ranges, the result of one read, until f returns false. The
 // header is valid only during the call. If block is false, EachHeader returns ErrWouldBlock instead of waiting for the
 // disk.
@@ -21,7 +25,9 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 		if pos+headerSize > from+have {
 			from = pos
 			have = min(len(w.b), total-pos)
-			if size == 0 || size >= len(w.b)/4 { // batches may be large, so read only the header
+			// size is that of the previous batch, or 0 before the first. After a small batch, fill the window, which then
+			// holds many headers. Otherwise the next batch may be large, so read only its header.
+			if size == 0 || size >= len(w.b)/4 {
 				have = headerSize
 			}
 			if err := readRangesAt(ranges, w.b[:have], pos, block); err != nil {
@@ -32,7 +38,7 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 		if size = h.Size(); size < headerSize || h.Magic() != 2 || h.LastOffsetDelta() < 0 {
 			return fmt.Errorf("%w: invalid batch header with base offset %d", ErrCorrupt, h.BaseOffset())
 		}
-		if pos+size > total || !f(h) {
+		if pos+size > total || !f(h) { // the last batch is partial, or f has seen enough
 			break
 		}
 	}
@@ -51,12 +57,13 @@ func EachBatch(buf []byte, ranges []Range, offset int64, f func(batch.Batch) err
 	return buf, err
 }
 
-// readRangesAt fills b with the bytes of ranges from position pos on.
+// readRangesAt fills b with the bytes of ranges from position pos on. If block is false and the bytes of a file are not
+// in the page cache, it returns ErrWouldBlock.
 func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 	for _, r := range ranges {
 		n := min(len(b), r.Len-pos)
 		switch {
-		case n <= 0:
+		case n <= 0: // r ends before pos, or b is full
 		case r.Mem != nil:
 			copy(b[:n], r.Mem[pos:])
 		default:
@@ -68,6 +75,7 @@ func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 				err = fmt.Errorf("unexpected end of file: %w", ErrCorrupt)
 			}
 			if err != nil {
+				// Mark the file, so that the next Log.Read of it has the segment scrubbed.
 				r.Ref.(*filecache.File).Unreadable()
 				return fmt.Errorf("read %d bytes at %d: %w", n, r.Off+int64(pos), err)
 			}
@@ -78,8 +86,8 @@ func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 	return nil
 }
 
-// Trim cuts ranges down to their bytes from position from up to position to, in place, and releases the ranges outside
-// of that.
+// Trim reduces ranges to the bytes at the positions [from, to), and returns the result. It overwrites the slice, and
+// releases each range that has no byte left.
 func Trim(ranges []Range, from, to int) []Range {
 	kept, pos := ranges[:0], 0
 	for _, r := range ranges {

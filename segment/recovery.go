@@ -15,22 +15,28 @@ import (
 	"millrace/segment/vfs"
 )
 
-// recoveredLog is the state that recovery reads from the files of a log. newLog copies it into a Log, whose types describe the fields.
+// This file recovers one log from its partition directory; logRecovery.recover has the steps. The main rule concerns the
+// recovery point (rp), below which everything is known to have been on disk. Segments wholly below it are trusted without
+// being read. The others are scanned (recovery_segment.go). Invalid data there is truncated if it can be a write that the
+// crash interrupted. Otherwise it is kept as a corrupt range, and the log is marked as damaged.
+
+// recoveredLog is the state that recovery reads from the files of a log. newLog copies it into a Log.
 //
-// Invariants: start <= end. No segment is open for writing: all are sealed, except that the last may be idle. epochs and producers
-// account for every readable batch. Until pending.needsSync is cleared, what lies above the recovery point may not be on disk.
+// Invariants: start <= end. No segment is open for writing: all are sealed, except that the last may be idle. epochs and
+// producers account for every readable batch. Until pending.needsSync is cleared, what lies above the recovery point may
+// not be on disk.
 type recoveredLog struct {
-	start, end int64
-	plainFrom  int64
-	gapsBelow  int64
-	damagedAt  int64
+	start, end int64 // the log start offset and the log end offset
+	plainFrom  int64 // from this offset on there are no empty batches or reset markers; see Log.PlainFrom
+	gapsBelow  int64 // up to this offset, Kafka's compaction may have left gaps between segments
+	damagedAt  int64 // records may be missing from this offset on; notDamaged if none are
 	directory  partitionDirectory
 	segments   segmentList
 	epochs     epoch.Cache
-	epochFile  epochFileStatus
+	epochFile  epochFileStatus // whether leader-epoch-checkpoint is up to date and on disk
 	producers  *producer.State
-	checkpoint checkpointState
-	pending    recoveryState
+	checkpoint checkpointState // the recovery point and the newest producer snapshot
+	pending    recoveryState   // what remains to be flushed; see recovery_sync.go
 }
 
 // logRecovery builds a recoveredLog, before a log is opened or after its files were truncated. It never sees a Log and takes none of
@@ -60,6 +66,7 @@ func newRecovery(files logFiles, cfg LogConfig) *logRecovery {
 	return r
 }
 
+// resetProducers gives the recovery an empty producer state, which counts against the node's limit of producers.
 func (r *logRecovery) resetProducers() {
 	r.producers = producer.New(r.cfg.ProducerExpirationMs)
 	r.producers.SetBudget(r.dir.opts.ProducerBudget)
@@ -70,6 +77,7 @@ func (r *logRecovery) resetProducers() {
 // does not fall. It is idempotent, so a crash during recovery does no harm.
 func (r *logRecovery) recover() error {
 	var err error
+	// Read the leader epochs, clean up after the crash, and list the segments.
 	if r.epochs, err = epoch.ReadFile(r.epochPath()); err != nil {
 		r.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
@@ -77,7 +85,7 @@ func (r *logRecovery) recover() error {
 	if err != nil {
 		return err
 	}
-	onDisk := r.epochs.Format()
+	onDisk := r.epochs.Format() // to tell later whether recovery has changed the epochs
 	rp, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	r.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
@@ -86,11 +94,15 @@ func (r *logRecovery) recover() error {
 	if n := len(bases); n > 0 {
 		r.gapsBelow = r.legalGapsBelow(bases[n-1])
 	}
+
+	// Recover the segments. The list may shrink during the loop.
 	for i := 0; i < len(r.segments); i++ {
 		if err := r.recoverSegment(i, rp); err != nil {
 			return err
 		}
 	}
+
+	// Determine the log start offset and the log end offset.
 	end := r.start
 	if n := len(r.segments); n > 0 {
 		end = r.segments[n-1].nextOffset
@@ -104,36 +116,50 @@ func (r *logRecovery) recover() error {
 	end = max(end, r.start)
 	r.plainFrom = end
 	r.end = end
-	r.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
+
+	// Drop the leader epochs that start beyond the end, and check the others. One that starts exactly at the end is kept:
+	// it has no batch yet.
+	r.epochs.TruncateFromEnd(end + 1)
 	if err := r.checkEpochs(); err != nil {
 		return err
 	}
 	r.epochFile.newest = r.epochs.Last() // saveRecoveredEpochs brings the file up to date
+
+	// The log is damaged from its first corrupt range on, unless that is below the log start offset.
 	for _, s := range r.segments {
 		for _, b := range s.bad {
 			r.noteDamage(damageOf(b, r.start))
 		}
 	}
+
+	// Rebuild the producer state and the aborted transactions.
 	if err := r.recoverProducers(r.segmentsEndOffset()); err != nil {
 		return err
 	}
 	r.noteDamage(r.txnDamage(r.start))
+	// Batches that are lost or corrupt below the log start offset do not make the log damaged, but the producer state
+	// lacks them. Log.LostProducers reports that.
 	skippedDeleted := r.unread && r.unreadFrom < r.start
 	r.pending.lostProducers = r.lostSnapshot || skippedDeleted || r.segmentsEndOffset() < end
 	if r.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.
-		r.producers.SetBudget(nil)
+		r.producers.SetBudget(nil) // the discarded producers no longer count against the limit
 		r.resetProducers()
 	}
+
+	// The recovery point stays at rp until what was found above it has been flushed.
 	r.pending.needsSync = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
 	r.pending.recoveredTo = rp
 	r.saveDerivedState(onDisk, rp)
 	return nil
 }
 
-// saveDerivedState writes what recovery has derived from the batches. The recovery point may advance only once that is durable (see
-// syncDerivedState). onDisk and rp are the leader epochs and the recovery point that recovery began with.
+// saveDerivedState writes what recovery has derived from the batches: the leader epochs, the transaction indexes and
+// perhaps a producer snapshot. onDisk and rp are the leader epochs and the recovery point that recovery began with.
+//
+// A failure does not keep the log from opening. But the next recovery derives epochs and aborted transactions only above
+// the recovery point. So pending.recoveredTo, the next recovery point, is raised only if both have been written.
 func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
 		r.epochFile.set(epochsWriteFailed)
@@ -171,7 +197,9 @@ func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	if r.dir.clean || rp > 0 {
 		return nil
 	}
-	r.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
+	// The process crashed before the log's first checkpoint, which flushes this file. The content may thus be only in the
+	// page cache, even after a flush that failed. Write it again, so that the next flush stores it (recovery_rewrite.go).
+	r.epochFile.markUnsynced()
 	return r.dir.rewriteFile(path)
 }
 
@@ -185,11 +213,14 @@ func (r *logRecovery) segmentsEndOffset() int64 {
 }
 
 // cleanDirectory removes the temporary and orphaned files that a crash left, and returns the segments' base offsets.
+// Some of those files are the evidence that segments were lost, so it records such losses first.
 func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	entries, err := os.ReadDir(r.path)
 	if err != nil {
 		return nil, err
 	}
+	// Finish or undo compaction's interrupted replacements of segments. That renames files, so list them again
+	// afterwards.
 	if err := r.recoverSwaps(entries); err != nil {
 		return nil, err
 	}
@@ -210,7 +241,7 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 		temporary := strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix)
 		unusedSideFile := r.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, r.cfg.UnusedSideFiles)
 		if temporary || unusedSideFile {
-			_ = r.dir.disk.Remove(filepath.Join(r.path, name))
+			_ = r.dir.disk.Remove(filepath.Join(r.path, name)) // after a failure, the next recovery tries again
 		}
 	}
 	return offsetsIn(entries, logSuffix), nil
@@ -242,10 +273,11 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	if err != nil {
 		return err
 	}
-	// A recovery point above the next segment's base offset was set after this segment was sealed. One equal to it may
-	// be older than the roll, so this file may still have its preallocated tail.
 	last := i == len(r.segments)-1
-	seg.suspect.Store(seg.hasCorruptMarker())
+	seg.suspect.Store(seg.hasCorruptMarker()) // an earlier run has found corruption in it
+	// Trust a sealed segment without reading it. A recovery point above the next segment's base offset was set after this
+	// segment was sealed. A recovery point equal to that base offset is not enough: it may be older than the roll, so
+	// this file may still have its preallocated tail.
 	if !last && r.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
 			return r.dropEmptySegment(i, rp)
@@ -256,9 +288,10 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		seg.markRecoveredSealed()
 		return nil
 	}
-	// A later segment is written only after all of this one. If one has batches, invalid data at the end of this
-	// segment is corruption and not a torn write.
-	next := int64(-1) // see segmentRecovery.next
+
+	// Find out whether the log continues after this segment. A later segment is written only after all of this one. So if
+	// a later segment has batches, invalid data at the end of this segment is corruption and not a torn write.
+	next := int64(-1) // the next segment's base offset if the log continues there, and -1 if it ends in this segment
 	begun := false    // a later segment begins with a valid batch
 	for j := i + 1; j < len(r.segments) && !begun; j++ {
 		if begun, err = r.beginsWithBatch(r.segments[j]); err != nil {
@@ -270,14 +303,20 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	if begun || nextHadRecords {
 		next = r.segments[i+1].baseOffset
 	}
+
+	// Scan the segment.
 	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next}
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
 	r.dir.stats.RecoveredBytes.Add(sr.read)
+	// sr.epoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended.
 	if len(seg.bad) == 0 && r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
 		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
 	}
+
+	// If this segment reaches beyond the base offset of the next, then replayedTo was no evidence that the next had records.
+	// The overlap is harmless if nothing was ever written to the later files.
 	if next >= 0 && seg.nextOffset > next && !begun {
 		if blank, err := r.allUnwritten(r.segments[i+1:]); err != nil {
 			return err
@@ -300,8 +339,9 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its
-// place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. In the last
-// case reads report that the previous segment ends too early.
+// place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. Up to
+// gapsBelow the first is assumed. Above that offset the log is marked as damaged, and reads of lost offsets report that
+// the previous segment ends too early.
 func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 	seg := r.segments[i]
 	if r.segments[i+1].baseOffset > r.gapsBelow {
@@ -316,7 +356,8 @@ func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 	return r.recoverSegment(i, rp)
 }
 
-// markRecoveredSealed gives a segment that is not in use yet the state of a sealed one of its size.
+// markRecoveredSealed marks a segment as sealed, with all of its size written and on disk. It takes no lock, so the
+// segment must not be in use yet.
 func (s *segment) markRecoveredSealed() {
 	s.state = segmentSealed
 	s.named = true
@@ -324,10 +365,10 @@ func (s *segment) markRecoveredSealed() {
 	s.durableOffset, s.writtenOffset = s.nextOffset, s.nextOffset
 }
 
-// dropSegmentsAfter removes the segments after i, none of which begins with a valid batch. It keeps one that begins exactly
-// where segment i ends.
+// dropSegmentsAfter removes the segments after i, none of which begins with a valid batch. It keeps segment i+1 if that
+// begins exactly where segment i ends, as it does after a roll.
 func (r *logRecovery) dropSegmentsAfter(i int) error {
-	keep := i + 1
+	keep := i + 1 // the number of segments that remain
 	for j := i + 1; j < len(r.segments); j++ {
 		s := r.segments[j]
 		if j == i+1 && s.baseOffset == r.segments[i].nextOffset {
@@ -346,14 +387,15 @@ func (r *logRecovery) dropSegmentsAfter(i int) error {
 	return vfs.SyncDir(r.dir.disk, r.path)
 }
 
-// beginsWithBatch reports whether a segment begins with a valid batch.
+// beginsWithBatch reports whether a segment begins with a valid batch. It returns ErrOldMessageFormat if the segment
+// begins with a message in format v0 or v1, because the caller might otherwise remove the segment.
 func (r *logRecovery) beginsWithBatch(seg *segment) (bool, error) {
 	s, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
 	defer s.Close()
-	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true)
+	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true) // any leader epoch; check the CRC
 	if b == nil && err == nil {
 		err = refuseOldMessage(s, seg.path+logSuffix, 0)
 	}

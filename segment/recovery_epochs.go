@@ -8,9 +8,11 @@ import (
 	"millrace/segment/epoch"
 )
 
-// leader-epoch-checkpoint has no room for a checksum, so recovery compares it with the batches at which epochs begin.
-// That is one lookup for each epoch that has records. An epoch that begins at the log end offset cannot be checked, but
-// nothing relies on it: elections use the epoch of the last record, and both a leader and a follower replace it.
+// Followers truncate their logs by the leader epochs, so a wrong entry in leader-epoch-checkpoint can lose records.
+// Kafka's format for that file has no room for a checksum. Recovery therefore compares the file with the batches at which
+// epochs begin, which takes one lookup for each epoch that has records. An epoch that begins at the log end offset cannot
+// be checked, but nothing relies on it: elections use the epoch of the last record, and both a leader and a follower
+// replace it.
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
 func (r *logRecovery) checkEpochs() error {
@@ -18,16 +20,18 @@ func (r *logRecovery) checkEpochs() error {
 	if start >= end {
 		return nil
 	}
+	// Check the first and the last offset of the log, and both sides of each change of epoch.
 	offsets := []int64{start, end - 1}
 	for _, e := range r.epochs.Entries() {
 		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
 	}
 	offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return offset < start || offset >= end })
 	slices.Sort(offsets)
+	// Each iteration checks the n offsets that lie in one segment.
 	for len(offsets) > 0 {
 		seg := r.segments.at(offsets[0])
 		n, _ := slices.BinarySearch(offsets, seg.nextOffset)
-		n = max(n, 1)
+		n = max(n, 1) // makes progress even if the offset is in a gap after seg
 		match, err := r.epochsMatch(seg, offsets[:n])
 		if err != nil {
 			return err
@@ -40,7 +44,8 @@ func (r *logRecovery) checkEpochs() error {
 	return nil
 }
 
-// epochsMatch reports whether the batches at some offsets of a segment have the log's epochs, as far as they can be read.
+// epochsMatch reports whether the batches at the given offsets of seg have the leader epochs that r.epochs has for them.
+// offsets must be sorted. A batch that is corrupt or cannot be read counts as a match.
 func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 	s, err := r.dir.scanFile(seg)
 	if err != nil {
@@ -52,13 +57,15 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 		x, _ = openIndexes(seg.path, seg.baseOffset, false) // without them the search begins at the first batch
 		defer x.release()
 	}
-	pos, least := int64(0), seg.baseOffset
+	pos, least := int64(0), seg.baseOffset // least is the lowest base offset that the batch at pos may have
 	for _, offset := range offsets {
+		// Skip ahead with the index if that helps, and then read headers up to the first batch with records at or after
+		// offset.
 		if at, base := seg.seek(s, x, offset); at > pos {
 			pos, least = at, base
 		}
 		for {
-			b, err := s.BatchAt(pos, least, math.MinInt32, false)
+			b, err := s.BatchAt(pos, least, math.MinInt32, false) // any leader epoch; only the header
 			bad, ok := seg.badAt(pos)
 			inCorruptRange := ok && pos >= bad.From
 			if err != nil || b == nil || inCorruptRange {
@@ -80,12 +87,13 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 // showsEpoch reports whether a batch tells the leader epoch of its offsets. An empty batch may stand for several epochs.
 func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() > 0 }
 
-// rebuildEpochs reads the leader epochs from all batches. No CRC covers a batch's epoch, so one that its neighbors contradict
-// is left out.
+// rebuildEpochs replaces r.epochs with the leader epochs in all batches of the log. No CRC covers a batch's epoch, so an
+// epoch may be corrupt. Epochs never fall, so where one does, the neighboring batches decide which is wrong. The comments
+// in the switch give examples: the epochs of consecutive batches, of which the last is b.
 func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
 	start := r.start
-	batches := 0 // read since an entry was last appended
+	batches := 0 // how many batches have been read since the last entry began, including its first
 	err := r.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
@@ -97,8 +105,8 @@ func (r *logRecovery) rebuildEpochs() error {
 			entries = append(entries, e)
 			batches = 0
 		case e.Epoch == entries[n-1].Epoch: // the epoch continues
-		case batches > 1: // batches with epochs 5 5 3: the 3 is wrong
-		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong
+		case batches > 1: // 5 5 3: the 3 is wrong, and is ignored
+		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong
 			entries = entries[:n-1]
 		default: // 4 9 5: the 9 is taken for a 5

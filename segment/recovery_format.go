@@ -15,8 +15,9 @@ import (
 // messages are valid for Apache Kafka, so they must not be truncated or marked as corrupt. The broker refuses to start.
 var ErrOldMessageFormat = errors.New("only format v2 (Kafka 0.11 and later) is supported")
 
-// checkMessageFormats checks all logs of the dir, unless Millrace used it last: then it has a journal after a crash,
-// and a manifest after a clean shutdown. It runs before either is created, so an interrupted check is repeated.
+// checkMessageFormats looks for old messages in all logs of the log dir. It skips the check if Millrace was the last to
+// use the log dir, which a journal shows after a crash, and a manifest after a clean shutdown. OpenDir calls it before
+// creating the journal, so the next start repeats a check that was interrupted.
 func (d *Dir) checkMessageFormats() error {
 	if _, err := os.Lstat(filepath.Join(d.opts.Path, journalDir)); err == nil || d.manifest.loaded() {
 		return nil
@@ -25,6 +26,7 @@ func (d *Dir) checkMessageFormats() error {
 	if err != nil {
 		return err
 	}
+	// Collect the errors here instead of having Parallel join them, so as to report only the first and their number.
 	errs := make([]error, len(entries))
 	_ = vfs.Parallel(len(entries), func(i int) error {
 		if NamesPartition(entries[i].Name()) {
@@ -63,7 +65,7 @@ func (d *Dir) checkFirstMessage(path string) error {
 
 // refuseOldMessage returns an error if a message in an old format begins at pos of the segment file at path.
 func refuseOldMessage(s *scan.Scanner, path string, pos int64) error {
-	magic, found, _ := s.OldMessageAt(pos) // what cannot be read is not known to be old
+	magic, found, _ := s.OldMessageAt(pos) // a read error is no evidence of an old format
 	if !found {
 		return nil
 	}

@@ -23,6 +23,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// After a crash, the journal may hold acknowledged records that were not yet written back to their segments. Each journal
+// entry is a range of bytes of one segment file. Before any log is opened, this file replays the entries by writing them
+// to their positions, and then discards the journal.
+//
+// A commit group is one write to the journal. If a group is corrupt, its entries are Suspect, and only their valid
+// batches are replayed. replayedOffsets then tells the recovery of each log which records may have been lost.
+
 // journalDir is the subdirectory of a log dir that holds the commit journal.
 const journalDir = ".journal"
 
@@ -38,11 +45,13 @@ func (d *Dir) openJournal() error {
 	if err := d.replayed.load(d); err != nil {
 		return err
 	}
+
+	// Report what is wrong with the journal. Where a loss cannot be attributed to particular logs, mark all of them.
 	if found.Repaired > 0 {
 		d.log.Warn("corrected a wrong byte in the commit journal; no record is lost, but check the disk",
 			"dir", path, "commit_groups", found.Repaired)
 	}
-	if found.Unattributed {
+	if found.Unattributed { // a corrupt group had entries whose logs are unknown
 		if err := d.replayed.markAll(d, replayedSuspect); err != nil {
 			return err
 		}
@@ -61,6 +70,8 @@ func (d *Dir) openJournal() error {
 			"dir", path, "commit_groups", found.Missing)
 		d.stats.CorruptRanges.Add(1)
 	}
+
+	// Replay the entries.
 	if len(found.Entries) > 0 {
 		if err := d.replay(found.Entries); err != nil {
 			return fmt.Errorf("replay journal: %w", err)
@@ -68,16 +79,19 @@ func (d *Dir) openJournal() error {
 		d.log.Info("commit journal replayed", "dir", d.opts.Path,
 			"commit_groups", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
+
+	// Discard the old journal. It is the evidence of any loss, so save what it has shown first.
 	if found.Missing > 0 || len(lost) > 0 || d.replayed.persisted.Load() {
 		d.replayed.persist(d)
 	}
-	if err := d.unlistJournal(); err != nil {
+	if err := d.unlistJournal(); err != nil { // or the next start would report the discarded files as lost
 		return err
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
 		return err
 	}
-	// Without space the directory is created with the first file.
+
+	// Start the new journal. If the disk is full, its directory is created later, with its first file.
 	if err := d.space.RetryWithReserve(d.createJournalDir); err != nil && !vfs.IsNoSpace(err) {
 		return err
 	}
@@ -104,15 +118,17 @@ const (
 	// defaultJournalBytes is the size of the largest journal file. Recovery reads each file that is in use completely.
 	defaultJournalBytes = 128 << 20
 	minJournalBytes     = 1 << 20
-	// journalFiles is the most files that the journal may have. Only thousands of busy logs need them all, because their checkpoints
-	// are expensive and therefore rare (checkpointShare). Recovery accepts any number and size of files.
+	// journalFiles is the largest number of files that the journal may have. A checkpoint frees the files for reuse, so
+	// only a log dir with thousands of busy logs needs them all: its checkpoints are expensive, and therefore rare
+	// (checkpointShare). Recovery accepts any number and size of files.
 	journalFiles = 8
 	// replayWriteBytes is the size up to which adjacent entries are joined for replay.
 	replayWriteBytes = 1 << 20
 )
 
-// journalSize returns the size of the largest journal file and the most files. The journals of a file system take a
-// sixteenth of it, unless that is below the minimum.
+// journalSize returns the size of the largest journal file, and how many files the journal may have. Unless
+// DirOptions.JournalBytes is set, the journals of all log dirs on a file system take at most a sixteenth of it together.
+// But each journal gets at least journal.MinFiles files of minJournalBytes.
 func (d *Dir) journalSize() (bytes int64, files int) {
 	total, _ := d.Usage()
 	share := total / 16 / max(d.opts.Device.dirs, 1)
@@ -123,7 +139,7 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
 }
 
-// replay writes the entries to their segment files and flushes those.
+// replay writes the entries to their segment files, for several logs in parallel, and flushes the files.
 func (d *Dir) replay(entries []journal.Entry) error {
 	byName := map[string][]journal.Entry{}
 	for _, e := range entries {
@@ -146,18 +162,21 @@ func (d *Dir) replay(entries []journal.Entry) error {
 // earlier topic with the same name, and entries of deleted segments.
 func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int) error) error {
 	path := filepath.Join(d.opts.Path, name)
+	// Find the topic ID of the directory, which tells its entries from those of an earlier topic.
 	id, err := dirmeta.ReadTopicID(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, serr := os.Lstat(path); errors.Is(serr, fs.ErrNotExist) {
-			return nil // deleted
+			return nil // the partition was deleted
 		}
 		if _, serr := os.Stat(path); serr != nil {
 			return fmt.Errorf("the journal has records of a partition whose symbolic link leads nowhere; mount its disk, or remove the "+
 				"link to give them up: %w", serr)
 		}
+		// The directory exists without partition.metadata. Treat that like a corrupt file.
 		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
 	}
 	last := entries[len(entries)-1].TopicID
+	// Topic IDs are random, so two that differ in only a few bytes show a corrupt file and not another topic.
 	if err == nil && dirmeta.CorruptTopicID(id, last) {
 		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, last)
 	}
@@ -170,16 +189,17 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	if err != nil {
 		return err
 	}
-	recovered := int64(0)
+	recoveryPoint := int64(0)
 	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
-		recovered, _ = d.recoveryPoints.Get(topic, partition)
+		recoveryPoint, _ = d.recoveryPoints.Get(topic, partition)
 	}
+	// Replay each run of entries that belong to one segment.
 	for len(entries) > 0 {
 		n := 1
 		for n < len(entries) && entries[n].Segment == entries[0].Segment {
 			n++
 		}
-		if err := d.replaySegment(path, id, recovered, entries[:n], flush); err != nil {
+		if err := d.replaySegment(path, id, recoveryPoint, entries[:n], flush); err != nil {
 			return err
 		}
 		entries = entries[n:]
@@ -187,9 +207,10 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	return nil
 }
 
-// replaySegment replays the entries of one segment. It overwrites the slice.
-func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []journal.Entry, flush func(fd int) error) error {
-	entries = slices.DeleteFunc(entries, func(e journal.Entry) bool { return e.TopicID != id || e.End <= recovered })
+// replaySegment replays the entries of one segment in the partition directory dir, and calls flush for the file. It skips
+// entries whose topic ID is not id, and those that end at or below recoveryPoint. It overwrites the slice.
+func (d *Dir) replaySegment(dir string, id [16]byte, recoveryPoint int64, entries []journal.Entry, flush func(fd int) error) error {
+	entries = slices.DeleteFunc(entries, func(e journal.Entry) bool { return e.TopicID != id || e.End <= recoveryPoint })
 	if len(entries) == 0 {
 		return nil
 	}
@@ -207,6 +228,8 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 		var e journal.Entry
 		e, entries = joinAdjacent(entries)
 		for at, b := range replayable(&e) {
+			// A batch from a corrupt group may have a wrong base offset or leader epoch, so prefer the segment's own
+			// copy.
 			if e.Suspect && containsBatch(fd, e.Position+at, b) {
 				continue
 			}
@@ -245,9 +268,9 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 	return joined, entries[len(parts):]
 }
 
-// containsBatch reports whether the segment already has batch b at pos. The CRC covers neither the base offset nor the
-// leader epoch. The segment's values are taken as right unless a crash tore the header, which leaves zeros up to the
-// next sector.
+// containsBatch reports whether the segment file already has an intact copy of batch b at pos. It compares the length and
+// the bytes from the CRC on. The base offset and the leader epoch come before the CRC, and either copy could have them
+// wrong. The segment's values are taken as right, unless a crash has torn its header.
 func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	const sector = 512
 	const crcAt = 17 // position of the CRC in a batch; the bytes that it covers follow it
@@ -255,6 +278,8 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	if readFull(fd, own, pos) != nil || own.Size() != len(b) || !bytes.Equal(own[crcAt:], b[crcAt:]) {
 		return false
 	}
+	// If a sector boundary lies before the CRC, the sector with the start of the header may never have been written. The
+	// bytes up to that boundary, head, are then zeros.
 	head := own[:min((sector-pos%sector)%sector, crcAt)]
 	torn := len(head) < crcAt && scan.AllZero(head) && !scan.AllZero(b[:len(head)])
 	return !torn
@@ -268,7 +293,8 @@ func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 			yield(0, e.Data)
 			return
 		}
-		least := e.Segment
+		// Search byte by byte for valid batches whose offsets rise and lie within those of the entry.
+		least := e.Segment // the lowest base offset that the next batch may have
 		for at := 0; at+headerSize <= len(e.Data); {
 			b := batch.Batch(e.Data[at:])
 			size := int64(b.Length()) + batch.LogOverhead
@@ -313,7 +339,9 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 	return err
 }
 
-// The entries of replayedFile have one of these in place of a partition number.
+// A checkpoint file maps a topic and a partition number to an offset. In replayedFile the topic is the name of a
+// partition directory, and the partition number is one of these kinds. For the last two, only the presence of the entry
+// matters.
 const (
 	replayedEnd      = 0 // the offset up to which the journal held records
 	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
@@ -332,8 +360,10 @@ func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 	return err
 }
 
-// mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on. A lost file may have been
-// unused, so it is ignored for the metadata log, whose damage stops the node. A real loss there shows in endsFile.
+// mayHaveHeld reports whether a corrupt or incomplete journal may have held records of a log from offset on.
+//
+// A lost journal file does not count for the metadata log. The file may have been unused, and damage to the metadata log
+// stops the node. If that log did lose records, the end offset stored in endsFile reveals it.
 func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
 	_, suspect := r.Get(l.name, replayedSuspect)
 	_, fileLost := r.Get(l.name, replayedFileLost)
@@ -341,18 +371,22 @@ func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
 	if suspect || inLostFile {
 		return true
 	}
+	// The offsets are persisted only if the journal was corrupt or incomplete, at this startup or at an interrupted one.
 	return r.persisted.Load() && offset < r.end(l.name)
 }
 
+// add records that the journal held records up to offset end for the partition directory name.
 func (r *replayedOffsets) add(name string, end int64) {
 	r.Set(name, replayedEnd, max(r.end(name), end))
 }
 
+// end returns the highest offset that was recorded with add, or 0.
 func (r *replayedOffsets) end(name string) int64 {
 	end, _ := r.Get(name, replayedEnd)
 	return end
 }
 
+// forget removes the entries of a log, in memory. It is called when the log has been opened.
 func (r *replayedOffsets) forget(name string) {
 	r.Remove(name, replayedEnd)
 	r.Remove(name, replayedSuspect)
@@ -368,8 +402,9 @@ func (r *replayedOffsets) persist(d *Dir) {
 	}
 }
 
-// prune removes the opened logs from replayedFile, after writing their recovery points. A log that is later truncated
-// or re-created need not reach the recorded offset.
+// prune writes replayedFile without the logs that have been opened, and removes the file once it is empty. Their entries
+// must go, because a log that is later truncated or re-created need not reach the recorded offset. What recovery has
+// concluded from the entries, the damage and the recovery points, is written first.
 func (r *replayedOffsets) prune(d *Dir) {
 	if !r.persisted.Load() {
 		return

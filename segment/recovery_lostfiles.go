@@ -8,10 +8,15 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A segment that is deleted on purpose has its files renamed first. A time index beside neither BASE.log nor
-// BASE.log.deleted therefore shows that the .log file was lost, which the other segments cannot always show.
+// This file detects segment files that something other than the broker has removed, and marks the log as damaged so that
+// it can be repaired from another replica. The remaining segments do not always show such a loss, so recovery uses two
+// other kinds of evidence: leftover time indexes, and the leader epochs.
+//
+// When the broker deletes a segment, it first adds the suffix .deleted to the names of its files. A BASE.timeindex
+// without either BASE.log or BASE.log.deleted therefore shows that the .log file was lost.
 
-// lostSegments returns the base offsets of such time indexes in a listing of the directory, in ascending order.
+// lostSegments returns the base offsets of the time indexes that have neither of these files, in ascending order. entries
+// is a listing of the partition directory.
 func lostSegments(entries []os.DirEntry) (bases []int64) {
 	names := namesIn(entries)
 	for _, base := range offsetsIn(entries, timeSuffix) {
@@ -28,13 +33,15 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	for _, lost := range lostSegments(entries) {
-		i, _ := slices.BinarySearch(bases, lost)
+		i, _ := slices.BinarySearch(bases, lost) // bases[i] is the first existing segment after the lost one
+		// Skip a lost last segment, one below the log start offset, and one where Kafka's compaction may have left a gap.
 		if i == len(bases) || bases[i] <= max(r.start, r.legalGapsBelow(bases[len(bases)-1])) {
 			continue
 		}
 		if i > 0 && bases[i] >= recoveryPoint {
 			continue // recovery reads that part of the log, and may itself have removed the segment
 		}
+		// Read the previous segment, to see whether it covers the offsets of the lost one.
 		if i > 0 {
 			previous := newSegment(r.path, bases[i-1])
 			end, err := r.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
@@ -44,8 +51,8 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 			if end > lost {
 				continue // compaction has merged the two
 			}
-			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum file
-			// makes the log rebuild the transaction index of the previous segment.
+			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum file matches
+			// no index, so it makes the log rebuild the transaction index of the previous segment.
 			if err := vfs.WriteAtomic(r.dir.disk, previous.path+txnChecksumSuffix, nil); err != nil {
 				return err
 			}
@@ -57,9 +64,12 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 	return nil
 }
 
-// noteLostStart durably records the loss of the oldest segments. It must not be taken for retention, or followers would
-// adopt the new log start offset and delete their copies. The leader epochs show where the log began. If a crash interrupted a
-// deletion before the epochs were updated, the .log.deleted files still exist and show that nothing was lost; see dropSegments.
+// noteLostStart durably records the loss of the oldest segments. Such a loss must not be taken for retention, or
+// followers would adopt the new log start offset and delete their copies.
+//
+// The first leader epoch shows where the log began. If the first segment begins later than that and than the stored log
+// start offset, then either segments were lost, or a crash interrupted their deletion (dropSegments). In the second case
+// their .log.deleted files still exist.
 func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	epochs := r.epochs.Entries()
@@ -76,9 +86,12 @@ func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 		r.noteDamage(began)
 		r.dir.saveDamage()
 	}
+	// In both cases the log now starts at its first segment. Store that before the caller removes the .log.deleted files,
+	// or the next recovery would take a deletion for a loss.
 	r.storeStartOffset(bases[0])
 	err := r.dir.RetryWithReserve(func() error { return r.dir.saveOffsets(false) })
-	if IsTransient(err) { // removing the renamed files may be what frees space
+	// Continue if disk space or file descriptors are lacking. Removing the .log.deleted files may be what frees space.
+	if IsTransient(err) {
 		r.dir.log.Warn("failed to write the log start offsets; retrying", "dir", r.path, "err", err)
 		return nil
 	}

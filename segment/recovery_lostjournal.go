@@ -8,11 +8,14 @@ import (
 	"strings"
 )
 
-// The offsets in endsFile are flushed only once a second, so after a power loss they may not reveal a lost journal file. So
-// endsFile also lists the journal's files with their sizes. A file is listed durably before it is used, and is taken
-// off the list durably before it is removed.
+// This file detects the loss of a whole journal file, which may have held acknowledged records.
+//
+// endsFile (.millrace_ends, Dir.ends) stores how far each log is on disk. Those offsets are flushed only once a second,
+// so after a power loss they may be too old to reveal the loss. endsFile therefore also lists the journal's files with
+// their sizes. A file is listed durably before it is used, and is taken off the list durably before it is removed.
 
-// journalKeyPrefix and the name of a journal file stand in place of a topic, whose name cannot contain a slash.
+// endsFile maps a topic and a partition to an offset. The entry of a journal file has journalKeyPrefix and the file's
+// name as its topic, 0 as its partition, and the file's size as its offset. No real topic has a slash in its name.
 const journalKeyPrefix = journalDir + "/"
 
 func isJournalKey(topic string) bool { return strings.HasPrefix(topic, journalKeyPrefix) }
@@ -21,21 +24,23 @@ func isJournalKey(topic string) bool { return strings.HasPrefix(topic, journalKe
 func (d *Dir) listJournalFile(path string, size int64) error {
 	key := journalKeyPrefix + filepath.Base(path)
 	d.ends.Set(key, 0, size)
-	err := d.saveOffsets(false)
+	err := d.saveOffsets(false) // writes endsFile, among others
 	if err != nil {
 		d.ends.Remove(key, 0)
 	}
 	return err
 }
 
-// removeJournalFile takes a journal file off the list, and then deletes it. After a failure the file stays until the journal is discarded.
+// removeJournalFile durably takes a journal file off the list, and then deletes it.
 func (d *Dir) removeJournalFile(path string) {
 	switch err := d.ends.Forget(journalKeyPrefix+filepath.Base(path), 0); {
 	case err != nil:
+		// The list on disk may still name the file, so deleting it would look like a loss. The file stays until the whole
+		// journal is discarded.
 	case d.deleter == nil: // the log dir is being opened
 		_ = d.disk.Remove(path)
 	default:
-		d.deleter.Schedule(0, path)
+		d.deleter.Schedule(0, path) // in the background, without a delay
 	}
 }
 

@@ -20,10 +20,12 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A clean shutdown writes a manifest with everything that is needed to open the logs, so that the next startup opens
-// none of their files and lists none of their directories. The manifest counts only together with a clean-shutdown
-// marker that names its ID; a marker of Kafka, which may have run in between, names none. Startup still compares each
-// log's modification times and segment sizes, and recovers a log that differs or is not listed.
+// A clean shutdown writes a manifest (.millrace_stopped) with everything that is needed to open the logs, so that the
+// next startup opens none of their files and lists none of their directories.
+//
+// The manifest is valid only if the clean-shutdown marker (.kafka_cleanshutdown) contains its ID. Kafka may have used the
+// log dir in between, and a marker that Kafka writes contains no ID. Even with a valid manifest, startup compares each
+// log's modification times and segment sizes. A log that differs or is not listed is recovered from its files.
 
 // maxManifestSnapshotBytes keeps the manifest cheaper to read than the logs: a log with a larger producer snapshot is
 // left out.
@@ -38,7 +40,8 @@ type manifestCache struct {
 // loaded reports whether the last shutdown was a clean one of Millrace that left a usable manifest.
 func (s *manifestCache) loaded() bool { return s.logs != nil }
 
-// forget removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It may be nil.
+// forget removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It returns nil
+// if there is no entry.
 func (s *manifestCache) forget(tp topicPartition) *manifest.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,9 +50,12 @@ func (s *manifestCache) forget(tp topicPartition) *manifest.Entry {
 	return found
 }
 
-// manifestEntry describes a closed log. It returns nil if the next startup must recover the log from its files.
+// manifestEntry describes a closed log. It returns nil if the next startup must recover the log from its files. deleting
+// is the set of directories in which files still await removal. Log.mu must be held.
 func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	n := len(l.segments)
+	// Leave out a log that has no files, one that was closed with unwritten batches, one that is not at the usual path of
+	// its partition, and one with deleted files that recovery has to remove.
 	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || deleting[l.path] {
 		return nil
 	}
@@ -64,6 +70,8 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		s.Segments = append(s.Segments, manifest.Segment{BaseOffset: seg.baseOffset, Size: seg.size})
 	}
 	last := l.segments[n-1]
+	// openFromManifest makes the last segment idle, trusts its timestamps and indexes, and derives the log end offset
+	// from it. Leave out a log for which any of that would be wrong.
 	if !last.timesKnown || last.rolled() || len(last.pendingEntries) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
 		return nil
 	}
@@ -71,19 +79,21 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		return nil // the active segment needs its aborted transactions in memory, and only recovery loads them
 	}
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
-		return nil // the entry cannot store lastEpoch, which only batches below the log start offset show
+		// openFromManifest takes lastEpoch from the leader epochs. They lack it if its batches are below the log start offset.
+		return nil
 	}
 	s.NextOffset = last.nextOffset
 	s.PlainFrom = l.PlainFrom()
 	s.FirstTimestamp = last.firstTimestamp
 	s.MaxTimestamp, s.MaxTimestampAt = last.maxTimestamp, last.maxTimestampAt
+	// Even without producers, the state is needed if it knows where the last abort marker is.
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
 			return nil
 		}
 	}
 	s.DirMtimeNs, s.MetadataMtimeNs = mtimeNs(l.path), l.directory.metadataMtimeNs
-	if s.DirMtimeNs == 0 || s.MetadataMtimeNs == 0 {
+	if s.DirMtimeNs == 0 || s.MetadataMtimeNs == 0 { // unknown, so a change could not be detected
 		return nil
 	}
 	return s
@@ -111,6 +121,7 @@ func (s *manifestCache) topicID(topic string, partition int32, path string) (id 
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
 func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
+	// Compare the entry with the checkpoint files, the modification times and the sizes of the segments.
 	rp, known := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	start = max(start, s.Segments[0].BaseOffset)
@@ -139,6 +150,8 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	if len(s.Producers) > 0 && r.producers.DecodeSnapshot(s.Producers) != nil {
 		return false
 	}
+
+	// Everything matches, so restore the state of the log.
 	highWatermark, _ := r.dir.highWatermarks.Get(r.topic, r.partition)
 	r.producers.FirstUnstable(highWatermark) // forgets the transactions that have ended below it
 	last := segments[len(segments)-1]
@@ -150,7 +163,9 @@ func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
 	r.segments = segments
 	r.epochs = epoch.NewCache(s.Epochs)
 	last.lastEpoch = r.epochs.Latest()
-	r.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
+	// Drop the epochs that start beyond the end. leader-epoch-checkpoint may differ from the entry in epochs without
+	// records, so r.epochFile.newest stays unset, and the file is written again once the log has been appended to.
+	r.epochs.TruncateFromEnd(end + 1)
 	r.start = start
 	r.plainFrom = s.PlainFrom
 	r.end = end
@@ -178,7 +193,8 @@ type markerEpochs struct {
 }
 
 // CleanShutdownEpoch returns the broker epoch in which the log dir was last closed cleanly, with all its logs flushed.
-// It returns -1 if the last process crashed or had no epoch. OpenDir has durably removed that proof (KIP-966).
+// The broker presents it to the controller as proof that it has lost no data (KIP-966). It returns -1 if the last process
+// crashed or had no epoch. OpenDir has durably removed the marker, so the epoch is not returned again after a crash.
 func (d *Dir) CleanShutdownEpoch() int64 { return d.brokerEpochs.previous }
 
 // SetBrokerEpoch sets the epoch that a clean Close records. Without this call Close records CleanShutdownEpoch again,
@@ -214,8 +230,8 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifest.Entry) {
 	return list
 }
 
-// consumeCleanShutdown loads the manifest, durably removes it and the clean-shutdown marker, and reports whether there
-// was a marker.
+// consumeCleanShutdown loads the manifest, and reports whether there was a clean-shutdown marker. It durably removes both
+// files, so that a crash of this process is not taken for a clean shutdown.
 func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	markerPath := filepath.Join(d.opts.Path, cleanShutdownFile)
 	manifestPath := filepath.Join(d.opts.Path, manifestFile)
@@ -233,13 +249,15 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, manifestPath)
 	}
-	if err := d.checkMessageFormats(); err != nil { // while the dir is still as its last user left it
+	// Check this before removing anything. If the log dir is refused, Kafka finds its clean-shutdown marker again.
+	if err := d.checkMessageFormats(); err != nil {
 		return clean, err
 	}
 	hasShutdownFile := clean || hasManifest
 	if m.ManifestID == "" && hasShutdownFile {
-		// Kafka has used the dir since Millrace's last shutdown. Or that shutdown was interrupted between its two
-		// files, and then the only cost is one more compaction.
+		// A marker without an ID is Kafka's. A manifest without a marker means that Kafka has run and crashed. Either way
+		// Kafka may have compacted the logs, so Millrace's own record of compaction is out of date. The second case also
+		// arises if Millrace's shutdown was interrupted between its two files, which costs only one more compaction.
 		if err := d.compaction.invalidateAfterKafka(d); err != nil {
 			return clean, err
 		}

@@ -7,6 +7,11 @@ import (
 	"millrace/segment/space"
 )
 
+// This file is where OpenLog enters recovery. A log is opened in one of three ways: without a directory, from the
+// manifest of a clean shutdown (recovery_manifest.go), or by recovering its files (recovery.go). The result is compared
+// with the offsets that the log dir has stored for the log. A log that may have lost records still opens, but is marked
+// as damaged; see Log.Damaged.
+
 // open recovers the log from its directory. A log without a directory gets one
 // with its first segment, so partitions that were never written cost nothing on disk.
 func (r *logRecovery) open() error {
@@ -16,13 +21,16 @@ func (r *logRecovery) open() error {
 		return err
 	}
 	r.directory.set(directoryCreated)
+	// After a clean shutdown, use the log's entry in the manifest if the files still match it. forget returns the entry.
 	if s := r.dir.manifest.forget(topicPartition{r.topic, r.partition}); s != nil && r.openFromManifest(s) {
 		r.directory.set(directoryDurable)
 		r.loadDamage()
 		r.checkRecoveredEnd()
 		return nil
 	}
-	if r.dir.manifest.loaded() { // OpenDir has skipped this check, but the files may have changed since the shutdown
+	// With a manifest, OpenDir has not looked for old message formats. But this log's files may have changed since the
+	// shutdown.
+	if r.dir.manifest.loaded() {
 		if err := r.dir.checkMessageFormat(r.path); err != nil {
 			return err
 		}
@@ -35,6 +43,7 @@ func (r *logRecovery) open() error {
 	}
 	r.loadDamage()
 	r.start, _ = r.dir.startOffsets.Get(r.topic, r.partition)
+	// Both the journal and the stored end offset show how far the log was on disk before the crash.
 	r.replayedTo = max(r.dir.replayed.end(r.name), r.acknowledgedEnd())
 	if err := r.recover(); err != nil {
 		return err
@@ -45,7 +54,9 @@ func (r *logRecovery) open() error {
 	}
 	if len(r.segments) > 0 {
 		r.directory.set(directoryDurable)
-	} else if !r.dir.clean { // a failed flush of this file may be why there is no segment
+	} else if !r.dir.clean {
+		// The directory may have no segment because the flush of partition.metadata failed. Another flush would then
+		// write nothing, so write the file again (recovery_rewrite.go).
 		meta := r.metadataPath()
 		if err := r.dir.rewriteFile(meta); err != nil {
 			return err
@@ -73,23 +84,24 @@ func (r *logRecovery) dropEmptyFirstSegment() error {
 // of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
 // two different records at one offset.
 func (r *logRecovery) openWithoutDirectory() error {
-	recoveryPoint, _ := r.dir.RecordedEnd(r.topic, r.partition)
+	recordedEnd, _ := r.dir.RecordedEnd(r.topic, r.partition) // the recovery point or the stored end offset, if higher
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
-	if recoveryPoint > 0 {
+	if recordedEnd > 0 {
 		r.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
-			"dir", r.path, "offset", max(recoveryPoint, start))
+			"dir", r.path, "offset", max(recordedEnd, start))
 		r.dir.stats.CorruptRanges.Add(1)
-		r.start = max(recoveryPoint, start)
+		r.start = max(recordedEnd, start)
 		r.end = r.start
-		r.checkpoint.recoveryPoint = recoveryPoint
-		r.dir.recoveryPoints.Set(r.topic, r.partition, recoveryPoint)
+		r.checkpoint.recoveryPoint = recordedEnd
+		r.dir.recoveryPoints.Set(r.topic, r.partition, recordedEnd)
 		r.loadDamage()
 		r.noteDamage(start)
 		r.checkRecoveredEnd()
 		return r.dir.compaction.forget(r.logID)
 	}
-	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
-	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
+	// The log is new, but the checkpoint files may still have entries of a deleted log of the same name. Remove those
+	// durably now. The new directory can reach the disk at any time, and a start after a crash would apply the old
+	// entries to it.
 	for _, c := range []offsetFile{r.dir.highWatermarks, &r.dir.ends, r.dir.recoveryPoints, r.dir.startOffsets} {
 		if offset, ok := c.Get(r.topic, r.partition); ok && offset == 0 {
 			continue // harmless, and Kafka writes such an entry for every partition
@@ -101,19 +113,22 @@ func (r *logRecovery) openWithoutDirectory() error {
 	return errors.Join(r.dir.damage.Forget(r.topic, r.partition), r.dir.compaction.forget(r.logID))
 }
 
-// recoverRestart completes the Restart that a crash has interrupted, if there is one.
+// recoverRestart completes a call of Log.Restart that a crash has interrupted, if there is one. Such a call leaves a file
+// OFFSET.restart, and is completed by emptying the log and making it start at OFFSET.
 func (r *logRecovery) recoverRestart() error {
 	offsets, err := listOffsets(r.path, restartSuffix)
 	if err != nil || len(offsets) == 0 {
 		return err
 	}
 	r.dir.log.Info("completing an interrupted restart of a log", "dir", r.path, "offset", offsets[0])
-	r.dir.replayed.forget(r.name)
+	r.dir.replayed.forget(r.name) // the offsets from the journal describe the log before the restart
 	return r.completeRestart(offsets[0])
 }
 
-// acknowledgedEnd returns an offset that the log had reached on disk before the crash, and that it must not assign again.
-// It returns 0 for internal topics: their owners must be able to read every offset, and no client remembers their offsets.
+// acknowledgedEnd returns an offset that the log had reached on disk before the crash. The offsets below it must not be
+// assigned again, even if their records are lost: recovery makes those a corrupt range. For internal topics, which have a
+// space priority other than Data, it returns 0. Their owners must be able to read every offset, and no client remembers
+// their offsets.
 func (r *logRecovery) acknowledgedEnd() int64 {
 	if r.cfg.SpacePriority != space.Data {
 		return 0
@@ -129,9 +144,11 @@ func (r *logRecovery) loadDamage() {
 	}
 }
 
-// checkRecoveredEnd looks for damage that only the log as a whole shows, when it has been opened.
+// checkRecoveredEnd marks the log as damaged at its end if other records show that the log was once longer.
 func (r *logRecovery) checkRecoveredEnd() {
 	end := r.end
+	// Only with Flush durability is the high watermark taken as evidence. The other modes acknowledge records from
+	// memory.
 	if stored, _ := r.dir.highWatermarks.Get(r.topic, r.partition); end < stored && r.cfg.Durability == Flush {
 		r.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
 			"dir", r.path, "end_offset", end, "high_watermark", stored)
@@ -142,16 +159,18 @@ func (r *logRecovery) checkRecoveredEnd() {
 			"dir", r.path, "end_offset", end, "previous_end_offset", stored)
 		r.noteDamage(end)
 	}
-	r.lowerStoredEnds(end)
+	r.lowerStoredEnds(end) // lowers both stored offsets, now that any loss is recorded as damage
+	// A corrupt or lost part of the journal may have held later records.
 	if r.dir.replayed.mayHaveHeld(&r.logFiles, end) && len(r.segments) > 0 {
 		r.noteDamage(end)
 	}
+	// Lower a damaged offset that is beyond the end, as it is if a crash has interrupted a truncation.
 	if r.damagedAt != notDamaged {
-		r.noteDamage(end) // a crash may have interrupted a truncation
+		r.noteDamage(end)
 	}
 }
 
-// noteDamage records that records from offset on may be missing.
+// noteDamage records, in memory, that records from offset on may be missing. The lowest such offset is kept.
 func (r *logRecovery) noteDamage(offset int64) {
 	if offset >= r.damagedAt {
 		return
@@ -162,8 +181,9 @@ func (r *logRecovery) noteDamage(offset int64) {
 	}
 }
 
-// damageOf returns the first offset that a corrupt range makes damaged, or notDamaged if its records are deleted. Recovery
-// derives the epochs and the producers from the batches, so those may be wrong from there on.
+// damageOf returns the offset from which the corrupt range b makes a log damaged. start is the log start offset. It
+// returns notDamaged if all of b is below start. The damage extends beyond b, because recovery derives the leader epochs
+// and the producer state from the batches, so both may be wrong from b on.
 func damageOf(b badRange, start int64) int64 {
 	if b.FromOffset >= start || b.ToOffset > start {
 		return max(b.FromOffset, start)

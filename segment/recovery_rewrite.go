@@ -13,43 +13,50 @@ import (
 )
 
 // A flush may have failed in a process that did not shut down cleanly. Linux then keeps the unwritten pages in the page
-// cache and marks them clean, so another flush would succeed and leave a hole before the next acknowledged batch.
-// Recovery therefore repeats those writes, in place and with the same bytes, which no crash can tear. They are flushed
-// with the rest of the recovery (recovery_sync.go).
+// cache and marks them clean. Recovery would find valid batches there, and another flush would succeed without writing
+// them. The disk would then have a hole before the next acknowledged batch.
+//
+// Recovery therefore writes the batches above the recovery point again, which makes their pages dirty. It writes the same
+// bytes to the same positions, so a crash during the rewrite changes nothing. The pages are flushed with the rest of the
+// recovery (recovery_sync.go).
 
 // mustRewrite reports whether this is a startup after an unclean shutdown.
 func (r *segmentRecovery) mustRewrite() bool {
 	return !r.afterTruncation && !r.dir.clean
 }
 
-// markForRewrite adds the positions of the next batch above the recovery point.
+// markForRewrite extends the range to rewrite by a batch at the positions [from, to). It is called in order for each
+// batch above the recovery point.
 func (r *segmentRecovery) markForRewrite(from, to int64) {
-	if r.rewriteTo == 0 {
+	if r.rewriteTo == 0 { // the first such batch
 		r.rewriteFrom = from
 	}
 	r.rewriteTo = to
 }
 
-// rewrite writes the marked batches again. If size is set, it also sets the file to its current size again.
-func (r *segmentRecovery) rewrite(size bool) error {
+// rewrite writes the marked batches again, and keeps the file's modification time. If setSize is true, it also truncates
+// the file to its current size. That repeats an earlier truncation whose flush may have failed.
+func (r *segmentRecovery) rewrite(setSize bool) error {
 	d, path := r.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	if d.directFlag == 0 { // with direct I/O the scan has read the disk itself
+	// Only buffered I/O needs the rewrite. With direct I/O, the scan has read the batches from the disk itself.
+	if d.directFlag == 0 {
 		err = r.rewriteBatches()
 	}
-	if err == nil && size {
+	if err == nil && setSize {
 		err = d.disk.Truncate(r.scan.Fd(), before.Size())
 	}
-	// Retention uses the modification time if the timestamps are unusable. A failure here only keeps the segment
-	// longer.
+	// Restore the modification time, which retention uses if the records' timestamps are unusable. A failure here only
+	// makes retention keep the segment longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
 	return d.rewriteResult(path, err)
 }
 
-// rewriteIndexes writes the indexes of a rolled segment again, because their failed flush may be why it was not sealed.
+// rewriteIndexes writes the indexes of a rolled segment again. Recovery scans such a segment only if it may not have been
+// sealed, and a failed flush of its indexes may be the reason.
 func (r *segmentRecovery) rewriteIndexes() error {
 	if !r.mustRewrite() || r.seg == r.segments.last() {
 		return nil
@@ -57,8 +64,9 @@ func (r *segmentRecovery) rewriteIndexes() error {
 	return errors.Join(r.dir.rewriteFile(r.seg.path+offsetSuffix), r.dir.rewriteFile(r.seg.path+timeSuffix))
 }
 
+// rewriteBatches reads the marked range of the file, and writes it back piece by piece.
 func (r *segmentRecovery) rewriteBatches() error {
-	const step = scan.WindowBytes - blockSize // fits the window from any position
+	const step = scan.WindowBytes - blockSize // fits the scanner's buffer even from an unaligned position
 	for pos := r.rewriteFrom; pos < r.rewriteTo; pos += step {
 		b, err := r.scan.Bytes(pos, int(min(r.rewriteTo-pos, step)))
 		if err != nil {

@@ -8,9 +8,10 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Batches that recovery found above the recovery point may be only in the page cache, and its truncations may not be on
-// disk yet. All logs of a startup share the flushes for that; otherwise a thousand logs would need several thousand.
-// Until then a log's recovery point does not move, and a log that is appended to flushes its own files first.
+// Batches that recovery found above the recovery point may be only in the page cache, and the truncations that recovery
+// made may not be on disk yet. Flushing each log as it is opened would take several thousand flushes for a thousand logs.
+// So all logs of a startup are flushed together, in SyncRecovered. Until then a log's recovery point does not move, and a
+// log that is appended to flushes its own files first (syncBeforeAppend).
 
 // recoveryState is what a log knows about its recovery until the result is on disk. Guarded by Log.mu.
 type recoveryState struct {
@@ -18,7 +19,7 @@ type recoveryState struct {
 	modified    bool  // recovery found new batches or truncated a file
 	recoveredTo int64 // becomes the recovery point after the sync
 
-	lostProducers bool // see Log.LostProducers
+	lostProducers bool // the producer state may be incomplete; see Log.LostProducers
 }
 
 // unsyncedLogs collects the recovered logs that wait for SyncRecovered.
@@ -47,12 +48,13 @@ func (d *Dir) SyncRecovered() error {
 	d.unsyncedLogs.started = true
 	d.unsyncedLogs.mu.Unlock()
 	if len(logs) == 0 {
-		d.replayed.prune(d)
+		d.replayed.prune(d) // the opened logs no longer need their entries in .millrace_replayed
 		return nil
 	}
 	return d.syncRecovered(logs)
 }
 
+// syncRecovered flushes the recovered logs, and then advances their recovery points.
 func (d *Dir) syncRecovered(logs []*Log) error {
 	if err := d.flushRecoveredLogs(logs); err != nil {
 		err = fmt.Errorf("flush recovered logs: %w", err)
@@ -61,8 +63,10 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 	}
 	for _, l := range logs {
 		l.mu.Lock()
+		// Skip a log that syncBeforeAppend has flushed, and one that is closed or being truncated.
 		if l.recovery.needsSync && l.canModify() {
 			l.recovery.needsSync = false
+			// The leader epochs of everything below a recovery point must be in leader-epoch-checkpoint.
 			if !l.epochFile.writeFailed() {
 				l.advanceRecoveryPoint(l.recovery.recoveredTo)
 			}
@@ -70,12 +74,15 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		l.mu.Unlock()
 	}
 	d.replayed.prune(d)
-	d.fileWorker.Submit(func() {}) // the worker writes the recovery points when it becomes idle
+	// The file worker writes the recovery points whenever it runs out of jobs, so an empty job has them written.
+	d.fileWorker.Submit(func() {})
 	return nil
 }
 
-// flushRecoveredLogs flushes the logs. Most were idle, and only had their file size set again (recovery_rewrite.go).
-// For those, one syncfs is enough even on kernels where it does not report every failure.
+// flushRecoveredLogs flushes the logs. flushAll uses one syncfs for many logs, but only on kernels where syncfs reports
+// every failure. On other kernels it flushes each log by itself. To save most of those flushes, the unmodified logs get
+// one syncfs even there. They were idle at the crash, and recovery has only set their file sizes again
+// (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	if !d.disk.SyncfsReportsErrors() && len(logs)-len(modified) > vfs.MaxSingleSyncs {
@@ -105,8 +112,10 @@ func (l *Log) flushRecovered() error {
 	return ignoreMissing(vfs.SyncDir(l.dir.disk, l.path))
 }
 
-// syncBeforeAppend flushes the recovered segments if SyncRecovered has not: a crash must not change their end once new
-// batches follow it. The next checkpoint advances the recovery point. It is part of a file operation.
+// syncBeforeAppend flushes the recovered segments if SyncRecovered has not done so yet. Once new batches follow the
+// recovered ones, a crash must not change where the recovered ones end. The next checkpoint advances the recovery point.
+//
+// It must be called within runFileOp, with Log.mu held. It releases Log.mu during the flush.
 func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil
@@ -114,12 +123,14 @@ func (l *Log) syncBeforeAppend() error {
 	paths := l.segments.unsyncedRecoveredFiles()
 	err := l.withoutLock(func() error { return syncFiles(l.dir.disk, paths...) })
 	if err != nil {
+		// A failed flush takes the log dir offline. A lack of file descriptors does not, since the flush can be tried
+		// again.
 		if !vfs.IsOutOfFiles(err) {
 			l.dir.failSoon(err)
 		}
 		return err
 	}
 	l.recovery.needsSync = false
-	l.epochFile.markUnsynced()
+	l.epochFile.markUnsynced() // leader-epoch-checkpoint was not flushed here, so the next checkpoint must do it
 	return nil
 }

@@ -8,6 +8,11 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file recovers the aborted transactions of the segments that recovery scans. A segment's transaction index is
+// complete only below the recovery point. So the scan loads those entries (loadAborts), and notes the first offset from
+// which entries may be missing (replayAbortsFrom). After the scan, rebuildAborts derives the missing entries from the
+// batches, and writeTxnIndexes stores them.
+
 // replayAbortsFrom notes that the transaction indexes may lack abort markers from offset on.
 func (r *logRecovery) replayAbortsFrom(offset int64) {
 	if !r.abortsMissing || offset < r.abortsFrom {
@@ -22,8 +27,10 @@ func (r *logRecovery) noteUnread(offset int64) {
 	}
 }
 
-// txnDamage returns the first damaged offset if the log has transactions and the replay of its producers has skipped a batch, and
-// otherwise notDamaged. That batch may have begun or ended a transaction, and a patch would restore its bytes but not its effect.
+// txnDamage returns the offset from which the log is damaged because the state of its transactions is unknown, or
+// notDamaged. start is the log start offset. The state is unknown if the log has transactions and a replay has skipped a
+// corrupt batch, which may have begun or ended one. Patching the batch from another replica would restore its bytes, but
+// not its effect on the state.
 func (r *logRecovery) txnDamage(start int64) int64 {
 	if r.unread && r.producers.UsesTxns() {
 		return max(r.unreadFrom, start)
@@ -39,6 +46,7 @@ func (r *segmentRecovery) loadAborts() error {
 	if errors.Is(err, index.ErrCorrupt) {
 		r.dir.log.Warn("transaction index does not match its checksum; rebuilding it from the log", "file", seg.path+txnSuffix, "cause", err)
 	}
+	// No entry of such an index can be trusted, so rebuild all of it. An index that Kafka wrote has no checksum.
 	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, index.ErrNoChecksum) {
 		seg.aborts.dirty = true
 		r.replayAbortsFrom(seg.baseOffset)
@@ -46,14 +54,16 @@ func (r *segmentRecovery) loadAborts() error {
 	}
 	trusted := txns.Below(min(r.recoveryPoint, seg.nextOffset))
 	seg.aborts = segmentAborts{txns: trusted, dirty: len(trusted) < len(txns)}
+	// Either the segment has no aborts, or its index was lost. rebuildLostAborts decides that later.
 	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
 		r.unindexed = append(r.unindexed, seg)
 	}
 	return err
 }
 
-// rebuildLostAborts derives the aborted transactions of the recovered segments without an index, if the recovered
-// producer state shows that they may have had one.
+// rebuildLostAborts derives the aborted transactions of the scanned segments that have no transaction index, in case the
+// index was lost. It skips the segments after the log's last abort marker, which the recovered producer state knows.
+// snapshots is as for rebuildAborts.
 func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
 	lost := slices.DeleteFunc(r.unindexed, func(s *segment) bool { return s.baseOffset >= r.producers.AbortsEnd() })
 	r.unindexed = nil
@@ -67,8 +77,9 @@ func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
 	return r.rebuildAborts(snapshots)
 }
 
-// rebuildAborts adds the aborted transactions that the recovered segments lack. It replays a producer state of its own,
-// because the newest snapshot may be above the markers in question. A log without such markers costs nothing.
+// rebuildAborts adds the aborted transactions that the recovered segments lack, from offset r.abortsFrom on. snapshots
+// has the offsets of the producer snapshots, newest first. It replays the batches into a producer state of its own, which
+// starts from a snapshot at or below r.abortsFrom, because the newest snapshot may already be past the markers.
 func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 	if !r.abortsMissing {
 		return nil
@@ -78,6 +89,7 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 	return r.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			t, ended := producers.Update(b, b.BaseOffset(), 0)
+			// t.LastOffset is the offset of the marker. Add the transaction unless its segment has it already.
 			if ended && t.Aborted && t.LastOffset >= max(r.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
 				abortsAt(t.LastOffset).add(t, producers)
 			}
@@ -85,6 +97,7 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 		skipped: func(s skippedRange) {
 			r.noteUnread(s.offset)
 			if s.offset >= r.abortsFrom {
+				// The open transactions may have ended in the corrupt range. Record that their outcome is unknown.
 				abortsAt(s.offset).addUndecided(s, producers)
 			}
 		},
@@ -92,6 +105,8 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 }
 
 // writeTxnIndexes makes the rebuilt transaction indexes durable, and frees the memory of those in rolled segments.
+// It writes nothing after the first error, or if the log dir is offline. An index that was not written stays dirty and in
+// memory, and a later checkpoint writes it.
 func (r *logRecovery) writeTxnIndexes() (err error) {
 	for _, s := range r.segments {
 		if s.aborts.dirty && err == nil && r.dir.Err() == nil {

@@ -11,9 +11,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// A scan.Scanner reads the batches of a segment file into a buffer of its own. Recovery, truncation, compaction and the
+// scrubber use one, whereas reads for clients return ranges of the file. This file has the ways to open a scanner.
+
 // preadFile is how scanners read segment files. Tests replace it to inject read errors.
 var preadFile = unix.Pread
 
+// newScanner returns a scanner over the first size bytes of an open file. Closing the scanner leaves the file open.
 func newScanner(fd int, size int64) (*scan.Scanner, error) {
 	s, err := scan.New(fd, size)
 	if err == nil {
@@ -22,7 +26,9 @@ func newScanner(fd int, size int64) (*scan.Scanner, error) {
 	return s, err
 }
 
-// scanFile opens a segment for reading from front to back. Closing the scanner closes the file.
+// scanFile returns a scanner over the whole file of a segment, with direct I/O if the log dir uses that. The file is open
+// for writing too, because recovery truncates and rewrites it through the scanner's descriptor. Closing the scanner
+// closes the file.
 func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 	fd, err := d.disk.Open(seg.path+logSuffix, unix.O_RDWR|d.directFlag)
 	if err != nil {
@@ -35,7 +41,8 @@ func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 	return s, nil
 }
 
-// scheduleReads makes each read of a scanner wait its turn in queue, as background work of the disk.
+// scheduleReads makes each read of a scanner wait its turn in queue, as background work of the disk. One turn reads at
+// most scan.WindowBytes.
 func scheduleReads(s *scan.Scanner, queue *iosched.Queue) {
 	pread := s.Pread
 	s.Pread = func(fd int, b []byte, off int64) (n int, err error) {
@@ -53,7 +60,8 @@ func (d *Dir) scanPath(path string) (*scan.Scanner, error) {
 	return scanAndClose(fd, math.MaxInt64, func() { unix.Close(fd) })
 }
 
-// scanAndClose returns a scanner over at most limit bytes of a file. closeFile is called when the scanner is closed, or after an error.
+// scanAndClose returns a scanner that owns its file: closeFile is called when the scanner is closed, or before
+// scanAndClose returns an error. The scanner covers at most limit bytes of the file.
 func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
@@ -69,12 +77,13 @@ func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) 
 	return s, nil
 }
 
-// seek returns the position from which to look for offset, and the lowest offset that a batch there can have. It uses
-// the entry in x if the log confirms it, and otherwise the start of the segment. x may be nil.
+// seek returns the position from which to scan for offset, and the lowest base offset that a batch there can have. It
+// looks offset up in the indexes x, which may be nil. An index may be corrupt, so seek uses an entry only if the batch at
+// its position ends with the entry's offset. Otherwise it returns the start of the segment.
 func (s *segment) seek(sc *scan.Scanner, x *indexes, offset int64) (pos, least int64) {
 	if x != nil {
 		if entry, at := x.offsets.Lookup(offset); at > 0 {
-			b, err := sc.BatchAt(int64(at), s.baseOffset, math.MinInt32, false)
+			b, err := sc.BatchAt(int64(at), s.baseOffset, math.MinInt32, false) // any leader epoch; only the header
 			if err == nil && b != nil && b.LastOffset() == entry {
 				return int64(at), b.BaseOffset()
 			}

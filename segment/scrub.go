@@ -15,11 +15,13 @@ import (
 
 // A disk can lose or change data without anyone noticing until it is read, when the other replicas may be gone too. The
 // scrubber therefore rereads sealed segments periodically, at a bounded rate, and checks the CRC of each batch. It uses
-// direct I/O where possible, to keep the page cache for clients. An unreadable sector counts as corruption.
+// direct I/O where possible, to keep the page cache for clients. An unreadable sector counts as corruption. Suspect
+// segments, in which a read has found corruption, are scrubbed on request and ahead of the others.
 //
 // As in recovery, corrupt bytes become a badRange of their segment: reads stop before the range, an offset inside it
-// returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only. A marker file has the
-// segment scrubbed again on its first read after a restart (corruptMarkerSuffix).
+// returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only. To find them again after a
+// restart, the scrubber leaves a marker file beside the segment, whose first read then requests a scrub
+// (corruptMarkerSuffix).
 
 const (
 	defaultScrubInterval = 7 * 24 * time.Hour
@@ -39,15 +41,15 @@ type scrubber struct {
 	dir            *Dir
 	bytesPerSecond int64
 	throttle       wait.Throttle
-	periodic       bool // scrub all segments periodically, not only suspect ones
-	interval       time.Duration
+	periodic       bool            // scrub all segments periodically, not only suspect ones
+	interval       time.Duration   // between the starts of two periodic passes
 	ctx            context.Context // done when the log dir is closing
 	cancel         context.CancelFunc
 	wake           chan struct{} // capacity 1: there are suspects
-	done           chan struct{}
+	done           chan struct{} // closed when the goroutine has ended
 
 	mu       sync.Mutex
-	suspects []suspect
+	suspects []suspect // the requested scrubs, oldest first; guarded by mu
 }
 
 // suspect is a segment in which a read found corruption.
@@ -117,7 +119,7 @@ func (s *scrubber) pass() bool {
 	rand.Shuffle(len(logs), func(i, j int) { logs[i], logs[j] = logs[j], logs[i] })
 	for _, l := range logs {
 		for _, seg := range l.sealedSegments() {
-			s.scrubSuspects()
+			s.scrubSuspects() // requested scrubs do not wait for the pass to end
 			if !s.scrub(l, seg) {
 				return false
 			}
@@ -146,8 +148,9 @@ func (s *scrubber) scrubSuspects() {
 	}
 }
 
-// awaitSealed waits until a suspect segment is sealed, and returns false if the log dir is closing. It rolls an active
-// segment, because on a quiet log a client could otherwise never read past the corruption.
+// awaitSealed waits until a suspect segment is sealed, because only sealed segments are scrubbed. It rolls an active
+// segment: a quiet log might not roll by itself, and clients could then never read past the corruption. It returns false
+// only if the log dir is closing. After sealWaitTries it gives up and returns true, and scrub then skips the segment.
 func (s *scrubber) awaitSealed(x suspect) bool {
 	for range sealWaitTries {
 		if x.log.rollIfActive(x.seg) {
@@ -160,8 +163,11 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 	return true
 }
 
-// scrub verifies one segment and publishes its corrupt ranges. It returns false if the log dir is closing.
+// scrub verifies one segment, and makes its corrupt ranges known to readers. It returns false if the log dir is closing.
+// A failed scrub still returns true, so that the caller goes on to the next segment.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
+	// Check that the file can be opened. If not, the whole segment counts as one corrupt range, and there is nothing to
+	// read.
 	l.integrity.checkFile(seg)
 	if seg.openFailure.Load() != nil {
 		seg.allowScrubRetry()
@@ -177,14 +183,18 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		return err != nil || s.ctx.Err() == nil
 	}
 	defer pass.Scanner.Close()
+
+	// Read the segment. A read error is logged only if the segment was not truncated or removed meanwhile.
 	err = pass.Run()
 	s.dir.stats.ScrubbedBytes.Add(pass.ReadBytes)
-	if pass.Stopped {
+	if pass.Stopped { // pace has seen that the log dir is closing
 		return false
 	}
 	if err != nil && l.hasSealed(seg, pass.size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
+
+	// Record the corrupt ranges, unless the fault is not in this segment.
 	if len(pass.Found) > 0 && !s.dir.diskReadable() {
 		seg.allowScrubRetry()
 		return true // the whole disk is unreadable, which the next write reports
@@ -192,17 +202,22 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if len(pass.Found) > 0 {
 		seg.writeCorruptMarker(l.dir.disk)
 	}
-	if seg.suspect.Load() { // the corruption may be in the page cache only, which a direct read bypasses
+	// The read that failed may have seen corruption that is only in the page cache, which a direct read bypasses. Drop
+	// the cached pages, so that later reads get the bytes that were just verified.
+	if seg.suspect.Load() {
 		_ = unix.Fadvise(pass.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
 	published := l.markCorrupt(seg, pass.size, pass.Found)
+	// After a complete scrub all corrupt ranges are known, so the segment is no longer suspect. If it has none, it needs
+	// no marker file either.
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
 		seg.removeCorruptMarker(l.dir.disk)
 	}
 	return true
 }
 
-// allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay.
+// allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay. A read makes that request only
+// when it is the first to set one of the two flags.
 func (s *segment) allowScrubRetry() {
 	time.AfterFunc(scrubRetryDelay, func() {
 		s.corruptionLogged.Store(false)

@@ -10,17 +10,21 @@ import (
 	"millrace/segment/vfs"
 )
 
-// segmentScrub is one verification of one segment. It takes Log.mu only through the methods of Log in this file.
+// segmentScrub is one verification of one sealed segment by the scrubber (scrub.go). It reads the file without Log.mu, so
+// retention, compaction or a truncation may remove or change the segment at any time. It therefore remembers the
+// segment's size, and asks hasSealed again before it relies on the file or reports a result. It takes Log.mu only through
+// the methods of Log in this file.
 type segmentScrub struct {
 	log  *Log
 	seg  *segment
 	size int64 // of seg when the scrub began
 
-	*scan.Verifier
+	*scan.Verifier // reads the file and collects the corrupt ranges; set by open
 }
 
 // open opens the segment for reading with direct I/O, if the log dir has it. It returns false if the segment is not
-// sealed or no longer in the log.
+// sealed or no longer in the log. After true, the caller must close p.Scanner. The Verifier calls wait with the number of
+// bytes that it has read, to limit its rate, and stops if wait returns false.
 func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	l, seg := p.log, p.seg
 	path, size, next := l.segmentExtent(seg)
@@ -28,20 +32,21 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	if !l.hasSealed(seg, size) {
 		return false, nil
 	}
-	seg.openMu.Lock() // during a compaction swap the path still names the old file
+	seg.openMu.Lock() // waits until compaction has finished renaming the segment's files
 	fd, err := -1, seg.checkPathValid()
 	if err == nil {
 		fd, err = vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	}
 	seg.openMu.Unlock()
 	if err != nil {
-		if !l.hasSealed(seg, size) {
+		if !l.hasSealed(seg, size) { // the segment was removed meanwhile, so the error is expected
 			return false, nil
 		}
 		return false, err
 	}
 	file := l.dir.files.Adopt(fd)
-	// If the path belongs to a newer segment by now, this one was removed from the log before that.
+	// Check that the opened file is this segment's. A segment leaves the log before a newer one can take its path, so the
+	// file is the right one if the segment is still in the log.
 	if !l.hasSealed(seg, size) {
 		file.Release()
 		return false, nil
@@ -52,7 +57,9 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	}
 	scheduleReads(sc, l.dir.Device().scrubs)
 	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
-	if l.replicated.Load() { // without other replicas, a batch with a wrong epoch is better than none
+	// Treat a batch as corrupt if its leader epoch, which no CRC covers, contradicts the log's epochs. Do so only if
+	// another replica can repair the batch: otherwise a batch with a wrong epoch is better than none.
+	if l.replicated.Load() {
 		p.Accept = l.hasOwnEpoch
 	}
 	return true, nil
@@ -82,17 +89,20 @@ func (l *Log) segmentExtent(seg *segment) (path string, size, nextOffset int64) 
 func (l *Log) rollIfActive(seg *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.awaitFileOp()
+	l.awaitFileOp() // another roll may be in progress
 	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}
+	// Have the caller try again if sealing is under way, or if an index rebuild, retention, compaction or a patch is running.
 	if seg.rolled() || seg.rebuildingIndex || l.swapping {
 		return false
 	}
+	// An empty segment cannot be rolled. After a successful roll the result is false, because sealing is still to come.
 	return seg.size == 0 || l.roller.rollExpired(seg, l.dir.nowMs()) != nil
 }
 
-// hasSealed reports whether the segment is still a sealed one of the log, with that size.
+// hasSealed reports whether seg is still a sealed segment of the log and has the given size. It returns false while the
+// log is being truncated, and once it is closed.
 func (l *Log) hasSealed(seg *segment, size int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +113,9 @@ func (l *Log) hasSealedLocked(seg *segment, size int64) bool {
 	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
 }
 
-// markCorrupt makes the ranges that a scrub found in a segment of that size known to readers. It returns false, and discards them, if the
-// segment was truncated, deleted or lost during the scrub.
+// markCorrupt makes the corrupt ranges that a scrub has found known to readers. size is the segment's size when the scrub
+// began. If the segment was truncated, deleted or lost during the scrub, markCorrupt discards the ranges and returns
+// false.
 func (l *Log) markCorrupt(seg *segment, size int64, found []badRange) bool {
 	if len(found) == 0 {
 		return true

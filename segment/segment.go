@@ -22,7 +22,7 @@ const (
 	txnSuffix         = ".txnindex"
 	txnChecksumSuffix = index.TxnChecksumSuffix
 	snapshotSuffix    = ".snapshot"
-	deletedSuffix     = ".deleted" // like Kafka, a start removes such files
+	deletedSuffix     = ".deleted" // a startup removes such files, as Kafka does
 )
 
 // segment is one .log file with its indexes. Log.mu guards the fields, unless they are atomic or say otherwise.
@@ -30,60 +30,66 @@ type segment struct {
 	baseOffset int64  // immutable
 	path       string // directory and base name, without a suffix; immutable
 	lastEpoch  int32  // no batch has a higher leader epoch; known only for the last segment
-	createdMs  int64
+	createdMs  int64  // when the segment was created or, after a restart, recovered; for time-based rolls
 
 	state segmentState
 	// named is set when the file has its final name and its directory entry is on disk. Writes begin only then.
 	named     bool
-	extending bool // the file worker is preallocating the next step
+	extending bool // the file worker is preallocating more of the file
 	dropped   bool // retention, truncation or deletion has removed the segment from the log
 	unsynced  bool // recovery found data in the file that may not be on disk, or truncated the file
 	// replaced is set when compaction has put another segment under the same name. Readers must then start over. It
 	// is set with openMu and Log.mu held.
 	replaced atomic.Bool
 
-	// Positions in bytes; see log_commit_steps.go. flushed <= written <= durablePos <= size <= allocated.
+	// Positions in bytes, which the package documentation illustrates. The bytes below size have been appended. Those below
+	// durablePos are on disk, in the file or in the journal. Those below written are in the file, and those below flushed
+	// are on disk there. Invariant: flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
-	allocated                          int64 // valid while out is open
-	reopenedAt                         int64 // bytes below it that are in a slab may have been read from the file
+	allocated                          int64 // the preallocated size of the file; valid while out is open
+	reopenedAt                         int64 // size when last reopened; a slab's bytes below it may come from the file
 	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
 	durableOffset                      int64 // one past the last offset below durablePos
-	writtenOffset                      int64 // a batch boundary at or below written
-	// writebackTarget is the batch boundary that a write-back in several pieces is heading for. The pieces end
-	// anywhere, so writtenOffset advances only when they reach it.
+	writtenOffset                      int64 // the records below this offset are wholly in the file
+	// writebackTarget is the batch boundary at which the current write-back ends, if that takes several writes. Those
+	// writes may end in the middle of a batch, so writtenOffset advances only when they have reached the target.
 	writebackTarget mark
-	journaled       uint64 // generation of the last journal file that holds data of the segment; 0 if none does
+	journaled       uint64 // generation (number) of the last journal file with data of the segment; 0 if none has any
 
 	firstTimestamp int64 // largest timestamp of the first batch, or -1
 	maxTimestamp   int64 // largest timestamp of the segment, or -1
 	maxTimestampAt int64 // last offset of the batch that has maxTimestamp
 	timesKnown     bool  // the three fields above are valid
-	// timesAt is the position of the batch that has maxTimestamp while its time index entry may not be on disk, and otherwise -1.
+	// timesAt is the position of the batch that has maxTimestamp, as long as the time index on disk may lack that
+	// timestamp. Otherwise it is -1. A checkpoint uses it to decide whether to flush the time index.
 	timesAt                  int64
-	warnedOfFutureTimestamps bool
+	warnedOfFutureTimestamps bool // retention has logged that maxTimestamp is in the future
 
-	aborts segmentAborts
+	aborts segmentAborts // the transactions whose abort markers are in this segment
 
 	out        *file          // open for writing until the segment is sealed or idle, otherwise nil
 	handle     filecache.Slot // open for reading; the file cache may close it
 	openMu     sync.Mutex     // serializes opening handle and indexes by path
-	logDeleted bool           // the path may now belong to another log; guarded by openMu
+	logDeleted bool           // the log was deleted, so the path may belong to another log; guarded by openMu
 
 	indexes         atomic.Pointer[indexes] // nil until they are created or first used
 	pendingEntries  []indexEntry            // entries that wait for indexes, or for larger ones
 	bytesSinceIndex int                     // appended since the last index entry
 	indexBytes      int                     // preallocated size of the offset index
-	growAt          int                     // entry count at which to request larger indexes; MaxInt once requested
+	growAt          int                     // entry count at which to request larger indexes; MaxInt if already requested
 	growing         bool                    // the file worker is enlarging the indexes
 	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
-	// bad holds the corrupt ranges that recovery found, in order. If scrubbed is not nil, it holds the current list instead.
-	// The slice in scrubbed is replaced under Log.mu, never modified, and read without the lock.
+	// bad holds the corrupt ranges that recovery found, in order. Once more are found, scrubbed holds the whole list, and
+	// takes precedence; see badRanges. The slice in scrubbed is replaced under Log.mu and never modified, so it may be
+	// read without the lock.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
-	// suspect is set if the segment was corrupt before this start, or a read has failed. A scrub finds the ranges.
+	// suspect is set if the segment may have corrupt ranges that are not in the list yet: it was corrupt before this
+	// start, or a read has failed. Reads then check each batch, until a scrub has found the ranges. scrubRequested keeps
+	// those reads from requesting the scrub more than once.
 	suspect, scrubRequested atomic.Bool
-	corruptionLogged        atomic.Bool
+	corruptionLogged        atomic.Bool // a read has logged corruption and requested a scrub, so later reads do neither
 	// openFailure is set while the file cannot be opened (segment_unopenable.go). Written with openMu held.
 	openFailure atomic.Pointer[openFailure]
 	// endUnverified is set if the segment was opened without being read. If files were lost, there may be a gap
@@ -99,13 +105,14 @@ type indexes struct {
 
 // indexEntry is an entry for both indexes.
 type indexEntry struct {
-	lastOffset int64
-	pos        uint32
-	maxTs      int64
-	maxTsAt    int64
+	lastOffset int64  // of the batch, for the offset index
+	pos        uint32 // where the batch begins
+	maxTs      int64  // the segment's maxTimestamp up to this batch, for the time index
+	maxTsAt    int64  // the segment's maxTimestampAt, likewise
 }
 
-// badRange is a corrupt part of a segment.
+// badRange is a corrupt part of a segment: the bytes [From, To), and the offsets [FromOffset, ToOffset) that are lost
+// with them.
 type badRange = scan.CorruptRange
 
 func newSegment(dir string, baseOffset int64) *segment {
@@ -178,7 +185,8 @@ func (s *segment) badAt(pos int64) (badRange, bool) {
 	return badRange{}, false
 }
 
-// endsBad reports whether the segment ends with a corrupt range. Nothing is appended to such a segment.
+// endsBad reports whether recovery has found a corrupt range at the end of the segment. Nothing is appended to such a
+// segment.
 func (s *segment) endsBad() bool {
 	n := len(s.bad)
 	return n > 0 && s.bad[n-1].To >= s.size

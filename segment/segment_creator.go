@@ -14,12 +14,18 @@ import (
 	"millrace/segment/vfs"
 )
 
+// A roll must not wait for the disk, so a new segment takes appends while its file still has a temporary name. The segment
+// creator then "names" the segment in the background: it renames the file to BASE.log and syncs the directory. The writer
+// does not write to a segment before that, so no record becomes durable in a file that a crash could lose.
+//
+// A full disk only postpones the naming. Any other error takes the log dir offline.
+
 // pendingSegment is a new segment whose file needs its final name and a durable directory entry before it is written.
 type pendingSegment struct {
 	log  *Log
 	seg  *segment
 	from string // current path of the file
-	// lastAttempt is set when the log dir is closing and the reserve was released for this segment.
+	// lastAttempt is set when the log dir is closing and has released its disk space reserve for this segment.
 	lastAttempt bool
 }
 
@@ -29,12 +35,13 @@ type segmentCreator struct {
 	dir *Dir
 
 	mu      sync.Mutex
-	waiting []pendingSegment
-	noSpace []pendingSegment // segments that wait for disk space
+	waiting []pendingSegment // segments for the next call of run
+	noSpace []pendingSegment // segments whose naming failed on a full disk; retry moves them to waiting
 	closing bool             // Dir.Close has begun, and cannot wait for space
 }
 
-// add queues a new segment. The writer begins with it once it is named. Log.mu must be held.
+// add queues a new segment to be named. If no other segment is waiting, it also schedules a call of run. It does not
+// block, so Log.mu may be held.
 func (n *segmentCreator) add(c pendingSegment) {
 	n.mu.Lock()
 	n.waiting = append(n.waiting, c)
@@ -45,31 +52,36 @@ func (n *segmentCreator) add(c pendingSegment) {
 	}
 }
 
-// run names all waiting segments. The segments of one log are named in order. If a crash left only a later one, the log
-// would begin there, after offsets that consumers have yet to read.
+// run names all waiting segments. The segments of one log are named in offset order. Otherwise a crash could leave only a
+// later segment, and the log would begin there, after offsets that consumers have yet to read.
 func (n *segmentCreator) run() {
 	n.mu.Lock()
 	batch := n.waiting
 	n.waiting = nil
 	n.mu.Unlock()
 	errs := make([]error, len(batch))
-	fresh := make([]bool, len(batch))
-	together := vfs.PreferSyncfs(n.dir.disk, len(batch))
+	fresh := make([]bool, len(batch)) // the segment's partition directory is new
+	// For a large batch, one sync of the whole file system replaces the syncs of the single directories.
+	useSyncfs := vfs.PreferSyncfs(n.dir.disk, len(batch))
 	slices.SortFunc(batch, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
 	byLog := map[*Log][]int{}
 	for i, c := range batch {
 		byLog[c.log] = append(byLog[c.log], i)
 	}
 	logs := slices.Collect(maps.Keys(byLog))
+
+	// Rename the files, for different logs in parallel. The errors are collected in errs.
 	_ = vfs.Parallel(len(logs), func(k int) error {
+		// next[0] is the segment whose turn it is. It is missing from this batch if it waits in n.noSpace.
 		next := logs[k].segmentsAwaitingName()
 		for _, i := range byLog[logs[k]] {
 			if len(next) > 0 && next[0] != batch[i].seg {
-				errs[i] = unix.ENOSPC // an earlier segment of the log still waits for space
+				// An earlier segment of the log is still unnamed. ENOSPC makes this one wait with it.
+				errs[i] = unix.ENOSPC
 				continue
 			}
 			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
-				fresh[i], err = batch[i].rename(!together)
+				fresh[i], err = batch[i].rename(!useSyncfs)
 				return err
 			})
 			if errs[i] == nil && len(next) > 0 {
@@ -78,14 +90,18 @@ func (n *segmentCreator) run() {
 		}
 		return nil
 	})
+
+	// Sync what the segments share: the whole file system, or the log dir if it has new partition directories.
 	var rootErr error
-	if together {
+	if useSyncfs {
 		rootErr = n.dir.syncAll()
 	} else if slices.Contains(fresh, true) {
 		rootErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
 	}
+
+	// Finish each segment, or keep it for a retry if the disk is full.
 	for i, c := range batch {
-		needsRootSync := fresh[i] || together
+		needsRootSync := fresh[i] || useSyncfs
 		if errs[i] == nil && needsRootSync {
 			errs[i] = rootErr
 		}
@@ -97,8 +113,8 @@ func (n *segmentCreator) run() {
 	}
 }
 
-// retryLater keeps a segment that found no disk space. Its records are not acknowledged meanwhile, and the log dir
-// stays online.
+// retryLater keeps a segment that found no disk space. Its records are not acknowledged meanwhile, and the log dir stays
+// online. A closing log dir cannot wait for space: it releases the reserve and tries once more, and then abandons the log.
 func (n *segmentCreator) retryLater(c pendingSegment) {
 	n.dir.space.NoteFull()
 	n.mu.Lock()
@@ -108,12 +124,12 @@ func (n *segmentCreator) retryLater(c pendingSegment) {
 	}
 	n.mu.Unlock()
 	switch {
-	case !closing:
+	case !closing: // retry will queue the segment again
 	case c.lastAttempt:
 		c.abandon() // takes Log.mu, so n.mu must not be held
 	default:
 		c.lastAttempt = true
-		n.dir.space.Release()
+		n.dir.space.Release() // removes the reserve file, which frees its space
 		n.add(c)
 	}
 }
@@ -127,7 +143,7 @@ func (n *segmentCreator) close() {
 	n.retry()
 }
 
-// retry queues the segments that found no space again. Housekeeping calls it.
+// retry queues the segments that wait for disk space for another attempt. Housekeeping calls it.
 func (n *segmentCreator) retry() {
 	n.mu.Lock()
 	retry := len(n.noSpace) > 0
@@ -153,7 +169,7 @@ func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 }
 
 // rename gives the file its final name and, if sync is set, syncs the partition directory. fresh reports that the
-// partition directory is new, so the caller must sync the log dir too.
+// partition directory is new, so the caller must sync the log dir too. rename may be called again after a failure.
 func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	l := c.log
 	l.mu.Lock()
@@ -162,9 +178,9 @@ func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	fresh = !l.directory.durable()
 	l.mu.Unlock()
 	if gone {
-		return false, nil
+		return false, nil // the log was closed or the segment removed, so there is nothing to name
 	}
-	if to := path + logSuffix; c.from != to {
+	if to := path + logSuffix; c.from != to { // the file may have its final name already
 		if err := l.dir.disk.Rename(c.from, to); err != nil {
 			return false, err
 		}
@@ -173,7 +189,7 @@ func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	if !sync {
 		return fresh, nil
 	}
-	if fresh {
+	if fresh { // partition.metadata was created with the directory, and has not been synced yet
 		if err := vfs.SyncFile(l.dir.disk, filepath.Join(filepath.Dir(path), dirmeta.PartitionFile)); err != nil {
 			return false, err
 		}
@@ -181,7 +197,8 @@ func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	return fresh, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
 }
 
-// finish lets the writer begin with the segment or, after an error, takes the log dir offline.
+// finish marks the segment as named and queues its log for the writer. If err is not nil, it takes the log dir offline
+// instead. It does neither if the log was closed or the segment removed in the meantime.
 func (c pendingSegment) finish(err error) {
 	l := c.log
 	l.mu.Lock()

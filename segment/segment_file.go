@@ -10,22 +10,28 @@ import (
 	"millrace/segment/filecache"
 )
 
-// file is a segment file that is open for writing.
+// file is a segment file that is open for writing. It is reference-counted, and is closed with the last Release.
+//
+// The type makes sure that no failed sync goes unnoticed. When the kernel fails to write cached pages to the disk, it
+// reports the error to only one sync or synchronous write, and then treats the pages as clean. A concurrent sync of the
+// same file would succeed, and lost data would count as durable. So the syncs of a file take turns, and one that fails
+// takes the log dir offline before the next begins.
 type file struct {
 	*filecache.File
 
 	flushing sync.Mutex // serializes flush
-	// flushWanted is set while flush syncs the file or waits to do so. writerHas is set while the writer has an
-	// operation in flight to which the kernel could report a write-back error instead. Guarded by Log.mu.
+	// flushWanted is set while flush syncs the file or waits to do so. The writer goroutine must not block, so instead of
+	// taking the mutex it postpones its synchronous writes to the file while flushWanted is set (see writerMayFlush).
+	// writerHas is set while such a write is in flight with buffered I/O, where it acts as a sync of the whole file.
+	// Both are guarded by Log.mu.
 	flushWanted, writerHas bool
 }
 
 // newFile takes ownership of fd. The caller holds the only reference.
 func newFile(fd int, files *filecache.Cache) *file { return &file{File: files.Adopt(fd)} }
 
-// flush syncs the file, which belongs to the segment of l at path. The kernel reports a write-back error only once and
-// then treats the file as clean, so a failure must take the log dir offline before the next sync. The writer cannot
-// wait for that, and does not sync the file meanwhile (see writerMayFlush). No lock may be held.
+// flush syncs the file, which belongs to a segment of l. path is the path of that segment without a suffix. A failure
+// takes the log dir offline. No lock may be held.
 func (f *file) flush(l *Log, path string) error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
@@ -35,6 +41,7 @@ func (f *file) flush(l *Log, path string) error {
 		l.changed.Wait()
 	}
 	l.mu.Unlock()
+	// If an earlier sync has failed, the log dir is offline by now, and a successful Fsync would prove nothing.
 	err := l.dir.offline()
 	if err == nil {
 		if err = l.dir.disk.Fsync(f.Fd); err != nil {
@@ -46,12 +53,12 @@ func (f *file) flush(l *Log, path string) error {
 	defer l.mu.Unlock()
 	f.flushWanted = false
 	if !l.lifecycle.closed() {
-		l.write.submit() // the writer may have postponed work
+		l.write.submit() // queue the log again, in case the writer has postponed a write
 	}
 	return err
 }
 
-// readFull reads exactly len(b) bytes at off, waiting for the disk.
+// readFull reads exactly len(b) bytes at off, waiting for the disk. It returns ErrCorrupt if the file ends before that.
 func readFull(fd int, b []byte, off int64) error {
 	for len(b) > 0 {
 		n, err := unix.Pread(fd, b, off)

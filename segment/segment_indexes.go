@@ -10,6 +10,17 @@ import (
 	"millrace/segment/vfs"
 )
 
+// Each segment has two sparse indexes, as in Kafka: one from offset to file position, and one from timestamp to offset.
+// They are created, enlarged and opened together, as a value of type indexes. A lookup scans the segment from the nearest
+// entry, so missing entries make it slower but not wrong.
+//
+// Kafka preallocates both at their maximum size. Here they start small and in memory, and the file worker enlarges them
+// when they are half full. An append never waits for that: an entry that cannot be added yet is kept in
+// segment.pendingEntries.
+//
+// Throughout this file, a parameter or variable named bytes is the size of the offset index. The size of the time index
+// follows from it.
+
 const (
 	// inMemoryIndexBytes is the initial size of an offset index. An index of this size has no file, and most segments
 	// of a node with thousands of partitions never need more.
@@ -19,6 +30,10 @@ const (
 	inMemorySegmentBytes = 1 << 20
 	// firstIndexBytes is the initial size of an offset index with a file. It grows eightfold when it is half full.
 	firstIndexBytes = 16 << 10
+
+	// The sizes of one entry in an offset index and in a time index.
+	offsetIndexEntryBytes = 8
+	timeIndexEntryBytes   = 12
 )
 
 // takeIndexes makes x the segment's indexes and adds the pending entries that fit. The others wait for larger indexes.
@@ -32,7 +47,7 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 	}
 	s.indexBytes = bytes
 	s.growing = false
-	s.growAt = bytes / 8 / 2 // half full, at 8 bytes per entry
+	s.growAt = bytes / offsetIndexEntryBytes / 2 // half full
 	s.indexes.Store(x)
 }
 
@@ -49,21 +64,23 @@ func (s *segment) maxIndexEntries(c *LogConfig) int {
 // the maximum size.
 func indexBytesFor(n int, c *LogConfig) int {
 	bytes, most := firstIndexBytes, maxIndexBytes(c)
-	for bytes < most && bytes/8/2 < n {
+	for bytes < most && bytes/offsetIndexEntryBytes/2 < n {
 		bytes *= 8
 	}
 	return min(bytes, most)
 }
 
-// timeIndexBytes returns the size of a time index with as many entries as an offset index of the given size, plus the
-// slot that is kept free for sealing.
-func timeIndexBytes(offsetIndexBytes int) int { return (offsetIndexBytes/8 + 1) * 12 }
+// timeIndexBytes returns the size of a time index with as many entries as an offset index of the given size, plus one. The
+// extra slot is for the largest timestamp, which is added when the segment is sealed.
+func timeIndexBytes(offsetIndexBytes int) int {
+	return (offsetIndexBytes/offsetIndexEntryBytes + 1) * timeIndexEntryBytes
+}
 
 // createIndexes creates empty indexes for the segment at path. tempSuffix, which may be empty, is appended to the file
 // names. Small indexes with final names stay in memory until they are sealed.
 func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, error) {
 	if bytes <= inMemoryIndexBytes && tempSuffix == "" {
-		// Old files would pass for the new indexes until these are sealed.
+		// Remove any old index files. The new indexes have no files yet, so the old ones would be mistaken for theirs.
 		if err := removeFiles(vfs.OS{}, path, offsetSuffix, timeSuffix); err != nil {
 			return nil, err
 		}
@@ -75,14 +92,14 @@ func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, er
 	}
 	times, err := index.CreateTime(path+timeSuffix+tempSuffix, base, timeIndexBytes(bytes))
 	if err != nil {
-		offsets.Forget()
+		offsets.Forget() // closes the new, empty index without writing to it
 		return nil, err
 	}
 	return &indexes{offsets, times}, nil
 }
 
-// openIndexes opens and checks the indexes of a segment for lookups. It truncates them to size only if the segment is
-// sealed, because an idle segment may be activated concurrently.
+// openIndexes opens and checks the indexes of a segment for lookups. If sealed is set, it also cuts off any preallocated
+// zeros at the end of the files. That is not safe for an idle segment, which an append may be reopening at the same time.
 func openIndexes(path string, base int64, sealed bool) (*indexes, error) {
 	openOffset, openTime := index.ViewOffset, index.ViewTime
 	if sealed {
@@ -94,12 +111,13 @@ func openIndexes(path string, base int64, sealed bool) (*indexes, error) {
 	}
 	times, err := openTime(path+timeSuffix, base)
 	if err != nil {
-		offsets.Close()
+		offsets.Close() // the index is read-only, so Close writes nothing
 		return nil, err
 	}
 	return &indexes{offsets, times}, nil
 }
 
+// reopenIndexes opens existing index files for appending, and preallocates them to the given size.
 func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
 	offsets, err := index.ReopenOffset(path+offsetSuffix, base, bytes)
 	if err != nil {
@@ -107,13 +125,14 @@ func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
 	}
 	times, err := index.ReopenTime(path+timeSuffix, base, timeIndexBytes(bytes))
 	if err != nil {
-		offsets.Release() // Close would truncate the file, which an appender may be using
+		offsets.Release() // only unmaps; Close would truncate the file, which an appender may be using
 		return nil, err
 	}
 	return &indexes{offsets, times}, nil
 }
 
-// larger returns the same indexes with more room. Lookups in x still work, but x must get no more entries.
+// larger writes all entries of x to its files, and opens those files again with more room. Lookups in x still work
+// afterwards, but x must get no more entries.
 func (x *indexes) larger(seg *segment, bytes int) (*indexes, error) {
 	if err := x.offsets.Persist(); err != nil {
 		return nil, err
@@ -130,10 +149,12 @@ func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	x, entries := seg.indexes.Load(), seg.indexEntries()
 	bytes := indexBytesFor(entries, &l.cfg)
+	// There is nothing to do if the indexes no longer take entries (none are open, or the segment is idle, sealed or
+	// removed), if the log is closed or being truncated, or if the indexes are large enough already.
 	skip := x == nil || seg.idle() || seg.sealed() || seg.dropped || !l.canModify() || bytes <= seg.indexBytes
 	seg.growing = !skip
 	if skip {
-		seg.growAt = 2 * entries
+		seg.growAt = 2 * entries // appends ask again when the entries have doubled
 	}
 	l.mu.Unlock()
 	if skip {
@@ -141,6 +162,7 @@ func (l *Log) growIndexes(seg *segment) {
 	}
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
+		// On a full disk, Admit fails with ENOSPC unless this log may use the disk space reserve.
 		return l.dir.space.Admit(l.files.priority, func() (err error) {
 			larger, err = x.larger(seg, bytes)
 			return err
@@ -149,7 +171,8 @@ func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		// Keep the old indexes and retry later. Once they are full, lookups scan from their last entry.
+		// Keep the old indexes, and retry when the entries have doubled. Once the old indexes are full, lookups scan from
+		// their last entry.
 		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", seg.path, "err", err)
 		seg.takeIndexes(x, seg.indexBytes)
 		seg.growAt = 2 * entries
@@ -161,6 +184,7 @@ func (l *Log) growIndexes(seg *segment) {
 
 // openIndexesForAppend opens the indexes of the segment at path for appending. It replaces unusable ones with empty
 // ones, which only makes lookups slower.
+// A lack of disk space or of descriptors says nothing about the files, so those errors are returned instead.
 func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
 	x, err := reopenIndexes(path, base, bytes)
 	if err != nil && !vfs.IsNoSpace(err) && !vfs.IsOutOfFiles(err) {
@@ -185,8 +209,9 @@ func (x *indexes) release() {
 	}
 }
 
-// flushIndexes writes the buffered index entries of unsealed segments to their files, so that recovery after a crash
-// can skip to the recovery point. The time index goes first: recovery relies on it to reach as far as the offset index.
+// flushIndexes writes the buffered index entries of unsealed segments to their files, so that recovery after a crash can
+// skip to the recovery point. The time index is written first, because recovery assumes that the time index covers at
+// least as much of the segment as the offset index. An index whose file no longer exists is skipped.
 func (l *Log) flushIndexes() error {
 	var all []*indexes
 	l.mu.Lock()
@@ -208,31 +233,35 @@ func (l *Log) flushIndexes() error {
 	return nil
 }
 
-// indexesOf returns the segment's indexes, and opens those of a sealed or idle segment if necessary. If it returns nil
-// there are none, and lookups scan from the start of the segment.
+// indexesOf returns the segment's indexes, and opens those of a sealed or idle segment if necessary. Opening waits for the
+// disk, so indexesOf returns ErrWouldBlock instead unless block is set. A result of nil, nil means that there are no
+// indexes, and that lookups must scan from the start of the segment.
 func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	if x := seg.indexes.Load(); x != nil {
 		return x, nil
 	}
 	l.mu.Lock()
 	sealed := seg.sealed()
-	usable := sealed || seg.idle()
+	openedOnDemand := sealed || seg.idle()
 	l.mu.Unlock()
-	if !usable {
+	if !openedOnDemand {
 		return nil, nil
 	}
 	if !block {
 		return nil, ErrWouldBlock
 	}
 	x, err := l.loadIndexes(seg, sealed)
+	// An error such as ENOENT or EIO may mean that the .log file is lost too. If so, checkFilesAfter sets seg.openFailure
+	// and marks the whole segment as a corrupt range.
 	l.integrity.checkFilesAfter(err)
 	if isPersistent(err) && seg.openFailure.Load() != nil {
-		return nil, nil // a lookup meets the corrupt range
+		return nil, nil // the caller's scan will report the corrupt range
 	}
 	return x, err
 }
 
-// loadIndexes opens the indexes of a sealed or idle segment, or else rebuilds them. It returns nil if they cannot be built.
+// loadIndexes opens the indexes of a sealed or idle segment, and rebuilds them if they are missing or invalid. It returns
+// nil, nil if they cannot be rebuilt because the disk is full or the .log file cannot be opened.
 func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
@@ -243,7 +272,7 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 		return nil, err
 	}
 	x, err := openIndexes(seg.path, seg.baseOffset, sealed)
-	if vfs.IsOutOfFiles(err) { // the index may be fine
+	if vfs.IsOutOfFiles(err) { // the index may be fine, so free some descriptors instead of rebuilding it
 		l.dir.reclaimFiles()
 		return nil, err
 	}
@@ -251,10 +280,12 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 		err = errors.New("index has no entries")
 	}
 	if err != nil && seg.openFailure.Load() != nil {
-		return nil, nil
+		return nil, nil // a rebuild would have to read the .log file, which cannot be opened
 	}
 	if err != nil {
-		if !l.dir.space.Released() { // on a full disk this could repeat for every lookup
+		// Released reports that the disk is full and its reserve has been released. The rebuild may then fail for every
+		// lookup, so the warning is left out.
+		if !l.dir.space.Released() {
 			l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 		}
 		if x, err = l.repairIndexes(seg); vfs.IsNoSpace(err) {
@@ -272,7 +303,7 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !seg.sealed() && !seg.idle() { // appended to again
+	if !seg.sealed() && !seg.idle() { // an append has reopened the idle segment, with indexes of its own
 		x.release()
 		return seg.indexes.Load()
 	}
@@ -280,14 +311,18 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 	return x
 }
 
-// addIndexEntry indexes the batch at pos if enough bytes have passed since the last entry. As in Kafka, the offset
-// index gets the batch's last offset and first position, and the time index gets the largest timestamp so far.
-// addIndexEntry reports whether the caller should request larger indexes.
+// addIndexEntry is called for each appended batch, with the batch's last offset, its position in the file and its size. It
+// indexes the batch if more than intervalBytes have been appended since the last entry. As in Kafka, the offset index gets
+// the last offset and the position, and the time index gets the largest timestamp so far.
+//
+// addIndexEntry reports whether the caller should request larger indexes. A caller that does so sets s.growAt to
+// math.MaxInt, which prevents a second request.
 func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
+	// Indexes that are still in memory get files when this batch takes the segment to inMemorySegmentBytes.
 	needsFiles := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
 	grow = needsFiles && s.indexBytes <= inMemoryIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
 	if s.bytesSinceIndex > int(intervalBytes) {
-		e := indexEntry{last, uint32(pos), s.maxTimestamp, s.maxTimestampAt}
+		e := indexEntry{lastOffset: last, pos: uint32(pos), maxTs: s.maxTimestamp, maxTsAt: s.maxTimestampAt}
 		x := s.indexes.Load()
 		if x == nil || s.growing || x.full() {
 			s.pendingEntries = append(s.pendingEntries, e)
@@ -319,7 +354,7 @@ func (x *indexes) full() bool { return x.offsets.Full() || x.times.Full() }
 func (x *indexes) add(e indexEntry) {
 	// The only possible error is a full index, which makes the next batch roll the segment.
 	_ = x.offsets.Append(e.lastOffset, e.pos)
-	if e.maxTs >= 0 {
+	if e.maxTs >= 0 { // -1 means that no batch has had a timestamp
 		_ = x.times.Append(e.maxTs, e.maxTsAt)
 	}
 }
@@ -334,11 +369,12 @@ func (x *indexes) addLargestTimestamp(seg *segment) error {
 
 // indexFull reports whether the segment must roll because its indexes are full at their maximum size.
 func (s *segment) indexFull(c *LogConfig) bool {
-	return s.indexEntries()*8 >= maxIndexBytes(c)
+	return s.indexEntries()*offsetIndexEntryBytes >= maxIndexBytes(c)
 }
 
-// maxIndexBytes returns the size of the largest offset index that a segment may need.
+// maxIndexBytes returns the size of the largest offset index that a segment may need: enough for a full segment with two
+// entries to spare, but at most segment.index.bytes, and at least one entry.
 func maxIndexBytes(c *LogConfig) int {
-	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
-	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))
+	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * offsetIndexEntryBytes
+	return int(max(min(need, int64(c.SegmentIndexBytes)), offsetIndexEntryBytes))
 }

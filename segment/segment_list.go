@@ -9,7 +9,8 @@ type segmentList []*segment
 // last returns the last segment. The list must not be empty.
 func (list segmentList) last() *segment { return list[len(list)-1] }
 
-// at returns the segment that index finds. The list must not be empty.
+// at returns the last segment that begins at or before offset, or the first segment if there is none. The list must not be
+// empty.
 func (list segmentList) at(offset int64) *segment { return list[list.index(offset)] }
 
 // index returns the index of the last segment that begins at or before offset, or 0 if there is none.
@@ -18,7 +19,7 @@ func (list segmentList) index(offset int64) int {
 	return max(i-1, 0)
 }
 
-// after returns the segment after seg, or nil.
+// after returns the segment after seg. It returns nil if seg is the last segment or is no longer in the list.
 func (list segmentList) after(seg *segment) *segment {
 	i := list.index(seg.baseOffset)
 	if i+1 < len(list) && list[i] == seg {
@@ -35,6 +36,7 @@ func (list segmentList) active() *segment {
 	return nil
 }
 
+// size returns the total size of the segments in bytes, without indexes and preallocated space.
 func (list segmentList) size() (n int64) {
 	for _, s := range list {
 		n += s.size
@@ -42,17 +44,19 @@ func (list segmentList) size() (n int64) {
 	return n
 }
 
-// first returns the oldest unsealed segment that satisfies has, or nil.
-func (list segmentList) first(has func(s *segment) bool) (found *segment) {
+// first returns the oldest unsealed segment for which match returns true, or nil. It searches from the end, so that it
+// need not visit the sealed segments.
+func (list segmentList) first(match func(s *segment) bool) (found *segment) {
 	for i := len(list) - 1; i >= 0 && !list[i].sealed(); i-- {
-		if s := list[i]; has(s) {
+		if s := list[i]; match(s) {
 			found = s
 		}
 	}
 	return found
 }
 
-// firstUncommitted returns the oldest segment with uncommitted bytes.
+// firstUncommitted returns the oldest segment with uncommitted bytes. Bytes are committed when they are durable, in the
+// journal or in the segment; this has nothing to do with transactions or the high watermark.
 func (list segmentList) firstUncommitted() *segment {
 	return list.first(func(s *segment) bool { return s.durablePos < s.size })
 }
@@ -72,7 +76,8 @@ func (list segmentList) firstUnflushed() *segment {
 	return list.first(func(s *segment) bool { return s.flushed < s.size })
 }
 
-// countBelow returns how many segments lie wholly below the log start offset.
+// countBelow returns how many sealed segments at the front of the list lie wholly below start, the log start offset. It
+// never counts the last segment.
 func (list segmentList) countBelow(start int64) (n int) {
 	for n < len(list)-1 && list[n+1].baseOffset <= start && list[n].sealed() {
 		n++
@@ -80,8 +85,8 @@ func (list segmentList) countBelow(start int64) (n int) {
 	return n
 }
 
-// firstUnrecoveredOffset returns the first offset from the log start offset on that recovery has found to be corrupt, or
-// notDamaged.
+// firstUnrecoveredOffset returns the first offset at or after start that recovery has found to be corrupt. It ignores
+// corruption that was found later. If there is no such offset it returns notDamaged, which is larger than any offset.
 func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
 	for _, s := range list {
 		for _, b := range s.bad {
@@ -93,8 +98,8 @@ func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
 	return notDamaged
 }
 
-// firstCorruptOffset returns the first offset from the log start offset on that is known or suspected to be corrupt, or
-// notDamaged.
+// firstCorruptOffset returns the first offset at or after start that is known or suspected to be corrupt, or notDamaged. A
+// suspect segment counts as corrupt from its beginning, because the scrubber has yet to find its corrupt ranges.
 func (list segmentList) firstCorruptOffset(start int64) int64 {
 	for _, s := range list {
 		if s.suspect.Load() && s.nextOffset > start {
@@ -109,8 +114,9 @@ func (list segmentList) firstCorruptOffset(start int64) int64 {
 	return notDamaged
 }
 
-// unsyncedRecoveredFiles returns the files of the segments that recovery extended or truncated. Their indexes, which
-// may not exist, are included because they are trusted once the recovery point has passed.
+// unsyncedRecoveredFiles returns the files that must be synced because recovery has truncated their segment, or has found
+// data in it that may not be on disk. The index files are included, because a later recovery trusts them once the recovery
+// point has passed the segment. They may not exist.
 func (list segmentList) unsyncedRecoveredFiles() (files []string) {
 	for _, s := range list {
 		if s.unsynced {

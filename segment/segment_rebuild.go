@@ -14,6 +14,12 @@ import (
 	"millrace/segment/vfs"
 )
 
+// The offset index and the time index of a segment can be derived from its .log file. They are rebuilt when they cannot be
+// opened or lack entries (loadIndexes), and when a lookup finds them wrong (rebuildBadIndexes). Both cases go through
+// repairIndexes. Only sealed and idle segments are rebuilt here, because their files do not change meanwhile.
+//
+// The file also has readGood, which uses the same scan to read the valid batches of a corrupt log.
+
 // rebuiltSuffix is appended to the names of indexes while they are rebuilt. Startup removes such files.
 const rebuiltSuffix = ".tmp"
 
@@ -26,17 +32,20 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 	defer scan.Close()
 	err = l.replaceIndexes(seg, scan)
 	if vfs.IsNoSpace(err) {
+		// The rebuild has failed, but retention needs the segment's largest timestamp in order to free space.
 		err = errors.Join(err, l.loadTimestamps(seg, scan))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return openIndexes(seg.path, seg.baseOffset, false) // they are already truncated to size
+	// The new files are already truncated to size, so they are opened with sealed set to false, which leaves them
+	// unchanged.
+	return openIndexes(seg.path, seg.baseOffset, false)
 }
 
-// replaceIndexes writes new indexes under temporary names, and renames them once they are complete and durable. An
-// incomplete index would look valid, and retention would take the segment for older than it is. After an error the old
-// indexes are unchanged.
+// replaceIndexes writes new indexes under temporary names, and renames them once they are complete and durable. If it
+// wrote them in place, a crash could leave an incomplete time index that looks valid, and retention would delete the
+// segment too early. After an error before the renames, the old indexes are unchanged.
 func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Lock()
 	interval := l.cfg.IndexIntervalBytes
@@ -44,20 +53,25 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
-		if err == nil || l.isClosed() { // the path may belong to a re-created partition
+		// Remove the temporary files after an error. A closed log must not, because its path may belong to a re-created
+		// partition by now.
+		if err == nil || l.isClosed() {
 			return
 		}
 		for _, suffix := range []string{offsetSuffix, timeSuffix} {
 			_ = disk.Remove(path + suffix + rebuiltSuffix)
 		}
 	}()
-	if !l.dir.canRebuildIndexes((entries + 2) * 8) {
+	indexBytes := (entries + 2) * offsetIndexEntryBytes // with two entries to spare
+	if !l.dir.canRebuildIndexes(indexBytes) {
 		return unix.ENOSPC
 	}
-	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, (entries+2)*8)
+	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, indexBytes)
 	if err != nil {
 		return err
 	}
+
+	// Index the batches as appends would. A scratch segment holds the running state, so that seg stays unchanged.
 	scratch := newSegment("", seg.baseOffset)
 	scratch.indexes.Store(x)
 	err = seg.forEachValid(scan, func(b batch.Batch, pos int64) {
@@ -68,6 +82,8 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	if err = errors.Join(err, x.offsets.Close(), x.times.Close()); err != nil {
 		return err
 	}
+
+	// Make the new files durable, rename them, and make the renames durable.
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := vfs.SyncFile(disk, path+suffix+rebuiltSuffix); err != nil {
 			return err
@@ -79,8 +95,9 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }
 
-// installRebuilt renames the new indexes over the old ones. It does so as a file operation, so that the segment cannot
-// be deleted or truncated meanwhile, which could give its file names to another segment.
+// installRebuilt renames the new indexes over the old ones. It does so through runFileOp, which makes deletion and
+// truncation wait while Log.mu is released. Either of them could otherwise give the segment's file names to another
+// segment.
 func (l *Log) installRebuilt(seg *segment, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +107,7 @@ func (l *Log) installRebuilt(seg *segment, path string) error {
 	}
 	rename := func() error {
 		for _, suffix := range []string{offsetSuffix, timeSuffix} {
-			removeDirectory(l.dir.disk, path+suffix)
+			removeDirectory(l.dir.disk, path+suffix) // a directory in place of the index would make the rename fail
 			if err := l.dir.disk.Rename(path+suffix+rebuiltSuffix, path+suffix); err != nil {
 				return fmt.Errorf("rebuild index: %w", err)
 			}
@@ -100,8 +117,8 @@ func (l *Log) installRebuilt(seg *segment, path string) error {
 	return l.runFileOp(func() error { return l.withoutLock(rename) })
 }
 
-// loadTimestamps finds the largest timestamp of a segment by scanning it, unless that is known. It is for a full disk,
-// where no index can be built but retention may be what frees space.
+// loadTimestamps finds the largest timestamp of a segment by scanning it, unless the timestamp is known already. It is for
+// a full disk, where no time index can be built, but retention needs the timestamp to delete the segment.
 func (l *Log) loadTimestamps(seg *segment, scan *scan.Scanner) error {
 	l.mu.Lock()
 	known := seg.timesKnown
@@ -128,7 +145,8 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 	return v.Run()
 }
 
-// readGood is Batches with SkipCorrupt. It reads the segment files, after waiting for the write-back of all committed data.
+// readGood implements Log.Batches with the option SkipCorrupt. It calls f with each valid batch that has offsets in
+// [offset, upTo). It reads only the segment files, so it first waits until all durable data has been written back to them.
 func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.write.awaitWriteback()
@@ -137,13 +155,15 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	for _, seg := range segments {
 		scan, err := l.dir.scanFile(seg)
 		if err != nil {
+			// checkFilesAfter sets seg.openFailure if the error is permanent. A file that no longer exists is skipped like
+			// a corrupt range. Any other file may become readable again, so its records are not skipped.
 			l.integrity.checkFilesAfter(err)
 			if failure := seg.openFailure.Load(); failure != nil && failure.lost() {
 				continue
 			}
 			return err
 		}
-		var failed error
+		var failed error // the first error of f; the scan continues, but calls f no more
 		err = seg.forEachValid(scan, func(b batch.Batch, _ int64) {
 			if failed == nil && b.LastOffset() >= offset && b.BaseOffset() < upTo {
 				failed = f(b)
@@ -157,15 +177,16 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	return nil
 }
 
-// repairIndexes rebuilds and adopts the indexes of a sealed or idle segment. seg.openMu must be held.
+// repairIndexes rebuilds the indexes of a sealed or idle segment, and makes them the segment's indexes. seg.openMu must be
+// held.
 func (l *Log) repairIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
-	l.awaitFileOp()
-	if !seg.sealed() && !seg.idle() {
+	l.awaitFileOp()                   // an append may be reopening the idle segment
+	if !seg.sealed() && !seg.idle() { // the segment is active again, and has open indexes
 		defer l.mu.Unlock()
 		return seg.indexes.Load(), nil
 	}
-	seg.rebuildingIndex = true
+	seg.rebuildingIndex = true // makes appends to the segment wait
 	l.mu.Unlock()
 	x, err := l.rebuildIndexes(seg)
 	if err == nil {
@@ -187,17 +208,22 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 	if size == 0 {
 		return false
 	}
+	// A small segment may have no offset index entry, because there is only one for every index.interval.bytes. A segment
+	// of more than 1 MiB is assumed to have some.
 	if x.offsets.Entries() == 0 && size > 1<<20 {
 		return true
 	}
 	if x.times.Entries() > 0 {
 		return false
 	}
+	// The time index is empty, which is correct only if no record has a timestamp. The header of the first batch decides.
+	// If it cannot be read, the index is accepted.
 	scan, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false
 	}
 	defer scan.Close()
+	// Read the header at position 0, with any leader epoch and without checking the CRC.
 	first, err := scan.BatchAt(0, seg.baseOffset, math.MinInt32, false)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
@@ -205,14 +231,14 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 // rebuildBadIndexes rebuilds the indexes of a sealed or idle segment after a lookup has found them wrong.
 func (l *Log) rebuildBadIndexes(seg *segment) {
 	l.mu.Lock()
-	usable := seg.sealed() || seg.idle()
+	canRebuild := seg.sealed() || seg.idle()
 	l.mu.Unlock()
-	if !usable {
+	if !canRebuild {
 		return
 	}
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
-	if seg.checkPathValid() != nil {
+	if seg.checkPathValid() != nil { // the log was deleted, or compaction has replaced the segment
 		return
 	}
 	l.dir.log.Warn("index does not match its segment; rebuilding it", "file", seg.path)
@@ -221,8 +247,9 @@ func (l *Log) rebuildBadIndexes(seg *segment) {
 	}
 }
 
-// canRebuildIndexes reports whether there is space for the indexes of a segment whose offset index has the given size.
-// Reads work without indexes, though slowly, whereas offset commits fail without space.
+// canRebuildIndexes reports whether the disk can spare the space for an offset index of the given size and its time index,
+// with one extra block for each file. On a full disk, the last space is better left to the offset commits of consumer
+// groups: they fail without space, whereas reads without indexes are only slower.
 func (d *Dir) canRebuildIndexes(bytes int) bool {
 	return d.space.CanSpare(int64(bytes + timeIndexBytes(bytes) + 2*blockSize))
 }

@@ -2,11 +2,13 @@ package segment
 
 import "fmt"
 
-// sealWhenWritten hands a rolled segment to the file worker once all of it is written.
+// sealWhenWritten asks the file worker to seal seg if seg is rolled and all its bytes are in its file. Otherwise it does
+// nothing, and is called again after later writes. Log.mu must be held.
 func (l *Log) sealWhenWritten(seg *segment) {
 	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
 		seg.setState(segmentSealing)
-		if len(seg.pendingEntries) > 0 { // these need larger indexes first
+		// Index entries that did not fit need larger indexes. The urgent job runs before the seal.
+		if len(seg.pendingEntries) > 0 {
 			l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 		}
 		l.dir.fileWorker.Submit(func() { l.seal(seg) })
@@ -17,7 +19,11 @@ func (l *Log) sealWhenWritten(seg *segment) {
 // point may pass the segment.
 func (l *Log) seal(seg *segment) {
 	l.mu.Lock()
+	// out is the file that is open for writing, or nil if it has been closed. The reference keeps it open without the
+	// lock.
 	out := seg.retainOut()
+	// A segment that was removed, or whose log is closed, is not sealed. A truncation requests the seal again when it
+	// ends.
 	skip := seg.dropped || !l.canModify()
 	l.mu.Unlock()
 	if out == nil {
@@ -28,10 +34,14 @@ func (l *Log) seal(seg *segment) {
 		return
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
+	// The derived state is the leader epochs and the aborted transactions. Recovery derives them only from the batches
+	// above the recovery point, so they must be on disk before the recovery point passes this segment.
 	derivedSynced := l.syncDerivedState()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.canModify() || seg.dropped || l.dir.offline() != nil { // an earlier segment may have failed
+	// The lock was released, so check again. The log dir may be offline because an earlier segment could not be sealed,
+	// and the recovery point must not pass that segment.
+	if !l.canModify() || seg.dropped || l.dir.offline() != nil {
 		return
 	}
 	if err != nil {
@@ -42,7 +52,7 @@ func (l *Log) seal(seg *segment) {
 	seg.allocated = seg.size
 	seg.durablePos = seg.size
 	seg.flushed = seg.size
-	seg.pendingEntries = nil // if they still found no space, the index is sparser at its end
+	seg.pendingEntries = nil // left over only if the indexes could not grow; lookups then scan further
 	seg.closeOut()
 	if derivedSynced {
 		l.advanceRecoveryPoint(seg.nextOffset)
@@ -59,6 +69,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 		return err
 	}
 	if x := seg.indexes.Load(); x != nil { // an idle segment's indexes are already sealed
+		// As in Kafka, the last entry of a sealed time index is the largest timestamp of the segment.
 		if err := x.addLargestTimestamp(seg); err != nil {
 			l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)
 		}

@@ -13,8 +13,12 @@ import (
 )
 
 // The file of a sealed segment is opened on demand, and may have been removed or become unreadable since the start. The
-// whole segment is then one corrupt range, so that it is reported and repaired like any other. That ends with a patch or a
-// truncation, or when the file can be opened again.
+// whole segment then counts as one corrupt range, so that it is reported and repaired like any other corruption. This state
+// ends when a patch restores the file from another replica, when the segment is truncated away, or when the file can be
+// opened again.
+//
+// The receiver integrity is the part of a Log that records what the log has lost or cannot read. segment.openMu serializes
+// opening and renaming the files of a segment.
 
 // reopenInterval is the time between two attempts to open such a file.
 const reopenInterval = time.Second
@@ -22,7 +26,7 @@ const reopenInterval = time.Second
 // openFailure says why the file of a sealed segment cannot be opened.
 type openFailure struct {
 	err    error
-	ranges []badRange // the corrupt ranges that were known before
+	ranges []badRange // the corrupt ranges known before the failure; they apply again if the file comes back
 }
 
 // lost reports whether the file no longer exists. Otherwise its records may become readable again, so readers get err
@@ -40,8 +44,9 @@ func isPersistent(err error) bool {
 	return err != nil && slices.ContainsFunc(persistentErrors, func(e error) bool { return errors.Is(err, e) })
 }
 
-// checkFilesAfter looks for segments that cannot be opened, if err may come from one. It checks all of them, because files
-// are often lost together and a repair reads the others. It waits for the disk. Neither Log.mu nor an openMu may be held.
+// checkFilesAfter is called with the error of a read. If the error is persistent, it looks for segments that cannot be
+// opened. It checks all segments, because files are often lost together, and the repair of one segment reads the others.
+// It waits for the disk. Neither Log.mu nor an openMu may be held.
 func (g *integrity) checkFilesAfter(err error) {
 	if !isPersistent(err) {
 		return
@@ -51,7 +56,9 @@ func (g *integrity) checkFilesAfter(err error) {
 	swapping := g.log.swapping
 	g.log.mu.Unlock()
 	for _, seg := range segments {
-		// Compaction may hold openMu until there is disk space, and the caller may be the file worker, which frees space.
+		// While sealed segments are being replaced or removed, skip a segment whose openMu is taken. Waiting could
+		// deadlock: compaction may hold openMu until there is disk space, and the caller may be the file worker, which
+		// frees space.
 		if swapping {
 			if !seg.openMu.TryLock() {
 				continue
@@ -62,8 +69,9 @@ func (g *integrity) checkFilesAfter(err error) {
 	}
 }
 
-// checkFile opens the file of a sealed or idle segment, and records the outcome. The broker's own removals are not taken
-// for a loss: compaction holds openMu while it renames files, and all others first drop the segment or close the log.
+// checkFile tries to open the file of a sealed or idle segment, and records the outcome. A file that the broker itself
+// removes is never mistaken for a lost one: compaction holds openMu while it renames files, and all other code first drops
+// the segment or closes the log.
 func (g *integrity) checkFile(seg *segment) {
 	l := g.log
 	seg.openMu.Lock()
@@ -78,7 +86,7 @@ func (g *integrity) checkFile(seg *segment) {
 	if err == nil {
 		unix.Close(fd)
 	}
-	l.checkDirectoryExists(err)
+	l.checkDirectoryExists(err) // takes the log dir offline if the whole partition directory is gone
 	if err != nil {
 		onlyThisFile := isPersistent(err) && l.dir.diskReadable()
 		if !onlyThisFile {
@@ -88,16 +96,20 @@ func (g *integrity) checkFile(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch failure := seg.openFailure.Load(); {
-	case !g.isStored(seg):
+	case !g.isStored(seg): // the segment or its log has changed while the lock was released
 	case err != nil && seg.idle():
-		l.dir.failSoon(err) // as for an active segment; see checkFilesExist
+		// An idle segment takes the next append. Its loss takes the log dir offline, as the loss of an active segment does
+		// (see checkFilesExist).
+		l.dir.failSoon(err)
 	case err != nil && failure == nil:
 		g.noteOpenFailure(seg, err)
-	case err != nil:
+	case err != nil: // the failure is known already; keep the latest error
 		seg.openFailure.Store(&openFailure{err, failure.ranges})
-	case failure != nil:
+	case failure != nil: // the file is back
 		l.dir.log.Info("a segment file can be opened again", "file", seg.path+logSuffix)
-		seg.suspect.Store(true) // it may be another file
+		// The file may differ from the one that was lost, so the scrubber must check it. The corrupt ranges from before
+		// the failure apply again, and the aborted transactions are loaded anew.
+		seg.suspect.Store(true)
 		seg.scrubbed.Store(&failure.ranges)
 		seg.openFailure.Store(nil)
 		l.aborts.forgetCached()
@@ -116,6 +128,7 @@ func (g *integrity) isStored(seg *segment) bool {
 // noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
 func (g *integrity) noteOpenFailure(seg *segment, err error) {
 	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
+	// seg.scrubbed holds the current list of corrupt ranges.
 	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
 	g.noteCorruption()
 	g.log.dir.stats.CorruptRanges.Add(1)
@@ -136,7 +149,8 @@ func (g *integrity) reopenLater(seg *segment) {
 	})
 }
 
-// restoreFile durably gives a segment that cannot be opened a new file with all of its batches. openMu must be held.
+// restoreFile durably replaces the file of a segment that cannot be opened. batches is the whole content of the segment,
+// as a patch has received it from another replica. openMu must be held.
 func (s *segment) restoreFile(disk Disk, batches []byte) error {
 	// The transaction index may be lost too, and the segment would then seem to have no aborted transactions. An empty checksum
 	// file forces a rebuild of the index.
@@ -149,7 +163,7 @@ func (s *segment) restoreFile(disk Disk, batches []byte) error {
 	if err := vfs.WriteAtomic(disk, s.path+logSuffix, batches); err != nil {
 		return err
 	}
-	s.handle.Close()
+	s.handle.Close() // the next read opens the new file
 	s.openFailure.Store(nil)
 	return nil
 }

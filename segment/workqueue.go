@@ -10,17 +10,20 @@ import (
 // urgent jobs overtake them. The queues are unbounded, so submitting never blocks. Any goroutine may call it.
 type workQueue struct {
 	mu      sync.Mutex
-	wake    sync.Cond
+	wake    sync.Cond // signaled when a job is queued or closing is set
 	urgent  wait.Queue[func()]
 	normal  wait.Queue[func()]
 	closing bool
-	stopped chan struct{}
+	stopped chan struct{} // closed when the goroutine has ended
 	run     func(job func())
 	onIdle  func()
 }
 
-// startWorkQueue starts the goroutine. The goroutine calls run with each job, and run must call the job. It calls onIdle when the
-// queues become empty, periodically if they do not, and before it ends.
+// startWorkQueue starts the goroutine. The goroutine passes each job to run, which must call the job; this lets the owner
+// wrap every job, for example to detect a stalled disk.
+//
+// onIdle is for work that many jobs can share, such as writing the recovery points that they have advanced. The goroutine
+// calls onIdle when the queues become empty, at least once every maxJobsBetweenIdle jobs, and before it ends.
 func startWorkQueue(run func(job func()), onIdle func()) *workQueue {
 	q := &workQueue{stopped: make(chan struct{}), run: run, onIdle: onIdle}
 	q.wake.L = &q.mu
@@ -91,7 +94,7 @@ func (q *workQueue) Len() int {
 func (q *workQueue) Drain() {
 	done := make(chan struct{})
 	q.Submit(func() { close(done) })
-	wait.Receive(q.stopped, done) // the worker may be closed meanwhile
+	wait.Receive(q.stopped, done) // also returns if the goroutine has ended, and so will never run the job
 }
 
 // Close runs the queued jobs and ends the goroutine.

@@ -32,7 +32,7 @@ const (
 	attrTransactional = 0x10
 	attrControl       = 0x20
 	attrDeleteHorizon = 0x40
-	attrHidden        = 0x4000 // Millrace's own, for delayed messages; see HasHidden
+	attrHidden        = 0x4000 // Millrace's own: consumers must not see some of the records; see HasHidden
 )
 
 // NoTimestamp, NoProducerID, NoProducerEpoch and NoSequence mean that a field is not set.
@@ -59,13 +59,16 @@ const (
 // Validate and Next guarantee.
 type Batch []byte
 
+// BaseOffset returns the first offset of the batch. Like the other accessors without a comment, it is named after the
+// header field or attribute in the Kafka protocol.
 func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b[posBaseOffset:])) }
 
 // Length returns the length field, which counts the bytes that follow it.
 func (b Batch) Length() int32 { return int32(binary.BigEndian.Uint32(b[posLength:])) }
 
 // Size returns the size in bytes of the whole batch, according to its length field.
-func (b Batch) Size() int              { return int(b.Length()) + LogOverhead }
+func (b Batch) Size() int { return int(b.Length()) + LogOverhead }
+
 func (b Batch) LeaderEpoch() int32     { return int32(binary.BigEndian.Uint32(b[posLeaderEpoch:])) }
 func (b Batch) Magic() int8            { return int8(b[posMagic]) }
 func (b Batch) CRC() uint32            { return binary.BigEndian.Uint32(b[posCRC:]) }
@@ -85,7 +88,11 @@ func (b Batch) IsTransactional() bool  { return b.Attributes()&attrTransactional
 func (b Batch) IsControl() bool        { return b.Attributes()&attrControl != 0 }
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&attrDeleteHorizon != 0 }
 func (b Batch) HasProducer() bool      { return b.ProducerID() >= 0 }
-func (b Batch) Records() []byte        { return b[HeaderSize:b.Size()] }
+
+// Records returns the encoded records, which are still compressed if the batch is.
+func (b Batch) Records() []byte { return b[HeaderSize:b.Size()] }
+
+// SetBaseOffset and SetLeaderEpoch change fields that the CRC does not cover, so the CRC stays valid.
 func (b Batch) SetBaseOffset(o int64)  { binary.BigEndian.PutUint64(b[posBaseOffset:], uint64(o)) }
 func (b Batch) SetLeaderEpoch(e int32) { binary.BigEndian.PutUint32(b[posLeaderEpoch:], uint32(e)) }
 

@@ -12,7 +12,7 @@ type Builder struct {
 	BaseOffset  int64
 	LeaderEpoch int32 // the log sets it when it appends
 	Codec       Codec
-	Level       int // of the codec; see DefaultLevel
+	Level       int // compression level, as in Kafka's compression.*.level; see DefaultLevel
 
 	// ProducerID, ProducerEpoch and BaseSequence are NoProducerID, NoProducerEpoch
 	// and NoSequence after NewBuilder.
@@ -23,7 +23,7 @@ type Builder struct {
 	Transactional bool
 	Control       bool
 
-	records       []byte
+	records       []byte // encoded, not yet compressed
 	count         int32
 	baseTimestamp int64
 	maxTimestamp  int64
@@ -46,7 +46,7 @@ func (w *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {
 	w.count++
 }
 
-// AddRecord is Add for the key, value and undecoded headers of r.
+// AddRecord is like Add, but copies the key, the value and the encoded headers from r.
 func (w *Builder) AddRecord(timestamp int64, r *Record) {
 	w.records = appendRecordStart(w.records, w.timestampDelta(timestamp), w.count, r.Key, r.Value, int(r.HeaderCount), len(r.RawHeaders))
 	w.records = append(w.records, r.RawHeaders...)
@@ -71,8 +71,8 @@ func (w *Builder) Size() int { return HeaderSize + len(w.records) }
 // Reset removes the records and keeps the exported fields.
 func (w *Builder) Reset() { w.records, w.count = w.records[:0], 0 }
 
-// Build appends the batch to dst and returns only the batch. It fails if there are no records, if the batch exceeds 2
-// GiB, or if the codec or level is invalid.
+// Build appends the batch to dst and returns the appended part, without the earlier contents of dst. It fails if there are
+// no records, if the batch exceeds 2 GiB, or if the codec or level is invalid.
 func (w *Builder) Build(dst []byte) (Batch, error) {
 	if w.count == 0 {
 		return nil, fmt.Errorf("build batch: no records")
@@ -106,6 +106,6 @@ func (w *Builder) Build(dst []byte) (Batch, error) {
 	be.PutUint16(b[posProducerEpoch:], uint16(w.ProducerEpoch))
 	be.PutUint32(b[posBaseSequence:], uint32(w.BaseSequence))
 	be.PutUint32(b[posCount:], uint32(w.count))
-	b.finish()
+	b.finish() // sets the length and the CRC
 	return b, nil
 }

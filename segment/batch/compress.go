@@ -35,6 +35,7 @@ func Recompress(dst []byte, b Batch, codec Codec, level, limit int) (Batch, erro
 		return nil, err
 	}
 	out := Batch(dst[start:])
+	// The codec is in the second, low byte of the big-endian attributes.
 	out[posAttributes+1] = out[posAttributes+1]&^codecMask | byte(codec)
 	out.finish()
 	return out, nil
@@ -46,7 +47,7 @@ func (b Batch) finish() {
 	b.FixCRC()
 }
 
-// appendCompressed appends src in the framing that Kafka's Java consumer reads.
+// appendCompressed compresses src and appends the result to dst, in the framing that Kafka's Java consumer reads.
 func appendCompressed(dst []byte, codec Codec, level int, src []byte) ([]byte, error) {
 	switch codec {
 	case None:
@@ -63,7 +64,7 @@ func appendCompressed(dst []byte, codec Codec, level int, src []byte) ([]byte, e
 	return nil, fmt.Errorf("%w: %d", ErrUnsupportedCodec, codec)
 }
 
-// gzipWriters has one pool for each level, starting at -1.
+// gzipWriters has one pool for each level from -1 (the default) to 9, at index level+1. A writer cannot change its level.
 var gzipWriters [gzip.BestCompression + 2]sync.Pool
 
 func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
@@ -101,13 +102,13 @@ func appendSnappy(dst, src []byte) []byte {
 
 var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 
-// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. For its default, 9, Kafka uses the fast
-// compressor instead of the high-compression one (Lz4BlockOutputStream).
+// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. Level 9 is a special case: it is Kafka's
+// default, for which Kafka uses the fast compressor instead of the high-compression one (Lz4BlockOutputStream).
 func lz4Level(level int) lz4.CompressionLevel {
 	if level <= 1 || level == 9 { // including DefaultLevel
 		return lz4.Fast
 	}
-	return lz4.CompressionLevel(1 << (8 + min(level, 9)))
+	return lz4.CompressionLevel(1 << (8 + min(level, 9))) // lz4.Level1 to lz4.Level9
 }
 
 // appendLZ4 writes a frame as Java producers do: independent blocks of 64 KiB (the
@@ -141,14 +142,17 @@ var zstdEncoders [zstd.SpeedBestCompression + 1]struct {
 
 func appendZstd(dst []byte, level int, src []byte) ([]byte, error) {
 	if level == DefaultLevel {
-		level = 3
+		level = 3 // Kafka's default
 	}
 	speed := zstd.EncoderLevelFromZstd(level)
 	e := &zstdEncoders[speed]
 	e.once.Do(func() {
-		// WithLowerEncoderMem would move the whole window for each block, so a small window saves the memory instead.
+		// A window of 1 MiB keeps the encoders small. The option WithLowerEncoderMem would save memory too, but it makes
+		// the encoder move the whole window for each block.
 		options := []zstd.EOption{zstd.WithEncoderLevel(speed), zstd.WithWindowSize(1 << 20)}
-		if speed == zstd.SpeedBestCompression { // each concurrent use keeps over 40 MiB for good
+		// At the best level, the encoder keeps over 40 MiB for each concurrent call and never frees it, so calls take
+		// turns.
+		if speed == zstd.SpeedBestCompression {
 			options = append(options, zstd.WithEncoderConcurrency(1))
 		}
 		e.enc, e.err = zstd.NewWriter(nil, options...)

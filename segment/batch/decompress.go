@@ -15,6 +15,12 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
+// Compressed records come from clients and are not trusted. The decoders in this file follow two rules:
+//
+//   - They stop with ErrBomb when the output exceeds the caller's limit, so that a small batch cannot exhaust the memory.
+//   - They refuse forms that the Go libraries read but Kafka's Java consumer does not, because the broker stores a batch
+//     as it was sent, and one unreadable batch would stop such a consumer.
+
 // MaxDecompressedBytes is the largest decompressed size of a batch that the broker accepts from a producer. Code that
 // reads stored batches uses it as its limit, so that every accepted batch can be read.
 const MaxDecompressedBytes = 512 << 20
@@ -81,11 +87,13 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
 }
 
-// UsualDecompressedBytes is the decompressed size that the broker accepts for a batch of any size, if its memory allows.
+// UsualDecompressedBytes is the decompressed size up to which the broker accepts a batch however small its compressed size
+// is, provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
 const UsualDecompressedBytes = 64 << 20
 
-// grow returns the next size of a buffer that has size bytes. That is wanted, except that a smaller buffer first grows
-// to exactly UsualDecompressedBytes: a batch of that size could otherwise get a buffer several times as large.
+// grow returns the next size of a buffer whose current size is too small. The result is normally the wanted size. But a
+// buffer below UsualDecompressedBytes stops at exactly that size first. Otherwise a batch of that size could get a buffer
+// several times as large.
 func grow(size, wanted int) int {
 	if size < UsualDecompressedBytes {
 		return min(wanted, UsualDecompressedBytes)
@@ -97,6 +105,7 @@ func grow(size, wanted int) int {
 func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for {
 		if len(dst) == cap(dst) {
+			// Double the buffer, up to the limit. The one extra byte shows whether the output exceeds the limit.
 			dst = append(make([]byte, 0, min(grow(len(dst), max(2*len(dst), 4096)), limit)+1), dst...)
 		}
 		n, err := r.Read(dst[len(dst):min(cap(dst), limit+1)])
@@ -126,8 +135,8 @@ const (
 	lz4BlockChecksums  = 0x10
 
 	// The Java consumer reads only frames of version 1 with independent blocks, no dictionary and no reserved bit.
-	lz4JavaMask  = 0xe3
-	lz4JavaFlags = 0x60
+	lz4JavaMask  = 0xe3 // the bits for those four properties
+	lz4JavaFlags = 0x60 // the values that they must have
 )
 
 // hasCodecHeader reports whether src begins like a stream in codec c that the Java consumer can read.
@@ -136,6 +145,8 @@ func hasCodecHeader(c Codec, src []byte) bool {
 	case Gzip:
 		return bytes.HasPrefix(src, gzipMagic)
 	case Snappy:
+		// Snappy comes in the xerial framing (see xerialHeader) or as one raw block. A raw block has no magic, so the only
+		// check is that the size it declares is possible.
 		isXerial := bytes.HasPrefix(src, xerialHeader[:xerialMagicSize])
 		n, err := snappy.DecodedLen(src)
 		isRawBlock := err == nil && n <= maxSnappyRatio*len(src)
@@ -179,10 +190,11 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 	if !isOneLZ4Frame(src) {
 		return dst, errors.New("not exactly one complete frame")
 	}
-	// The library decodes directly into dst only if a block of the frame's maximum size fits, and otherwise copies.
-	// The byte after the flags selects that size, from 64 KiB to 4 MiB. A small batch is cheap to copy, and should not
-	// make a pooled buffer that large.
+	// The library decodes directly into dst only if dst has room for a block of the frame's maximum size, and otherwise
+	// copies. Bits 4 to 6 of the byte after the flags select that size, from 64 KiB to 4 MiB.
 	maxBlock := 1 << (8 + 2*(src[len(lz4Magic)+1]>>4&7))
+	// Reserve one such block beyond an estimate of the output, 4 times the input. But reserve no more than src can expand
+	// to, about 256 times its size: a small batch is cheap to copy, and should not make a pooled buffer large.
 	dst = slices.Grow(dst, min(maxBlock+4*len(src), 256*len(src), limit))
 	d := lz4Decoders.Get().(*lz4Decoder)
 	defer lz4Decoders.Put(d)
@@ -199,12 +211,14 @@ func isOneLZ4Frame(src []byte) bool {
 	if len(src) < headerSize || !bytes.HasPrefix(src, lz4Magic) {
 		return false
 	}
+	// optional returns the size of a field that the frame has only if flag is set.
 	optional := func(flag byte, size int) int {
 		if src[len(lz4Magic)]&flag == 0 {
 			return 0
 		}
 		return size
 	}
+	// Each block begins with its size in 4 bytes, whose top bit marks an uncompressed block. A size of 0 is the end mark.
 	for at := headerSize + optional(lz4ContentSize, 8); at+4 <= len(src); {
 		block := binary.LittleEndian.Uint32(src[at:])
 		if block == 0 {
@@ -215,8 +229,9 @@ func isOneLZ4Frame(src []byte) bool {
 	return false
 }
 
-// zstdDecoders holds decoders that serve one goroutine at a time. The window limit is zstd's own default, which level
-// 22 needs. Decoding into a slice allocates no window.
+// zstdDecoders holds decoders that serve one goroutine at a time. If a decoder cannot be created, Get returns the error
+// instead. The window limit of 128 MiB is zstd's own default, which compression level 22 needs. It costs no memory,
+// because decoding into a slice allocates no window.
 var zstdDecoders = sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil,
 		zstd.WithDecoderConcurrency(1),
@@ -241,7 +256,8 @@ func decodeZstd(dst, src []byte, limit int) ([]byte, error) {
 		return dst, errors.New("failed to create decoder")
 	}
 	dst, err := decodeZstdWith(d, dst, src, limit)
-	// A decoder keeps a reference to its last output, so it is dropped with a buffer that is too large for the pool.
+	// A decoder keeps a reference to its last output. If that buffer is too large for the pool, the decoder is closed, so
+	// that it does not keep the buffer alive.
 	if cap(dst) <= maxPooledBytes {
 		zstdDecoders.Put(d)
 	} else {
@@ -250,13 +266,13 @@ func decodeZstd(dst, src []byte, limit int) ([]byte, error) {
 	return dst, err
 }
 
-// decodeZstdWith decodes src into dst, and starts again with a larger buffer if dst is too small. Streaming encoders
-// do not declare the content size. The library's streaming decoder would need no second attempt, but it copies every
-// byte and allocates whatever window the frame asks for.
+// decodeZstdWith decodes src into dst, and starts again with a larger buffer if dst is too small. The right size is often
+// unknown, because streaming encoders do not declare it. The library's streaming decoder would need no second attempt, but
+// it copies every byte and allocates whatever window the frame asks for.
 //
-// The library reports a full buffer with several errors, some of which also mean corrupt input. So each attempt has
-// headroom for one block beyond the expected size: a failure before the output passes that size is not for lack of
-// space.
+// The library reports a full buffer with several errors, some of which also mean corrupt input. To tell the two apart,
+// each attempt guesses a size and provides room for one more block. The buffer can then be full only after the output has
+// passed the guessed size, so an earlier failure means corrupt input.
 func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error) {
 	var h zstd.Header
 	if err := h.Decode(src); err != nil {
@@ -265,7 +281,10 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 	if h.FrameContentSize > uint64(limit) {
 		return dst, ErrBomb
 	}
+	// maxSize is the largest size worth trying: the limit, or the most that src can expand to.
 	maxSize := min(limit, int(maxExpansion(Zstd, int64(len(src)))))
+	// The first guess is the largest of the room in dst, 4 times the input and the declared size. Each retry quadruples
+	// it.
 	for size := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize)); ; size = grow(size, max(4*size, zstdMaxBlock)) {
 		size = min(size, maxSize)
 		if cap(dst) < size+zstdHeadroom {
@@ -278,9 +297,10 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 			return dst, ErrBomb
 		case err == nil:
 			return dst[:len(out)], nil
-		case !tooSmall || size == maxSize:
+		case !tooSmall || size == maxSize: // the input is corrupt
 			return dst, err
 		}
+		// The buffer was too small. Try again with a larger one.
 	}
 }
 
@@ -290,6 +310,7 @@ var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 
 
 const xerialMagicSize = 8
 
+// decodeSnappy decodes either the xerial framing or one raw block.
 func decodeSnappy(dst, src []byte, limit int) (_ []byte, err error) {
 	if !bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) {
 		return appendSnappyBlock(dst, src, limit)
@@ -300,7 +321,7 @@ func decodeSnappy(dst, src []byte, limit int) (_ []byte, err error) {
 			if len(src) < len(xerialHeader) {
 				return dst, io.ErrUnexpectedEOF
 			}
-			if v := binary.BigEndian.Uint32(src[12:]); v != 1 {
+			if v := binary.BigEndian.Uint32(src[12:]); v != 1 { // the lowest compatible version
 				return dst, fmt.Errorf("unsupported xerial framing version %d", v)
 			}
 			src = src[len(xerialHeader):]

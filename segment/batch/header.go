@@ -29,7 +29,7 @@ func (b Batch) SetMaxTimestamp(ms int64) {
 
 // ClearLogAppendTime sets the timestamp type to CreateTime and recomputes the CRC.
 func (b Batch) ClearLogAppendTime() {
-	b[posAttributes+1] &^= attrLogAppendTime
+	b[posAttributes+1] &^= attrLogAppendTime // the low byte of the big-endian attributes
 	b.FixCRC()
 }
 

@@ -56,14 +56,19 @@ func (b Batch) Marker() (Marker, bool) {
 	r.Varlong() // offset delta
 	key := r.Span(int(r.Varlong()))
 	value := r.Span(int(r.Varlong()))
-	if len(key) < 4 || len(value) < 6 {
+	if len(key) < 4 || len(value) < 6 { // also true if the record is cut short, because Span then returns nil
 		return Marker{}, false
 	}
 	kind := int16(binary.BigEndian.Uint16(key[2:]))
 	if kind != controlAbort && kind != controlCommit {
 		return Marker{}, false
 	}
-	return Marker{b.ProducerID(), b.ProducerEpoch(), int32(binary.BigEndian.Uint32(value[2:])), kind == controlCommit}, true
+	return Marker{
+		ProducerID:       b.ProducerID(),
+		ProducerEpoch:    b.ProducerEpoch(),
+		CoordinatorEpoch: int32(binary.BigEndian.Uint32(value[2:])),
+		Commit:           kind == controlCommit,
+	}, true
 }
 
 // ResetMarker returns the marker at which a log forgets all its producers. It follows batches that a mirror has copied or

@@ -30,6 +30,7 @@ type Header struct {
 //	length varint | attributes int8 | timestamp delta varlong | offset delta varint |
 //	key length varint | key | value length varint | value | header count varint | headers
 func readRecord(b []byte) (r Record, size int, err error) {
+	// The length does not count itself, so the smallest one is minRecordSize less one byte.
 	length, n := varint32(b)
 	if n <= 0 || length < minRecordSize-1 || int(length) > len(b)-n {
 		return r, 0, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(b))
@@ -51,7 +52,8 @@ func readRecord(b []byte) (r Record, size int, err error) {
 	if r.Value, b, ok = nullableBytes(b); !ok {
 		return r, 0, fmt.Errorf("%w: malformed value length", ErrInvalidRecord)
 	}
-	// A header takes at least two bytes, for the lengths of its key and value.
+	// The header count must fit the bytes that are left. A header takes at least two bytes, for the lengths of its key and
+	// value. A record without headers must end here.
 	r.HeaderCount, n = varint32(b)
 	hasStrayBytes := r.HeaderCount == 0 && n != len(b)
 	if n <= 0 || r.HeaderCount < 0 || int(r.HeaderCount) > (len(b)-n)/2 || hasStrayBytes {
@@ -81,7 +83,7 @@ func (r *Record) Headers(dst []Header) ([]Header, error) {
 func (r *Record) AllHeaders() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		for b := r.RawHeaders; len(b) > 0; {
-			key, rest, _ := nullableBytes(b)
+			key, rest, _ := nullableBytes(b) // after a failure rest is nil, so the next call fails too
 			value, rest, ok := nullableBytes(rest)
 			if !ok || !yield(key, value) {
 				return
@@ -93,7 +95,7 @@ func (r *Record) AllHeaders() iter.Seq2[[]byte, []byte] {
 
 // readHeader decodes the first header of b, whose key must not be null.
 func readHeader(b []byte) (key, value, rest []byte, ok bool) {
-	key, rest, _ = nullableBytes(b)
+	key, rest, _ = nullableBytes(b) // after a failure rest is nil, so the next call fails too
 	value, rest, ok = nullableBytes(rest)
 	return key, value, rest, ok && key != nil
 }
@@ -121,7 +123,8 @@ func nullableBytes(b []byte) (field, rest []byte, ok bool) {
 	return b[n:end:end], b[end:], true
 }
 
-// varint32 decodes a zigzag varint that must fit in 32 bits. n is not positive if the varint is invalid.
+// varint32 decodes a zigzag varint that must fit in 32 bits, and returns it with its size n in bytes. n is zero or
+// negative if the varint is invalid. The common case of one byte is handled here.
 func varint32(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int32(b[0]>>1) ^ -int32(b[0]&1), 1
@@ -129,13 +132,14 @@ func varint32(b []byte) (v int32, n int) {
 	return longVarint32(b)
 }
 
+// longVarint32 is the rest of varint32, with a fast path for two bytes.
 func longVarint32(b []byte) (v int32, n int) {
 	if len(b) > 1 && b[1] < 0x80 {
 		u := uint32(b[0]&0x7f) | uint32(b[1])<<7
 		return int32(u>>1) ^ -int32(u&1), 2
 	}
 	v64, n := binary.Varint(b)
-	if n > 5 || v64 < math.MinInt32 || v64 > math.MaxInt32 {
+	if n > binary.MaxVarintLen32 || v64 < math.MinInt32 || v64 > math.MaxInt32 {
 		return 0, 0
 	}
 	return int32(v64), n
@@ -154,17 +158,19 @@ func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, valu
 	return dst
 }
 
-// appendRecordStart appends a record up to its first header.
-func appendRecordStart(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headers, headerBytes int) []byte {
+// appendRecordStart appends a record without its headers. The caller must append headerCount headers next, of headerBytes
+// bytes in all, because the record's length includes them.
+func appendRecordStart(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headerCount, headerBytes int) []byte {
+	// The first byte is the attributes.
 	size := 1 + varintSize(timestampDelta) + varintSize(int64(offsetDelta)) +
-		nullableSize(key) + nullableSize(value) + varintSize(int64(headers)) + headerBytes
+		nullableSize(key) + nullableSize(value) + varintSize(int64(headerCount)) + headerBytes
 	dst = binary.AppendVarint(dst, int64(size))
 	dst = append(dst, 0) // attributes
 	dst = binary.AppendVarint(dst, timestampDelta)
 	dst = binary.AppendVarint(dst, int64(offsetDelta))
 	dst = appendNullable(dst, key)
 	dst = appendNullable(dst, value)
-	return binary.AppendVarint(dst, int64(headers))
+	return binary.AppendVarint(dst, int64(headerCount))
 }
 
 // AppendHeader appends a header in the form that Record.RawHeaders has.
@@ -188,6 +194,7 @@ func nullableSize(field []byte) int {
 	return varintSize(int64(len(field))) + len(field)
 }
 
+// varintSize returns the size of v as a zigzag varint, which holds 7 bits in each byte.
 func varintSize(v int64) int {
 	u := uint64(v)<<1 ^ uint64(v>>63)
 	return (bits.Len64(u|1) + 6) / 7

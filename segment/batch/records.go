@@ -4,15 +4,15 @@ import "fmt"
 
 // RecordIter iterates over the records of a batch. It is not safe for concurrent use.
 type RecordIter struct {
-	rest  []byte
-	count int32 // records left, according to the header
+	rest  []byte // the encoded records that Next has not read yet
+	count int32  // records left, according to the header
 	// The offset deltas of the remaining records lie in [nextDelta, lastDelta].
 	nextDelta, lastDelta int32
 
-	rec  Record
-	raw  []byte
+	rec  Record // the current record
+	raw  []byte // the encoding of rec
 	err  error
-	size int
+	size int     // of all records, decompressed
 	buf  *[]byte // decompressed bytes, nil if the batch is not compressed
 }
 
@@ -48,8 +48,9 @@ func (it *RecordIter) BufferBytes() int {
 
 // Next advances to the next record. It returns false at the end and after an error.
 //
-// Offset deltas always rise, and stay within the batch. Next corrects those that do not, because readers use the deltas as
-// indexes, and a batch that a mirror has copied or that comes from a Kafka log dir has never passed ValidateRecords.
+// Next guarantees that the offset deltas of the records rise and stay within the batch, because callers use them as
+// indexes. It corrects a stored delta that breaks this rule. That can happen in a batch that has never passed
+// ValidateRecords: one that a mirror has copied from another cluster, or one from a Kafka log dir.
 func (it *RecordIter) Next() bool {
 	if it.count == 0 || it.err != nil {
 		if it.err == nil && len(it.rest) != 0 {
@@ -63,6 +64,7 @@ func (it *RecordIter) Next() bool {
 		return false
 	}
 	it.count--
+	// Clamp the delta: it must exceed the previous one, and leave an offset for each of the it.count records that follow.
 	rec.OffsetDelta = max(min(rec.OffsetDelta, it.lastDelta-it.count), it.nextDelta)
 	it.rec = rec
 	it.raw, it.rest = it.rest[:size], it.rest[size:]

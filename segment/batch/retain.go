@@ -6,16 +6,21 @@ import (
 	"math"
 )
 
+// This file derives batches from other batches, and makes batches that only cover offsets. Retain and Empty serve log
+// compaction. AppendSubset, EndBefore and Skip shape what a consumer is sent. Filler covers a gap in the offsets of a log.
+
 // RetainOptions tells Retain which records to keep.
 type RetainOptions struct {
 	// Keep reports whether to keep a record. It is called in order, and the record is valid only during the call.
 	Keep func(*Record) bool
-	// HorizonMs is the time after which tombstones may be removed (KIP-534). It becomes the delete horizon of a batch
-	// that has none yet and keeps a tombstone, or keeps any record if Expires is set. NoTimestamp sets no horizon.
+	// HorizonMs is the time after which tombstones may be removed (KIP-534). If the batch keeps a tombstone and has no
+	// delete horizon yet, HorizonMs becomes its delete horizon. NoTimestamp sets no horizon.
 	HorizonMs int64
-	Expires   bool
-	Level     int // compression level for a rewritten batch; see DefaultLevel
-	Limit     int // Retain fails with ErrBomb if b decompresses to more bytes than this
+	// Expires gives the batch a delete horizon even if it keeps no tombstone. Compaction sets it for a transaction marker
+	// that is no longer needed.
+	Expires bool
+	Level   int // compression level for a rewritten batch; see DefaultLevel
+	Limit   int // Retain fails with ErrBomb if b decompresses to more bytes than this
 }
 
 // Retain filters the records of b and returns the result and its number of records. The result is b itself if nothing
@@ -33,13 +38,15 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 		defer putBuffer(buf)
 		records = *buf
 	}
-	rest := getBuffer()
-	defer putBuffer(rest)
+
+	// Collect the encoded records that are kept.
+	keptRecords := getBuffer()
+	defer putBuffer(keptRecords)
 	if len(records) > maxPooledBytes { // growing in steps would leave several times as much garbage
-		*rest = make([]byte, 0, len(records))
+		*keptRecords = make([]byte, 0, len(records))
 	}
 	r := retention{b: b, newest: math.MinInt64}
-	if *rest, err = r.walk(*rest, records, o.Keep); err != nil {
+	if *keptRecords, err = r.walk(*keptRecords, records, o.Keep); err != nil {
 		return nil, 0, err
 	}
 	needsHorizon := r.tombstones || o.Expires
@@ -50,17 +57,21 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	case r.kept == b.Count() && !setsHorizon:
 		return b, r.kept, nil
 	}
+
+	// A new delete horizon replaces the base timestamp, so the deltas must change for the timestamps to stay the same.
 	base := b.BaseTimestamp()
 	if setsHorizon {
 		moved := getBuffer()
 		defer putBuffer(moved)
-		*moved = rebase(*moved, *rest, base-o.HorizonMs)
-		rest = moved
+		*moved = rebase(*moved, *keptRecords, base-o.HorizonMs)
+		keptRecords = moved
 		base = o.HorizonMs
 	}
+
+	// Write the new batch, with a copy of the old header, and update the fields that have changed.
 	start := len(dst)
 	dst = append(dst, b[:HeaderSize]...)
-	if dst, err = appendCompressed(dst, b.Codec(), o.Level, *rest); err != nil {
+	if dst, err = appendCompressed(dst, b.Codec(), o.Level, *keptRecords); err != nil {
 		return nil, 0, err
 	}
 	out = Batch(dst[start:])
@@ -69,7 +80,7 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	}
 	binary.BigEndian.PutUint64(out[posBaseTimestamp:], uint64(base))
 	binary.BigEndian.PutUint32(out[posCount:], uint32(r.kept))
-	if !b.IsLogAppendTime() {
+	if !b.IsLogAppendTime() { // with LogAppendTime, the max timestamp is the time of every record and must stay
 		out.SetMaxTimestamp(r.newest)
 	}
 	out.finish()
@@ -84,6 +95,7 @@ type retention struct {
 	tombstones bool  // a kept record has a null value
 }
 
+// walk appends to dst each encoded record for which keep returns true, and updates r.
 func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, error) {
 	var (
 		rec  Record // declared once, because passing it to keep moves it to the heap
@@ -108,13 +120,14 @@ func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, 
 	return dst, nil
 }
 
-// rebase appends records that readRecord has accepted to dst, adding diff to each timestamp delta.
+// rebase appends the records to dst, and adds diff to the timestamp delta of each. The size of a delta may change, so the
+// length of each record is encoded anew. The records must be well-formed.
 func rebase(dst, records []byte, diff int64) []byte {
 	for len(records) > 0 {
 		length, n := varint32(records)
 		body := records[n : n+int(length)]
 		records = records[n+int(length):]
-		delta, k := binary.Varint(body[1:])
+		delta, k := binary.Varint(body[1:]) // body[0] is the attributes
 		after := body[1+k:]
 		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(after)))
 		dst = append(dst, body[0])
@@ -150,7 +163,7 @@ func Empty(dst []byte, b Batch) Batch {
 	return out
 }
 
-// Filler appends to dst a batch without records or producer that covers the offsets from base to last.
+// Filler appends to dst a batch without records or producer that covers the offsets from base to last, inclusive.
 func Filler(dst []byte, base, last int64, leaderEpoch int32) Batch {
 	start := len(dst)
 	out := Batch(append(dst, make([]byte, HeaderSize)...)[start:])
@@ -159,7 +172,7 @@ func Filler(dst []byte, base, last int64, leaderEpoch int32) Batch {
 	out[posMagic] = 2
 	binary.BigEndian.PutUint32(out[posLastOffsetDelta:], uint32(last-base))
 	for i := posBaseTimestamp; i < posCount; i++ {
-		out[i] = 0xff // no timestamps, no producer, no sequence
+		out[i] = 0xff // -1 in each field: no timestamps, no producer, no sequence
 	}
 	out.finish()
 	return out
@@ -172,13 +185,15 @@ func (b Batch) EndBefore(offset int64) {
 	b.FixCRC()
 }
 
-// Skip returns a batch that moves a consumer from offset to end, or by 2^31-1 offsets if that is less, and gives it no record.
+// Skip returns a batch that moves a consumer from offset to end without giving it a record. One batch can move the
+// consumer by at most 2^31-1 offsets.
 //
-// An empty batch would be the obvious choice. But given only that, kafka-go starts again from offset 0, and librdkafka assumes
-// that a record did not fit and doubles its size limit. So this is a transaction marker without a producer. Its record lies
-// just below offset, because some clients deliver a marker as a record, whereas all of them drop what precedes their position.
+// An empty batch would be the obvious choice. But if a response holds only an empty batch, kafka-go starts again from
+// offset 0, and librdkafka assumes that a record did not fit and doubles its size limit. So the batch is a transaction
+// marker without a producer. Some clients deliver a marker as a record, but all of them drop records before their
+// position. The marker's record therefore lies at offset-1.
 func Skip(offset, end int64) Batch {
-	b := Marker{ProducerID: NoProducerID, ProducerEpoch: -1, Commit: true}.Batch(0)
+	b := Marker{ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, Commit: true}.Batch(0)
 	b.SetBaseOffset(offset - 1)
 	b.EndBefore(offset + min(end-offset, math.MaxInt32))
 	return b

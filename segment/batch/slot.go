@@ -1,9 +1,11 @@
 package batch
 
-// Slot bounds the memory of the batches that a process works on at a time. Its methods may wait, and fail without calling
-// f if the caller no longer wants the result.
+// Slot limits how much memory a process uses at a time to decompress or copy batches. A caller wraps such work in Do or
+// Hold, which may wait until the memory is available. Both fail without calling f if the caller no longer wants the
+// result.
 type Slot interface {
-	// Do calls f, which may decompress b to limit bytes. If f fails with ErrBomb, Do may call it again with a higher limit.
+	// Do calls f with the number of bytes to which f may decompress b. If f fails with ErrBomb, Do may call it again with
+	// a higher limit.
 	Do(b Batch, f func(limit int) error) error
 	// Hold calls f, which may copy n bytes of stored batches into memory, and may call Do.
 	Hold(n int, f func() error) error

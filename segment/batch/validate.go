@@ -57,6 +57,7 @@ func validateFrame(b []byte) error {
 		if len(b) == 0 {
 			return fmt.Errorf("%w: the record set is empty", ErrNotOneBatch)
 		}
+		// A message in an old format has its magic at the same position, and can be shorter than a v2 header.
 		if len(b) > posMagic && b[posMagic] < 2 {
 			return fmt.Errorf("%w %d", ErrUnsupportedMagic, b[posMagic])
 		}
@@ -76,12 +77,14 @@ func validateFrame(b []byte) error {
 	case h.Size() > len(b):
 		return fmt.Errorf("%w: batch of %d bytes is truncated to %d", ErrNotOneBatch, h.Size(), len(b))
 	}
+	// Trailing bytes that are not a complete batch pass here. Validate refuses them after it has checked the CRC.
 	if _, _, err := Next(b[h.Size():]); err == nil {
 		return fmt.Errorf("%w: a second batch begins after %d bytes", ErrNotOneBatch, h.Size())
 	}
 	return nil
 }
 
+// validateCounts checks the record count of a producer's batch against its offset range and its size.
 func (b Batch) validateCounts() error {
 	count := b.Count()
 	switch {
@@ -95,7 +98,8 @@ func (b Batch) validateCounts() error {
 	return nil
 }
 
-// maxExpansion returns the largest size to which n bytes in codec c can decompress.
+// maxExpansion returns the largest size to which n bytes in codec c can decompress. The factors are the highest
+// compression ratios that the formats can express.
 func maxExpansion(c Codec, n int64) int64 {
 	switch c {
 	case Gzip:
@@ -105,11 +109,12 @@ func maxExpansion(c Codec, n int64) int64 {
 	case LZ4:
 		return n * 255
 	case Zstd:
-		return (n/4 + 1) * zstdMaxBlock
+		return (n/4 + 1) * zstdMaxBlock // a block takes at least 4 bytes
 	}
 	return n
 }
 
+// validateAttributes checks that a producer may set the batch's attributes, and that its producer fields agree with them.
 func (b Batch) validateAttributes() error {
 	attrs := b.Attributes()
 	lacksEpochOrSequence := b.ProducerEpoch() < 0 || b.BaseSequence() < 0
@@ -138,6 +143,7 @@ func (b Batch) ValidateStored() error {
 	switch {
 	case b.BaseOffset() < 0 || b.LastOffsetDelta() < 0 || b.NextOffset() <= b.BaseOffset():
 		return fmt.Errorf("%w: invalid offsets", ErrInvalidRecord)
+	// Compaction may leave fewer records than offsets, but never more. The records must also fit in the batch.
 	case count < 0 || int64(count) > int64(b.LastOffsetDelta())+1 ||
 		int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
 		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
@@ -145,8 +151,9 @@ func (b Batch) ValidateStored() error {
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
 	case b.Attributes()&^(knownAttributes|attrControl|attrDeleteHorizon|attrHidden) != 0:
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
-	case b.IsControl() && count > 0 && !isSingleMarker:
+	case b.IsControl() && count > 0 && !isSingleMarker: // count is 0 if compaction has removed the marker
 		return fmt.Errorf("%w: a control batch that is not a transaction marker", ErrInvalidRecord)
+	// A ResetMarker is the broker's own transaction marker, and has a negative producer ID by design.
 	case b.IsTransactional() && !b.HasProducer() && !b.IsResetMarker():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)
 	}

@@ -22,11 +22,11 @@ type DeepOptions struct {
 	// MaxRecordBytes is max.decompressed.message.bytes. As in Kafka, it bounds each record of a compressed batch,
 	// without the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
 	MaxRecordBytes int
-	// CheckHeaders, if not nil, is called with each record that has headers. An error refuses the record.
-	// It checks the headers of delayed messages.
+	// CheckHeaders, if not nil, is called with each record that has headers. An error refuses the record, and the
+	// validation continues. The broker uses it to check the headers of delayed messages.
 	CheckHeaders func(Record) error
-	// CheckContent, if not nil, is called with each record. Its first error ends the validation, before the batch is modified.
-	// It checks records against their schemas.
+	// CheckContent, if not nil, is called with each record. Its first error ends the validation, before the batch is
+	// modified. The broker uses it to check records against their schemas.
 	CheckContent func(Record) error
 }
 
@@ -90,6 +90,8 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 			return nil, err
 		}
 	}
+	// A malformed record ends the validation at once. Records that only break a rule of the topic are collected in w, and
+	// w.result reports them at the end.
 	w := newWalk(b, o)
 	if err := w.all(records, b.Count()); err != nil {
 		return nil, err
@@ -97,6 +99,7 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 	if errs, err := checkContents(records, o.CheckContent); err != nil {
 		return errs, err
 	}
+	// With LogAppendTime the broker overwrites the max timestamp later, so it needs no correction.
 	if w.max != b.MaxTimestamp() && !o.LogAppendTime {
 		b.SetMaxTimestamp(w.max)
 		b.FixCRC()
@@ -104,7 +107,8 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 	return w.result()
 }
 
-// checkContents applies check, which may be nil, to well-formed records.
+// checkContents calls check, which may be nil, with each record, and stops at the first error. The records must be
+// well-formed. Only an error that matches ErrInvalidRecord is blamed on the record, with a RecordError.
 func checkContents(records []byte, check func(Record) error) ([]RecordError, error) {
 	for check != nil && len(records) > 0 {
 		r, n, err := readRecord(records)
@@ -122,7 +126,8 @@ func checkContents(records []byte, check func(Record) error) ([]RecordError, err
 	return nil, nil
 }
 
-// checkRecordSizes fails if a record declares more than limit bytes. It leaves malformed lengths to the full walk.
+// checkRecordSizes fails if a record declares more than limit bytes. A limit of 0 means no limit. It stops without an
+// error at a malformed length, which walk.all reports afterwards.
 func checkRecordSizes(records []byte, limit int) error {
 	for limit > 0 && len(records) > limit {
 		length, n := varint32(records)
@@ -137,8 +142,8 @@ func checkRecordSizes(records []byte, limit int) error {
 	return nil
 }
 
-// refuseLogAppendTime rejects each record of a batch whose producer set the timestamp type to LogAppendTime. Kafka does
-// so only for topics that use LogAppendTime, and clears the attribute for others.
+// refuseLogAppendTime rejects each record of a batch whose producer set the timestamp type to LogAppendTime. Kafka rejects
+// such a batch only if the topic uses LogAppendTime. For other topics it clears the attribute.
 func refuseLogAppendTime(b Batch) ([]RecordError, error) {
 	var w walk
 	for i := range min(b.Count(), maxRecordErrors) {
@@ -178,10 +183,12 @@ func newWalk(b Batch, o DeepOptions) walk {
 	return w
 }
 
+// all checks count encoded records, which must fill the slice exactly. It returns an error for a malformed record. A
+// record that breaks a rule of the topic is only noted in w.
 func (w *walk) all(records []byte, count int32) error {
 	for i := int32(0); i < count; i++ {
 		timestampDelta, nullKey, size := skipPlain(records, i)
-		if size == 0 {
+		if size == 0 { // the fast path does not apply, so decode the record fully
 			r, n, err := readRecord(records)
 			if err != nil {
 				return fmt.Errorf("record %d: %w", i, err)
@@ -211,12 +218,15 @@ func (w *walk) all(records []byte, count int32) error {
 	return nil
 }
 
-// skipPlain is a fast path for readRecord. It handles a valid record that has offset delta i, no headers and less than
-// 1 MiB. It returns size 0 for any other record, and possibly for a record close to the end of b.
+// skipPlain is a fast path for readRecord. It handles the first record of b if that record is valid, has offset delta i,
+// has no headers and is smaller than 1 MiB. It returns size 0 for any other record, and possibly for a record close to the
+// end of b. The caller must then use readRecord.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
-	// Lengths stay zigzag-encoded: twice the length, or 1 for null. Other odd values are negative.
+	// Lengths stay zigzag-encoded: twice the length, or 1 for null. Any other odd value is a negative length, or the -1
+	// that shortUvarint returns for a long varint. So one test of the low bit rejects both.
 	const null = 1
-	// head is the most that is read before the key: attributes, timestamp delta, and length, offset delta and key length.
+	// head is the most that is read before the key: the attributes, the timestamp delta, and three short varints (length,
+	// offset delta and key length).
 	const head = 1 + binary.MaxVarintLen64 + 3*shortVarint
 	if len(b) < head {
 		return 0, false, 0
@@ -227,6 +237,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 		return 0, false, 0
 	}
 	at++ // attributes
+	// The timestamp delta is the only field that may be a long varint here.
 	if u, next := shortUvarint(b, at); u >= 0 {
 		timestampDelta, at = int64(u>>1)^-int64(u&1), next
 	} else if v, n := binary.Varint(b[at:]); n > 0 {
@@ -240,6 +251,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 		return 0, false, 0
 	}
 	at += keyLength >> 1
+	// The offset delta is still zigzag-encoded too. The second test makes sure that the value length can be read.
 	if offsetDelta != int(i)<<1 || at+shortVarint > len(b) {
 		return 0, false, 0
 	}
@@ -257,12 +269,14 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 // shortVarint is the maximum number of bytes that shortUvarint reads.
 const shortVarint = 3
 
-// shortUvarint decodes the varint at b[at:], which must hold shortVarint bytes. It returns -1 for a longer varint. It
-// must stay small enough to be inlined: function calls took two thirds of the validation time.
+// shortUvarint decodes the unsigned varint at b[at:], which must hold shortVarint bytes, and returns it with the position
+// after it. It returns -1 for a longer varint. It must stay small enough to be inlined: function calls took two thirds of
+// the validation time.
 func shortUvarint(b []byte, at int) (u, next int) {
 	if u = int(b[at]); u < 0x80 {
 		return u, at + 1
 	}
+	// Each step adds the next byte, and subtracts the continuation bit of the previous byte.
 	if u += int(b[at+1])<<7 - 0x80; u < 1<<14 {
 		return u, at + 2
 	}
@@ -272,8 +286,8 @@ func shortUvarint(b []byte, at int) (u, next int) {
 	return -1, at
 }
 
-// checkRules rejects record i, which lacks a required key or has a timestamp outside the limits. NoTimestamp is
-// allowed.
+// checkRules is called for record i if it lacks a required key or has a timestamp outside the limits. It refuses the
+// record, unless the only fault is that the timestamp is NoTimestamp.
 func (w *walk) checkRules(i int32, ts int64, nullKey bool) {
 	switch {
 	case nullKey && w.keys:
@@ -303,6 +317,7 @@ func (w *walk) applyHeaderCheck(r Record) {
 	}
 }
 
+// refuse notes that record i breaks a rule. If any record has an invalid timestamp, that becomes the error of the batch.
 func (w *walk) refuse(i int32, kind error, message string) {
 	w.refused++
 	if w.kind != ErrInvalidTimestamp {
@@ -313,6 +328,7 @@ func (w *walk) refuse(i int32, kind error, message string) {
 	}
 }
 
+// result returns the refused records and the error for the whole batch, or nil and nil if no record was refused.
 func (w *walk) result() ([]RecordError, error) {
 	switch w.kind {
 	case nil:
@@ -320,7 +336,8 @@ func (w *walk) result() ([]RecordError, error) {
 	case ErrInvalidTimestamp:
 		return w.errors, &rejection{"One or more records have been rejected due to invalid timestamp", w.kind}
 	}
-	if w.headerErr != nil { // some clients show only the error of the batch
+	// Some clients show only the error of the batch, so prefer a specific message to the general one below.
+	if w.headerErr != nil {
 		return w.errors, w.headerErr
 	}
 	return w.errors, &rejection{fmt.Sprintf(

@@ -31,14 +31,15 @@ type File struct {
 
 	mu      sync.Mutex // guards the fields below; never held across a file system call
 	entries map[Key]int64
-	dirty   bool
-	// removed and removing are entries that are gone from memory but may still be on disk: those that wait for the
-	// next Write, and those that the Write in flight removes.
+	dirty   bool // entries has changes that no Write has taken yet
+	// removed and removing hold entries that are gone from memory but may still be on disk, so that Forget knows whether
+	// it must write. removed holds those that wait for the next Write, and removing those that the Write in flight
+	// removes.
 	removed, removing map[Key]bool
 }
 
-// Load reads the file at path. A missing file has no entries, and neither has the empty file that Kafka creates. The
-// File is usable, and empty, even if Load returns an error.
+// Load reads the file at path. A missing file has no entries. An empty file has none either, because Kafka creates its
+// checkpoint files empty. If Load returns an error, it also returns a File that is empty and usable.
 func Load(fs vfs.FS, path string) (*File, error) {
 	f := &File{fs: fs, path: path, entries: map[Key]int64{}, removed: map[Key]bool{}}
 	b, err := os.ReadFile(path)
@@ -57,7 +58,8 @@ func Load(fs vfs.FS, path string) (*File, error) {
 	return f, nil
 }
 
-// LoadOwn is Load for a file that Kafka never creates. Such a file is corrupt if it is empty.
+// LoadOwn is Load for a file that only Millrace writes. Millrace never writes an empty file, so LoadOwn reports one as
+// corrupt.
 func LoadOwn(fs vfs.FS, path string) (*File, error) {
 	f, err := Load(fs, path)
 	if info, statErr := os.Stat(path); err == nil && statErr == nil && info.Size() == 0 {
@@ -134,6 +136,7 @@ func (f *File) Write() error {
 		f.mu.Unlock()
 		return fmt.Errorf("write checkpoint %s: %w", f.path, os.ErrClosed)
 	}
+	// Write a copy of the entries without holding mu, so that the other methods do not wait for the disk.
 	entries := maps.Clone(f.entries)
 	f.dirty = false
 	f.removing, f.removed = f.removed, map[Key]bool{}
@@ -144,6 +147,7 @@ func (f *File) Write() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
+		// The old file may still be in place, so the changes stay pending for the next Write.
 		f.dirty = true
 		maps.Copy(f.removed, f.removing)
 		err = fmt.Errorf("write checkpoint: %w", err)
@@ -152,7 +156,8 @@ func (f *File) Write() error {
 	return err
 }
 
-// Close waits for a Write in progress, and makes later ones fail. Another process may then own the file.
+// Close waits for a Write in progress, and makes each later Write fail if it has changes to write. Another process may
+// then own the file.
 func (f *File) Close() {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// checksumPrefix begins the line with the checksum.
+	// checksumPrefix begins the line with the checksum. To Kafka, the line is an entry for partition 0 of a topic
+	// "#crc32c".
 	checksumPrefix = "#crc32c 0 "
 	// maxEntries is the largest plausible number of entries.
 	maxEntries = 10_000_000
@@ -21,6 +22,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // VerifyChecksum checks the content of a checkpoint file against the checksum in its last line, if it has one.
 func VerifyChecksum(b []byte) error {
+	// at is the start of the last line. The search leaves out the final byte, which is the newline that ends that line.
 	at := bytes.LastIndexByte(b[:max(len(b)-1, 0)], '\n') + 1
 	stored, ok := strings.CutPrefix(string(b[at:]), checksumPrefix)
 	stored = strings.TrimSpace(stored)
@@ -30,6 +32,7 @@ func VerifyChecksum(b []byte) error {
 	return nil
 }
 
+// parse decodes a checkpoint file in the format that the package comment shows, and verifies its checksum.
 func parse(b []byte) (map[Key]int64, error) {
 	in := bufio.NewScanner(bytes.NewReader(b))
 	var version, count int
@@ -67,6 +70,7 @@ func parse(b []byte) (map[Key]int64, error) {
 	return entries, VerifyChecksum(b)
 }
 
+// parseEntry decodes a line of the form "topic partition offset".
 func parseEntry(line string) (key Key, offset int64, ok bool) {
 	fields := strings.Fields(line)
 	if len(fields) != 3 {
@@ -79,12 +83,14 @@ func parseEntry(line string) (key Key, offset int64, ok bool) {
 	return Key{fields[0], int32(partition)}, offset, err == nil && offset >= 0
 }
 
+// format returns the content of a checkpoint file with the entries, sorted, and a checksum.
 func format(entries map[Key]int64) []byte {
 	lines := make([]string, 0, len(entries))
 	for key, offset := range entries {
 		lines = append(lines, fmt.Sprintf("%s %d %d\n", key.Topic, key.Partition, offset))
 	}
 	slices.Sort(lines)
+	// The header is the version, 0, and the number of lines that follow, including the line with the checksum.
 	b := fmt.Appendf(nil, "0\n%d\n%s", len(lines)+1, strings.Join(lines, ""))
 	return fmt.Appendf(b, "%s%d\n", checksumPrefix, crc32.Checksum(b, castagnoli))
 }

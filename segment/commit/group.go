@@ -24,9 +24,9 @@ type group struct {
 	op      uring.Op
 	iov     [1]unix.Iovec
 	content *journal.Group
-	members []Log
-	closed  bool // takes no further members, because its content is being copied or has been
-	place   journal.Place
+	members []Log         // the logs that have an entry in content
+	closed  bool          // takes no further members, because its content is being copied or has been
+	place   journal.Place // where in the journal the group is written
 	begun   time.Time
 }
 
@@ -34,12 +34,13 @@ type group struct {
 // Only the writer uses it.
 type groups struct {
 	waiting   wait.Queue[Log] // logs that wait for a place in a group
-	filling   *group
+	filling   *group          // the group that logs join now
 	free      []*group
 	inFlight  int
 	paceTimer *time.Timer // wakes the writer when a paced group is due; nil until first used
 }
 
+// init allocates the groups: one for each write that may be in flight, and one to fill.
 func (s *groups) init() error {
 	for range journal.Depth + 1 {
 		content, err := journal.NewGroup(MaxGroupBytes)
@@ -54,6 +55,7 @@ func (s *groups) init() error {
 	return nil
 }
 
+// unmap frees the memory of the groups. No group may be in flight.
 func (s *groups) unmap() {
 	if s.filling != nil {
 		s.filling.content.Free()
@@ -71,7 +73,8 @@ func (s *groups) startNext() {
 	s.filling, s.free = s.free[last], s.free[:last]
 }
 
-// isReady reports whether the group being filled is worth a write now, and the journal takes another one.
+// isReady reports whether the group being filled should be written now. If no group is in flight, any content is enough.
+// Otherwise the group must be large, and fewer than journal.Depth groups may be in flight.
 func (s *groups) isReady() bool {
 	if s.inFlight == 0 {
 		return !s.filling.content.Empty()
@@ -88,9 +91,10 @@ func (s *groups) wakeAfter(delay time.Duration, e uring.Engine) {
 	}
 }
 
-// fillGroup adds waiting logs to the next commit group until it is full.
+// fillGroup dispatches the waiting logs in order, until one of them finds no place in the group being filled.
 func (p *Pipeline) fillGroup() {
-	for q := &p.groups.waiting; q.Len() > 0 && p.dispatch(q.Items()[0], true); {
+	const isNext = true // no log has waited longer than the head of the queue
+	for q := &p.groups.waiting; q.Len() > 0 && p.dispatch(q.Items()[0], isNext); {
 		q.Pop()
 	}
 }
@@ -98,11 +102,15 @@ func (p *Pipeline) fillGroup() {
 // yieldsToWriteback reports whether the next group must wait for writes to the logs' files. The journal is faster than write-back, so
 // under overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits
 // until as many bytes have reached the files as the previous group had.
+//
+// owedBytes is the part of that amount that is still missing, and a Pressure above 0 means that memory is short. If no
+// write-back is queued, there is nothing to wait for.
 func (p *Pipeline) yieldsToWriteback() bool {
 	return p.writes.owedBytes > 0 && p.writes.writebacks.Len() > 0 && p.pass.Pressure > 0
 }
 
-// submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
+// submitGroup starts the write of the group being filled, unless the group is empty or must wait. It returns true if the
+// group was submitted or given up, so that an empty group is ready to be filled.
 func (p *Pipeline) submitGroup() bool {
 	if !p.groups.isReady() || p.yieldsToWriteback() {
 		return false
@@ -113,17 +121,21 @@ func (p *Pipeline) submitGroup() bool {
 		return false
 	}
 	if !p.copier.finish(g) {
-		return false
+		return false // the copier wakes the writer when it is done
 	}
+	// Claim returns how large a group the journal can take now, and reserves that room until Place or Unclaim.
 	if j.Claim() < int64(g.content.Size()) || p.opts.Dir.Err() != nil {
 		j.Unclaim()
 		if p.groups.inFlight > 0 {
 			return false // try again when the groups in flight have completed
 		}
-		// The room is gone since the group was filled. Its logs push themselves again.
+		// The journal has lost its room since the group was filled, or the log dir is offline. End the group as not
+		// durable. Its logs still have their bytes, and push themselves again.
 		p.finishGroup(g, false)
 		return true
 	}
+
+	// Describe the write, update the two kinds of backpressure, and hand the write to the engine.
 	g.place = j.Place(g.content)
 	g.iov[0] = uring.Iovec(g.place.Bytes)
 	g.op.Fd, g.op.Off = g.place.Fd, g.place.Offset
@@ -141,7 +153,7 @@ func (p *Pipeline) submitGroup() bool {
 // completeGroup handles a finished write to the journal.
 func (p *Pipeline) completeGroup(g *group) {
 	if g.op.Err != nil {
-		p.opts.Journal.Abort()
+		p.opts.Journal.Abort() // so that a checkpoint does not wait for this group
 		p.opts.Dir.Fail(fmt.Errorf("write journal at %d: %w", g.op.Off, g.op.Err))
 	} else {
 		p.opts.Journal.Done(g.place)
@@ -152,6 +164,7 @@ func (p *Pipeline) completeGroup(g *group) {
 	}
 	p.groups.inFlight--
 	p.groups.free = append(p.groups.free, g)
+	// Once the log dir is offline, no group counts as durable, even if its own write succeeded.
 	p.finishGroup(g, g.op.Err == nil && p.opts.Dir.Err() == nil)
 }
 

@@ -6,11 +6,12 @@ import (
 	"millrace/segment/journal"
 )
 
-// Log is what the pipeline knows of a log. The pipeline decides when a write runs. The log says which bytes the write covers, and
-// applies its result.
+// Log is what the pipeline knows of a log. The pipeline decides when a write runs. The log says which bytes the write
+// covers, and applies its result.
 //
-// A log must have at most one commit and one write-back queued or in flight. It queues a commit with Pipeline.Push, and a write-back by
-// returning needsWriteback. The pipeline then calls StartWriteback once.
+// A log must have at most one commit and one write-back queued or in flight. It queues a commit with Pipeline.Push. It
+// queues a write-back by returning needsWriteback as true from one of the methods, and the pipeline then calls
+// StartWriteback once.
 type Log interface {
 	// Dispatch chooses how to make the queued commit durable. If group is not nil, the log may add its entry to it.
 	// The entry's bytes must not change until FinishGroup.
@@ -21,8 +22,9 @@ type Log interface {
 	StartWriteback(pass Pass, w *Write) bool
 	// FinishWrite ends a direct commit or a write-back. err is the result of the write.
 	FinishWrite(pass Pass, err error) (needsWriteback bool)
-	// FinishGroup ends a commit that was in a group. If durable is set, the journal file of that generation holds the log's entry.
-	// Otherwise the bytes are still uncommitted.
+	// FinishGroup ends a commit that was in a group. If durable is set, the log's entry is on disk in the journal file
+	// that generation identifies; each new or reused journal file gets the next generation. Otherwise the bytes are still
+	// uncommitted.
 	FinishGroup(pass Pass, generation uint64, durable bool) (needsWriteback bool)
 }
 
@@ -45,13 +47,15 @@ type Pass struct {
 	// JournalRoom is the size in bytes of the largest group that the journal can take. A checkpoint can take that room away before the
 	// group is submitted. The group then ends as not durable.
 	JournalRoom int64
-	// Pressure is the value of Memory.Pressure.
+	// Pressure is the value of Memory.Pressure at the start of the pass.
 	Pressure int
 }
 
-// Memory is the pool that holds the logs' bytes until they are in their files. slab.Pool documents the methods.
+// Memory is the pool that holds the logs' bytes until they are in their files. slab.Pool implements it.
 type Memory interface {
+	// Pressure is 0 while the logs hold up to three quarters of the pool's budget, and rises as they hold more.
 	Pressure() int
+	// HighUsage reports whether the logs hold more than half of the memory that is meant for unwritten data.
 	HighUsage() bool
 }
 

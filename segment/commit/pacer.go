@@ -12,8 +12,9 @@ const (
 	maxPace = 100 * time.Millisecond
 )
 
-// pacer spaces commit groups so that the journal's room lasts until the checkpoint in progress frees more. With thousands of logs
-// that takes seconds. Producers would otherwise use up the room at full speed, and then all wait. A load that fits is not delayed.
+// pacer spaces commit groups so that the journal's room lasts until the checkpoint in progress frees more. With thousands
+// of logs, a checkpoint takes seconds. Producers would otherwise use up the room at full speed, and then all wait. A load
+// that fits in the room is not delayed. Each checkpoint is expected to take as long as the previous one.
 type pacer struct {
 	running      atomic.Pointer[checkpointTiming] // nil between checkpoints
 	lastDuration time.Duration                    // of the previous checkpoint; used by the goroutine that takes checkpoints
@@ -27,13 +28,14 @@ type checkpointTiming struct {
 }
 
 func (p *pacer) checkpointStarted(now time.Time) {
-	p.running.Store(&checkpointTiming{now, p.lastDuration})
+	p.running.Store(&checkpointTiming{begun: now, expected: p.lastDuration})
 }
 
 func (p *pacer) checkpointEnded(now time.Time) { p.lastDuration = now.Sub(p.running.Swap(nil).begun) }
 
-// charge delays the next group after a group of the given size, which has left room bytes in the journal. For example, a group
-// that takes a hundredth of the room delays the next by a hundredth of the time that the checkpoint is expected to need still.
+// charge is called for each submitted group, and delays the next one. bytes is the size of the group, and room is the
+// space that is left in the journal after it. For example, a group that takes a hundredth of the room delays the next by a
+// hundredth of the checkpoint's remaining time.
 func (p *pacer) charge(now time.Time, bytes int, room int64) {
 	c := p.running.Load()
 	if c == nil {
@@ -43,7 +45,8 @@ func (p *pacer) charge(now time.Time, bytes int, room int64) {
 		p.next = now
 	}
 	elapsed := now.Sub(c.begun)
-	remaining := max(c.expected-elapsed, elapsed/2) // keeps some room for a checkpoint that is late
+	// A checkpoint may be late, so assume that it needs at least half as long again as it has taken so far.
+	remaining := max(c.expected-elapsed, elapsed/2)
 	share := float64(bytes) / float64(room+int64(bytes))
 	p.next = p.next.Add(min(time.Duration(share*float64(remaining)), maxPace))
 }

@@ -31,9 +31,9 @@ type Pipeline struct {
 	opts  Options
 	pacer pacer
 
-	mu      sync.Mutex
-	pending []Log // pushed and not yet taken
-	closing bool
+	mu      sync.Mutex // guards pending and closing
+	pending []Log      // pushed and not yet taken
+	closing bool       // Close was called
 	// sleeping is set while the writer is blocked in the engine or about to be. New work must then wake it.
 	sleeping   atomic.Bool
 	stopped    chan struct{} // closed when the writer has ended
@@ -47,14 +47,15 @@ type Pipeline struct {
 	writes   writes
 	groups   groups
 	copier   copier
-	inFlight int // operations in the engine
-	done     []*uring.Op
+	inFlight int         // operations in the engine
+	done     []*uring.Op // operations that the engine has just completed
 }
 
 // Start starts the writer of a new Pipeline.
 func Start(o Options) (*Pipeline, error) {
 	p := &Pipeline{opts: o, stopped: make(chan struct{})}
 	p.copier.minBytes = o.CopierBytes
+	// The groups get journal.Depth of the engine's operations, and writes to the logs' files get the rest.
 	if err := errors.Join(p.writes.init(o.Engine.Depth()-journal.Depth), p.groups.init()); err != nil {
 		p.unmap()
 		return nil, err
@@ -68,6 +69,7 @@ func Start(o Options) (*Pipeline, error) {
 	return p, nil
 }
 
+// unmap frees the mapped buffers of the writes and the groups.
 func (p *Pipeline) unmap() {
 	p.writes.unmap()
 	p.groups.unmap()
@@ -94,16 +96,18 @@ func (p *Pipeline) Wake() {
 	}
 }
 
-// WakeSoon leaves the wake-up to the end of the caller's handoff scope. A request for many logs then wakes the writer only once, and the
-// writer does not preempt a caller that holds a lock.
+// WakeSoon is like Wake, but may postpone the wake-up. A goroutine can open a scope with handoff.Begin, which collects
+// wake-ups and delivers them when the scope ends. A request for many logs then wakes the writer only once, and the writer
+// does not preempt a caller that holds a lock. Outside a scope, WakeSoon wakes the writer at once.
 func (p *Pipeline) WakeSoon() {
 	if p.sleeping.Load() && p.sleeping.CompareAndSwap(true, false) {
 		handoff.Notify(p.opts.Engine)
 	}
 }
 
-// Ping asks the writer for a sign of life, and reports whether it has answered the previous ping or waits for the disk.
-// An idle writer answers too. Ping does not wait for the answer.
+// Ping is a liveness check. It asks the writer to answer, which the writer does in its next pass, even if it is idle. Ping
+// does not wait for that. It reports whether the previous ping was answered. A writer that is waiting for the disk counts
+// as having answered.
 func (p *Pipeline) Ping() (answered bool) {
 	awaitsDisk := p.awaitsDisk.Load()
 	wasUnanswered := p.pinged.Swap(true)
@@ -114,8 +118,8 @@ func (p *Pipeline) Ping() (answered bool) {
 // Dead reports whether the engine has failed. The writes in flight then never finish, and their memory must not be reused.
 func (p *Pipeline) Dead() bool { return p.dead.Load() }
 
-// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Only one goroutine may call it and
-// CheckpointEnded, in turn.
+// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Commit groups are
+// paced until then. Calls of CheckpointStarted and CheckpointEnded must alternate, and come from one goroutine.
 func (p *Pipeline) CheckpointStarted() { p.pacer.checkpointStarted(time.Now()) }
 
 // CheckpointEnded ends the pacing that CheckpointStarted has begun.
@@ -144,25 +148,32 @@ func (p *Pipeline) run(started chan<- error) {
 	}
 	p.copier.start(engine)
 	for woken := time.Now(); ; {
-		if p.pinged.Load() {
+		if p.pinged.Load() { // answer a Ping
 			p.pinged.Store(false)
 		}
+		// Steps 1 and 2: dispatch the pushed logs, and start the writes that may start.
 		closing := p.takePending()
 		p.startReady()
 		if p.inFlight == 0 && closing && p.groups.empty() && p.writes.empty() {
 			break
 		}
+
+		// Step 3: sleep. From here on, new work wakes the writer. Work that arrived earlier did not, so look once more. If
+		// the swap fails, a waker has cleared the flag and wakes the engine, so Wait will return.
 		p.sleeping.Store(true)
 		if p.mustNotSleep(closing) && p.sleeping.CompareAndSwap(true, false) {
 			continue
 		}
 		p.awaitsDisk.Store(p.inFlight > 0)
+		// Wait would submit too. Submitting first counts that CPU time as busy.
 		engine.Submit()
 		p.opts.Stats.BusyNs.Add(int64(time.Since(woken)))
 		p.done, err = engine.Wait(p.done[:0])
 		woken = time.Now()
 		p.awaitsDisk.Store(false)
 		p.sleeping.Store(false)
+
+		// Step 4: tell the logs of the completed writes.
 		if len(p.done) > 0 {
 			p.finishDone()
 		}
@@ -177,11 +188,11 @@ func (p *Pipeline) run(started chan<- error) {
 	p.unmap()
 }
 
-// die handles a failure of the engine. The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory
-// stays with the engine.
+// die handles a failure of the engine. The outcome of the operations in flight is unknown, so they are never acknowledged.
+// The kernel may still read their memory, so it is not unmapped.
 func (p *Pipeline) die(err error) {
 	p.dead.Store(true)
-	p.opts.Journal.Abort()
+	p.opts.Journal.Abort() // so that a checkpoint does not wait for the groups in flight
 	p.opts.Dir.Fail(fmt.Errorf("I/O engine %s: %w", p.opts.Engine.Name(), err))
 }
 
@@ -202,6 +213,7 @@ func (p *Pipeline) takePending() (closing bool) {
 }
 
 // mustNotSleep reports whether work arrived before sleeping was set, in which case no wake-up will follow.
+// A call of Close or Ping counts as work. closing is the value of p.closing that the writer saw at the start of the pass.
 func (p *Pipeline) mustNotSleep(closing bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -229,8 +241,8 @@ func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
 	return choice != NeedsGroup
 }
 
-// startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also
-// writes the bytes that a write-back would.
+// startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also writes
+// the bytes that a write-back would. Each step can enable an earlier one, so startReady repeats until nothing more starts.
 func (p *Pipeline) startReady() {
 	for again := true; again; {
 		for p.writes.canStartCommit() {
@@ -260,6 +272,8 @@ func (p *Pipeline) launch(op *uring.Op) {
 
 // finishDone handles the completed operations.
 func (p *Pipeline) finishDone() {
+	// The logs acknowledge their records below, which wakes other goroutines. The scope collects those wake-ups, and
+	// scope.Wake delivers them together.
 	scope := handoff.Begin()
 	for i, op := range p.done {
 		p.inFlight--

@@ -7,7 +7,7 @@ import (
 	"millrace/net/wait"
 )
 
-// firstLatencyBound is the bound of the first bucket of WriteLatency.
+// firstLatencyBound is the upper bound of the first bucket of WriteLatency. The bound doubles with each further bucket.
 const firstLatencyBound = 16 * time.Microsecond
 
 // Stats holds a pipeline's gauges, and its counters since it was started.
@@ -18,7 +18,7 @@ type Stats struct {
 	InFlight      atomic.Int64 // writes in flight
 	JournalWrites atomic.Int64 // commit groups written to the journal
 	JournalLogs   atomic.Int64 // logs in those groups, summed
-	JournalBytes  atomic.Int64 // size of those groups with padding, excluding zero-filling
+	JournalBytes  atomic.Int64 // size of those groups with padding, without the zeros that may be written after a group
 	BusyNs        atomic.Int64 // time in which the writer was not asleep
 
 	latency wait.HistogramCounters

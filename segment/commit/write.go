@@ -16,10 +16,10 @@ const (
 	// a depth of 16 was a sixth to a third faster than 4.
 	WriteDepth = 16
 	// writebackDepth limits the write-backs in flight, because they compete with commits for the disk: with 1,024
-	// partitions, 6 was a quarter faster than 15. The limit is lifted when memory is short.
+	// partitions, a limit of 6 was a quarter faster than 15. The limit does not apply while Memory.HighUsage is true.
 	writebackDepth = 6
-	// reservedWritebacks is how many Writes commits must leave to write-backs. Otherwise a stream of direct commits
-	// would starve write-back, and the journal could never be recycled.
+	// reservedWritebacks is the number of Writes that direct commits must leave for queued write-backs. Otherwise a stream
+	// of direct commits would starve write-back, and the journal could never be recycled.
 	reservedWritebacks = 2
 )
 
@@ -43,7 +43,8 @@ type Write struct {
 	begun    time.Time
 }
 
-// Begin starts to describe a write to fd at the byte position off, after which the file has newBytes more.
+// Begin starts to describe a write to fd at the byte position off. Calls of Add then supply the data. newBytes is how much
+// of that data the file does not have yet.
 func (w *Write) Begin(fd int, off int64, newBytes int) {
 	w.op.Fd, w.op.Off = fd, off
 	w.op.Bytes = 0
@@ -66,10 +67,12 @@ type writes struct {
 	writebacks         wait.Queue[Log] // logs that wait for a write-back
 	free               []*Write
 	writebacksInFlight int
-	// owedBytes is the size of the last commit group, minus what has been written to the logs' files since. See yieldsToWriteback.
+	// owedBytes is the size of the last commit group, minus what has been written to the logs' files since. When memory is
+	// short, the next group waits until owedBytes is 0 (see yieldsToWriteback).
 	owedBytes int
 }
 
+// init allocates depth Writes, each with its aligned block.
 func (s *writes) init(depth int) error {
 	for range depth {
 		block, err := unix.Mmap(-1, 0, journal.Block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
@@ -94,12 +97,13 @@ func (s *writes) empty() bool { return s.commits.Len()+s.writebacks.Len() == 0 }
 
 // canStartCommit reports whether a commit is queued and a Write is free that is not reserved for write-back.
 func (s *writes) canStartCommit() bool {
+	// Reserve the part of the share that write-backs are not using, but only for write-backs that are queued.
 	reserved := min(s.writebacks.Len(), max(reservedWritebacks-s.writebacksInFlight, 0))
 	return s.commits.Len() > 0 && len(s.free) > reserved
 }
 
-// canStartWriteback reports whether a write-back is queued and may start. Beyond their reserved share, write-backs
-// leave one Write free for commits.
+// canStartWriteback reports whether a write-back is queued and may start. A write-back may take the last free Write only
+// while fewer than reservedWritebacks are in flight. Otherwise that Write is left for a commit.
 func (s *writes) canStartWriteback(memory Memory) bool {
 	mayTakeLast := len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
 	hasFreeWrite := len(s.free) > 1 || mayTakeLast
@@ -118,7 +122,7 @@ func (p *Pipeline) startWrite(l Log, kind writeKind) {
 	case kind == writeback && l.StartWriteback(p.pass, w):
 		s.writebacksInFlight++
 	default:
-		return
+		return // the log no longer needs the write, so w stays free
 	}
 	s.free = s.free[:len(s.free)-1]
 	w.log, w.kind = l, kind

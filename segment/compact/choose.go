@@ -6,14 +6,22 @@ import (
 	"millrace/segment"
 )
 
+// This file chooses the next log to compact. A segment is dirty if it has offsets at or above the log's FirstDirty offset,
+// which no pass has compacted yet. A log is due for a pass in these cases:
+//
+//   - Its dirty ratio exceeds min.cleanable.dirty.ratio.
+//   - It has dirty segments and is urgent; see candidate.urgent.
+//   - It has tombstones or transaction markers whose delete horizon has passed, and either it has no dirty segments, or
+//     the horizon passed at least maxOverdueMs ago.
+
 // candidate is a log that may be compacted.
 type candidate struct {
-	lane   lane
+	lane   lane // the threads that may compact the log: the usual ones, or the one for slow logs
 	log    *segment.Log
 	state  segment.Cleanable // without the segments that min.compaction.lag.ms excludes
 	ratio  float64           // dirty bytes divided by all cleanable bytes
-	due    bool
-	urgent bool // due at any ratio: max.compaction.lag.ms has passed, or the last pass was incomplete
+	due    bool              // the log needs a pass now
+	urgent bool              // due at any ratio: max.compaction.lag.ms has passed, or the last pass filled its offset map
 
 	expiryMs int64 // delete horizons up to this time have expired
 }
@@ -26,8 +34,9 @@ func (x *candidate) outranks(other *candidate) bool {
 	return x.ratio > other.ratio
 }
 
-// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. It also
-// updates the dirty ratio metric.
+// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. free says for
+// each lane whether it has a free thread; logs of the other lanes are passed over. choose also updates the dirty ratio
+// metric and c.busyLogs, and forgets the history of logs that no longer exist.
 func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
@@ -79,6 +88,7 @@ func (c *Cleaner) mayRun(l *segment.Log) bool {
 }
 
 // evaluationFailed treats a log whose indexes or first batches cannot be read like one whose pass failed.
+// The error is logged unless the log has failed before, or a segment was merely removed during the evaluation.
 func (c *Cleaner) evaluationFailed(l *segment.Log, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,8 +106,10 @@ const maxOverdueMs = 7 * 24 * 60 * 60 * 1000
 // beforeAllHorizons is a time at which no delete horizon has expired.
 const beforeAllHorizons = -1
 
-// evaluate computes the dirty ratio of l and whether a pass is due.
+// evaluate computes the dirty ratio of l and whether a pass is due. A log that is being compacted or is backing off after
+// a failure is not due, and has a ratio of 0.
 func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
+	// Only sealed segments below Bound, the last stable offset, may be compacted.
 	x = candidate{log: l, state: l.Compaction().Cleanable(c.opts.Bound(l)), lane: c.laneOf(l)}
 	if len(x.state.Segments) == 0 || !c.mayRun(l) {
 		return x, nil
@@ -123,24 +135,27 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 		return x, err
 	}
 	c.mu.Lock()
-	more := c.histories[l] != nil && c.histories[l].more
+	lastPassIncomplete := c.histories[l] != nil && c.histories[l].more
 	c.mu.Unlock()
-	cannotWait := late || more
+	cannotWait := late || lastPassIncomplete
 	x.urgent = dirty > 0 && cannotWait
-	// Expired tombstones are removed at once from a log with no dirty segments. Otherwise they wait for the dirty
-	// ratio, up to maxOverdueMs, so that the whole log is not rewritten each time a delete horizon passes.
+
+	// No delete horizon expires while another replica lacks records, because that replica could miss a tombstone.
 	x.expiryMs = nowMs
 	if c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
 		x.expiryMs = beforeAllHorizons
 	}
+	// HorizonMs is the earliest delete horizon in the log. Expired tombstones are removed at once from a log with no dirty
+	// segments. Otherwise they wait for the dirty ratio, up to maxOverdueMs, so that the whole log is not rewritten each
+	// time a delete horizon passes.
 	expiredInCleanLog := dirty == 0 && x.state.HorizonMs <= x.expiryMs
 	overdue := x.state.HorizonMs <= x.expiryMs-maxOverdueMs
 	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expiredInCleanLog || overdue
 	return x, nil
 }
 
-// excludeRecent drops the first dirty segment that has a record younger than min.compaction.lag.ms, and all later
-// segments.
+// excludeRecent removes from the candidate the first dirty segment that has a record younger than min.compaction.lag.ms,
+// and all later segments.
 func (x *candidate) excludeRecent(nowMs int64) error {
 	lag := x.state.Config.MinCompactionLagMs
 	if lag <= 0 {
@@ -165,7 +180,7 @@ func (x *candidate) excludeRecent(nowMs int64) error {
 // exceedsMaxLag reports whether a dirty segment begins with a batch older than max.compaction.lag.ms.
 func (x *candidate) exceedsMaxLag(nowMs int64) (bool, error) {
 	lag := x.state.Config.MaxCompactionLagMs
-	if lag <= 0 || lag >= nowMs {
+	if lag <= 0 || lag >= nowMs { // no limit, or one that reaches back before 1970, as the default does
 		return false, nil
 	}
 	for _, s := range x.state.Segments {
@@ -176,7 +191,7 @@ func (x *candidate) exceedsMaxLag(nowMs int64) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if ts > 0 && ts < nowMs-lag {
+		if ts > 0 && ts < nowMs-lag { // a batch without a timestamp has no age
 			return true, nil
 		}
 	}

@@ -12,6 +12,10 @@ import (
 	"millrace/segment"
 )
 
+// This file is the scheduler of compaction: it starts passes and remembers how they ended. Each pass runs in a lane:
+// usualLane is the configured threads, and slowLane is one extra thread for highly compressed logs (lane.go). The debt is
+// the number of bytes by which compaction has fallen behind the producers, and adds threads to usualLane (debt.go).
+
 // Config holds the settings that may change while the cleaner runs.
 type Config struct {
 	Threads           int     // concurrent passes while compaction keeps up; 0 pauses compaction
@@ -29,8 +33,8 @@ type Options struct {
 	// Bound returns the offset below which a log may be compacted: its last stable offset. The default is the durable
 	// offset.
 	Bound func(*segment.Log) int64
-	// KeepsTombstones reports whether another replica may still lack records below Bound. No delete horizon of the log
-	// expires then. It is called after Bound. The default is false.
+	// KeepsTombstones reports whether another replica may still lack records below Bound. While that is so, no delete
+	// horizon of the log expires. It is called after Bound. The default is false.
 	KeepsTombstones func(*segment.Log) bool
 	// AppendedBytes returns the total bytes that were appended to compacted logs. The default is 0.
 	AppendedBytes func() int64
@@ -58,7 +62,7 @@ type Cleaner struct {
 	mapped        atomic.Int64 // dirty bytes whose keys were read into offset maps; a part of read
 	mapBytes      atomic.Int64 // memory of the running passes' offset maps
 
-	busyLogs int // how many logs were due or being compacted at the last choice; used by run only
+	busyLogs int // logs that were due or being compacted at the last call of choose; used by run only
 
 	mu        sync.Mutex
 	running   map[*segment.Log]lane
@@ -68,11 +72,11 @@ type Cleaner struct {
 
 // history is what the cleaner remembers about the earlier passes over a log.
 type history struct {
-	more    bool  // the last pass ended because its offset map was full
-	failed  error // error of the last pass, if it made the log uncleanable
-	fails   int   // consecutive failed passes
-	retryAt time.Time
-	lane    lane
+	more    bool      // the last pass ended because its offset map was full
+	failed  error     // error of the last pass, if it made the log uncleanable
+	fails   int       // consecutive failed passes
+	retryAt time.Time // no pass starts before this time
+	lane    lane      // the lane of the next pass
 }
 
 // Start starts a Cleaner. The caller must close it before closing the log dirs.
@@ -115,9 +119,12 @@ func (c *Cleaner) run() {
 	var behind debt
 	for idle := true; c.ctx.Err() == nil; {
 		cfg := c.opts.Config()
+		// idle is from the previous round. It says that compaction was paused, or that a configured thread had no work.
 		behind.update(cfg, c.opts.AppendedBytes(), c.mapped.Load(), idle)
+		// Start as many passes as possible.
 		for c.ctx.Err() == nil && c.startPass(&passes, cfg, &behind) {
 		}
+		// Sleep until a pass ends, Wake is called or the pause is over.
 		pause := max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff)
 		if idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane]; !idle {
 			pause = min(pause, debtInterval)
@@ -132,12 +139,15 @@ func (c *Cleaner) run() {
 	}
 }
 
-// startPass starts a pass if a log is due and a thread is free, and reports whether it did.
+// startPass starts a pass if a log is due and a thread is free, and reports whether it did. configured is the operator's
+// configuration, without the threads that the debt adds.
 func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *debt) bool {
 	cfg := behind.withThreads(configured, c.busyLogs)
 	free := c.freeLanes(cfg)
+	// An added thread must wait until its offset map fits into the total memory. The running passes may still use all of
+	// that memory, because they divided it among fewer threads.
 	if cfg.Threads > configured.Threads && c.mapBytes.Load()+mapShare(cfg, usualLane) > cfg.DedupeBufferBytes {
-		free[usualLane] = false // passes that began with fewer threads have larger maps
+		free[usualLane] = false
 	}
 	if !free[usualLane] && !free[slowLane] {
 		return false
@@ -146,10 +156,12 @@ func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *d
 	if !ok {
 		return false
 	}
+	// Count the memory of the pass's offset map before the pass allocates it, so that the next call sees it.
 	mapBytes := entryBytes * mapSlots(mapShare(cfg, job.lane), cfg.LoadFactor, dirtyRecords(job.state))
 	isBehind := behind.bytes >= debtPerThread
 	c.mapBytes.Add(mapBytes)
 	passes.Go(func() {
+		// Only a pass that helps to catch up keeps the normal priority.
 		if !isBehind || job.lane == slowLane {
 			lowerThreadPriority()
 		}
@@ -170,6 +182,7 @@ const (
 // clean runs one pass over a log that choose has marked as running.
 func (c *Cleaner) clean(j candidate, cfg Config) {
 	began := c.opts.ClusterTime()
+	// more reports that the offset map filled up, so that the log needs another pass.
 	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs, lane: j.lane}
 	more, err := p.run()
 	c.mu.Lock()
@@ -185,7 +198,7 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
 	case errors.Is(err, errExpands):
 		log.Info("log is very highly compressed; compacting it on a separate thread")
-	case m.failed != nil && previous == nil:
+	case m.failed != nil && previous == nil: // only the first failure in a row is logged
 		log.Error("failed to compact log; will retry", "err", err)
 	case segment.IsTransient(err):
 		log.Warn("failed to compact log for lack of disk space or file descriptors; will retry", "err", err)
@@ -204,12 +217,13 @@ func (c *Cleaner) recordResult(m *history, err error) {
 		c.stats.LastRun = now
 		m.failed, m.fails = nil, 0
 	case errors.Is(err, errExpands):
-		m.lane = slowLane
+		m.lane = slowLane // the log is very highly compressed; it is retried without a pause
 	case errors.Is(err, segment.ErrSegmentGone), errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrDirOffline),
 		errors.Is(err, context.Canceled):
 		// The log itself is healthy. It is retried if it still exists.
 		m.retryAt = now.Add(time.Second)
 	case segment.IsTransient(err):
+		// The machine lacks disk space or file descriptors, which does not make the log uncleanable.
 		c.stats.NoSpace++
 		m.retryAt = now.Add(retryBackoff.First)
 	default:

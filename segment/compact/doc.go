@@ -21,7 +21,7 @@
 //
 // A pass follows Apache Kafka's rules. It keeps:
 //
-//   - every record at or after the end of the pass.
+//   - every record at or after the end of the pass, except for aborted records and expired transaction markers.
 //   - the newest record of each key before the end. Records without a key and records of aborted transactions are
 //     removed.
 //   - a tombstone until the delete horizon of its batch. The first pass that keeps the tombstone sets the horizon to
@@ -43,8 +43,9 @@
 //
 // # Highly compressed logs
 //
-// A pass holds a batch.Slot of the log dir for one batch at a time. If its records are hundreds of times their stored
-// size, it ends, and the log is compacted on one extra thread from then on (lane.go).
+// A pass decompresses one batch at a time, through a batch.Slot, which bounds the memory that the process uses for that.
+// If the decompressed records are hundreds of times their stored size, the pass ends, and the log is compacted on one
+// extra thread from then on (lane.go).
 //
 // # Failures
 //

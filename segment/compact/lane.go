@@ -11,12 +11,13 @@ import (
 type lane uint8
 
 const (
-	usualLane lane = iota
+	usualLane lane = iota // the Config.Threads threads
 	slowLane
 )
 
 const (
-	// A log moves to the slow lane when the records of a pass exceed usualRatio times their stored size by maxExpansionBytes.
+	// A log moves to the slow lane when the records that a pass has processed take more than
+	// usualRatio*storedBytes + maxExpansionBytes bytes, where storedBytes is what the pass has read from disk.
 	usualRatio        = 100
 	maxExpansionBytes = 256 << 20
 	// recordCost is added to the size of each record. The fixed work for one record takes about as long as processing that many bytes.
@@ -25,9 +26,11 @@ const (
 	slowDedupeBytes = 16 << 20
 )
 
+// errExpands ends a pass in the usual lane whose log belongs in the slow lane.
 var errExpands = errors.New("the log expands too much for the usual threads")
 
-// freeLanes reports for each lane whether it has a free thread and may have work.
+// freeLanes reports, indexed by lane, whether a pass may start there. The slow lane counts as free only if some log is
+// assigned to it. It has one thread, or none while compaction is paused (cfg.Threads is 0).
 func (c *Cleaner) freeLanes(cfg Config) [slowLane + 1]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,6 +48,7 @@ func (c *Cleaner) freeLanes(cfg Config) [slowLane + 1]bool {
 	}
 }
 
+// laneOf returns the lane in which the next pass over l runs.
 func (c *Cleaner) laneOf(l *segment.Log) lane {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,7 +21,7 @@ type offsetMap struct {
 	used  int
 	limit int // maximum of used
 	seeds [2]maphash.Seed
-	// latest is the last offset that the map covers. Later records are not compacted.
+	// latest is the last offset that the map covers. Later records are not compacted. The pass that fills the map sets it.
 	latest int64
 }
 
@@ -30,10 +30,10 @@ type entry struct {
 	next uint64 // offset + 1, or 0 in a free entry
 }
 
-// newOffsetMap creates a map that uses at most bytes of memory, and no more than the given number of records needs. The
-// map is full when the fraction loadFactor of its entries is in use.
-func newOffsetMap(bytes int64, loadFactor float64, records int64) (*offsetMap, error) {
-	slots := mapSlots(bytes, loadFactor, records)
+// newOffsetMap creates a map that uses at most maxBytes of memory, or less if that is enough for the given number of
+// records. The map is full when the fraction loadFactor of its entries is in use.
+func newOffsetMap(maxBytes int64, loadFactor float64, records int64) (*offsetMap, error) {
+	slots := mapSlots(maxBytes, loadFactor, records)
 	mem, err := unix.Mmap(-1, 0, int(slots*entryBytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_NORESERVE)
 	if err != nil {
 		return nil, fmt.Errorf("allocate %d bytes for the offset map: %w", slots*entryBytes, err)
@@ -43,14 +43,15 @@ func newOffsetMap(bytes int64, loadFactor float64, records int64) (*offsetMap, e
 	return &offsetMap{
 		mem:   mem,
 		table: unsafe.Slice((*entry)(unsafe.Pointer(&mem[0])), slots),
-		limit: int(min(max(int64(float64(slots)*loadFactor), 1), slots-1)),
+		limit: int(min(max(int64(float64(slots)*loadFactor), 1), slots-1)), // always leaves a free entry; see find
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
 	}, nil
 }
 
-// mapSlots returns the number of entries of the map that newOffsetMap creates.
-func mapSlots(bytes int64, loadFactor float64, records int64) int64 {
-	slots := max(bytes/entryBytes, 2)
+// mapSlots returns the number of entries of the map that newOffsetMap creates. The minimum is 2: one entry for a key, and
+// one that stays free.
+func mapSlots(maxBytes int64, loadFactor float64, records int64) int64 {
+	slots := max(maxBytes/entryBytes, 2)
 	if need := float64(records)/loadFactor + 2; need < float64(slots) {
 		return int64(need)
 	}
@@ -64,11 +65,11 @@ func (m *offsetMap) close() {
 	}
 }
 
-// find returns the entry of key, or the free entry where it belongs, and the key's hash. At least one entry is always
-// free.
+// find returns the entry of key, or the free entry where it belongs, and the key's hash. It probes linearly, and
+// terminates because at least one entry is always free.
 func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	a, b = maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)
-	at, _ := bits.Mul64(a, uint64(len(m.table)))
+	at, _ := bits.Mul64(a, uint64(len(m.table))) // scales the hash to [0, len(m.table)) without a division
 	for {
 		e = &m.table[at]
 		isFree := e.next == 0

@@ -16,23 +16,26 @@ type pass struct {
 	ctx      context.Context
 	cfg      Config
 	log      *segment.Log
-	state    segment.Cleanable // Segments holds only those that may be compacted
+	state    segment.Cleanable // a snapshot of the log; its Segments holds only those that may be compacted
 	nowMs    int64             // base of new delete horizons
 	expiryMs int64             // delete horizons up to this time have expired
 
 	offsets   *offsetMap
-	producers map[int64]segment.LastRecord
-	horizonMs int64 // earliest delete horizon of a kept batch
-	buf       []byte
+	producers map[int64]segment.LastRecord // the last batches of the active producers, by producer ID
+	horizonMs int64                        // earliest delete horizon of a kept batch
+	buf       []byte                       // reused for each rewritten batch
 	pacer     pacer
-	slot      batch.Slot
+	slot      batch.Slot // bounds the memory for decompression, and may wait for it
 	lane      lane
-	expansion int64 // bytes of records processed, less usualRatio times the bytes read
+	// expansion is the size of the decompressed records so far, minus usualRatio times the bytes read from disk. It shows
+	// whether the log is so highly compressed that it belongs in the slow lane.
+	expansion int64
 }
 
 // run performs the pass. more reports that the offset map filled up before the end of the dirty segments.
 func (p *pass) run() (more bool, err error) {
 	p.slot = p.log.Dir().NewSlot()
+	// Record durably that the log may have gaps in its offsets from now on, and then fill the offset map.
 	if err := p.log.Compaction().Begin(p.state.FirstDirty); err != nil {
 		return false, err
 	}
@@ -41,6 +44,8 @@ func (p *pass) run() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
+	// Rewrite the segments up to the last offset that the map covers.
 	p.horizonMs = segment.NoHorizon
 	p.producers = map[int64]segment.LastRecord{}
 	for _, r := range p.log.LastRecords(nil) {
@@ -54,6 +59,7 @@ func (p *pass) run() (more bool, err error) {
 			return false, err
 		}
 	}
+	// Record durably where the next pass begins, and when the next tombstone or marker expires.
 	return more, p.log.Compaction().End(end, p.horizonMs)
 }
 
@@ -61,7 +67,7 @@ func (p *pass) run() (more bool, err error) {
 func (p *pass) readKeys() (more bool, err error) {
 	from := p.state.FirstDirty
 	if p.offsets, err = newOffsetMap(mapShare(p.cfg, p.lane), p.cfg.LoadFactor, dirtyRecords(p.state)); err != nil {
-		p.offsets = &offsetMap{}
+		p.offsets = &offsetMap{} // run closes the map even after an error
 		return false, err
 	}
 	p.offsets.latest = from - 1
@@ -86,9 +92,9 @@ func (p *pass) readKeys() (more bool, err error) {
 }
 
 // mapShare returns the most memory, in bytes, that one pass may use for its offset map.
-func mapShare(cfg Config, in lane) int64 {
+func mapShare(cfg Config, passLane lane) int64 {
 	share := cfg.DedupeBufferBytes / int64(max(cfg.Threads, 1))
-	if in == slowLane {
+	if passLane == slowLane {
 		return min(share, slowDedupeBytes)
 	}
 	return share
@@ -105,6 +111,8 @@ func dirtyRecords(state segment.Cleanable) int64 {
 // errFull ends a scan because the offset map is full.
 var errFull = errors.New("offset map is full")
 
+// mapKeys adds the keys of b to the offset map and advances offsets.latest. It returns errFull if a key did not fit.
+// offsets.latest is then the offset just before that record.
 func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	if err := p.account(len(b), 0); err != nil {
 		return err
@@ -116,10 +124,12 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	}
 	m := p.offsets
 	full := false
+	// Markers have no user keys, and an aborted record must not supersede an earlier record of its key.
 	if !b.IsControl() && v != discardable {
 		err = p.forEach(b, func(r *batch.Record) error {
 			p.countRecord(r)
 			offset := b.BaseOffset() + int64(r.OffsetDelta)
+			// A record lies below FirstDirty if the previous pass ended inside this batch.
 			if r.Key == nil || offset < p.state.FirstDirty || full {
 				return nil
 			}
@@ -140,11 +150,12 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	return nil
 }
 
+// forEach decompresses b within the memory that the slot grants, and calls f for each record.
 func (p *pass) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	return p.slot.Do(b, func(limit int) error { return batch.ForEach(b, limit, f) })
 }
 
-// countRecord counts the work for a record.
+// countRecord adds the size of r to p.expansion, and sleeps briefly if the pacer says so.
 func (p *pass) countRecord(r *batch.Record) {
 	p.expansion += int64(recordCost + len(r.Key) + len(r.Value) + len(r.RawHeaders))
 	p.pacer.countRecord()
@@ -164,8 +175,10 @@ func (p *pass) expect(txns *transactions, s segment.Sealed) error {
 // segment.index.bytes, and its relative offsets fit in 32 bits.
 func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	c := &p.state.Config
+	// maxIndexed is about how many log bytes a full offset index covers. An entry takes 8 bytes, and two entries are at
+	// least IndexStride log bytes apart.
 	maxIndexed := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
-	var size int64
+	var size int64 // of the last group
 	for _, s := range p.state.Segments {
 		if s.BaseOffset >= end {
 			break
@@ -186,7 +199,8 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	return groups
 }
 
-// account counts bytes read and written, and waits as long as the throttle requires.
+// account counts bytes read and written, and waits as long as the pacer and the throttle require. It returns errExpands if
+// the pass must end because the log belongs in the slow lane.
 func (p *pass) account(read, written int) error {
 	p.cleaner.read.Add(int64(read))
 	p.cleaner.written.Add(int64(written))

@@ -8,14 +8,18 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file is the second half of a pass. With the offset map complete, it copies the batches of each group of segments
+// to a new segment and applies the rules under "What is kept" in doc.go. In a batch that has a delete horizon, the base
+// timestamp is that horizon (KIP-534).
+
 // compact rewrites a group of segments as one segment and swaps it in.
 func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 	out, err := p.log.Compaction().NewCleaned(group, p.cfg.IOBufferBytes/max(p.cfg.Threads, 1))
 	if err != nil {
 		return err
 	}
-	defer out.Discard()
-	txns.keep = out.AppendAborted
+	defer out.Discard()           // does nothing after a successful Replace
+	txns.keep = out.AppendAborted // aborted transactions whose markers stay go into the new transaction index
 	g := groupPass{pass: p, out: out, txns: txns, end: group[len(group)-1].NextOffset}
 	for _, s := range group {
 		if err := p.expect(txns, s); err != nil {
@@ -25,6 +29,7 @@ func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 			return err
 		}
 	}
+	// A segment whose batches end before g.end is replaced even if no batch changed, because Replace pads it to g.end.
 	if len(group) == 1 && !g.changed && g.next == g.end {
 		return nil // the rewrite is identical to the segment
 	}
@@ -38,13 +43,13 @@ type groupPass struct {
 	txns    *transactions
 	end     int64 // one past the last offset of the group
 	next    int64 // one past the last offset read
-	changed bool
+	changed bool  // a batch was removed or rewritten
 }
 
 // batch writes the part of b that is kept.
 func (g *groupPass) batch(b batch.Batch) error {
 	g.next = b.NextOffset()
-	g.out.Passed(b.LeaderEpoch())
+	g.out.Passed(b.LeaderEpoch()) // the padding at the end of the new segment gets the last epoch
 	v, err := g.txns.read(b)
 	if err != nil {
 		return err
@@ -53,6 +58,7 @@ func (g *groupPass) batch(b batch.Batch) error {
 	if err != nil {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
+	// filter returns b itself, not a copy, if it keeps b unchanged.
 	if len(left) != len(b) || &left[0] != &b[0] {
 		g.changed = true
 	}
@@ -60,8 +66,9 @@ func (g *groupPass) batch(b batch.Batch) error {
 		return g.account(len(b), 0)
 	}
 	g.txns.markKept(left)
-	// With delete.retention.ms=0, a horizon set by this pass has already expired, but removing the records takes
-	// another pass. That pass does not schedule a further one.
+	// Track the earliest delete horizon, because its expiry makes the cleaner schedule another pass. A horizon that this
+	// pass has set always counts, even if it has already expired (delete.retention.ms=0). An older horizon that has
+	// expired does not count: this pass has removed what it could, and further passes would change nothing.
 	isNewOrUnexpired := !b.HasDeleteHorizon() || left.BaseTimestamp() > g.expiryMs
 	if left.HasDeleteHorizon() && isNewOrUnexpired {
 		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
@@ -72,24 +79,28 @@ func (g *groupPass) batch(b batch.Batch) error {
 	return g.account(len(b), len(left))
 }
 
-// filter returns the part of b that is kept, or nil. The result is valid until the next call.
+// filter returns the part of b that is kept, or nil. The result is valid until the next call. v says whether b is still
+// needed by its transaction: discardable stands for aborted records, and for a marker whose transaction has no batches left.
 func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= g.expiryMs
 	mayRemove := expired && b.NextOffset() != g.state.End // the last readable record always stays
 	keepsMarker := b.IsControl() && !mayRemove
+	// Aborted records go at once, but a marker goes only after its delete horizon.
 	if v == discardable && !keepsMarker {
 		return g.header(b), nil
 	}
-	if b.BaseOffset() > g.offsets.latest {
+	if b.BaseOffset() > g.offsets.latest { // beyond the end of the pass
 		return b, nil
 	}
+	// Filter the records. Retain gives the batch a delete horizon if it has none yet, and if it keeps a tombstone or
+	// o.Expires is set.
 	o := batch.RetainOptions{
-		HorizonMs: g.nowMs + min(g.state.Config.DeleteRetentionMs, math.MaxInt64-g.nowMs),
+		HorizonMs: g.nowMs + min(g.state.Config.DeleteRetentionMs, math.MaxInt64-g.nowMs), // min prevents an overflow
 		Level:     g.level(b.Codec()),
 	}
 	if b.IsControl() {
 		o.Keep = func(*batch.Record) bool { return true }
-		o.Expires = v != needed
+		o.Expires = v != needed // no batch of the marker's transaction remains
 	} else {
 		o.Keep = func(r *batch.Record) bool { return g.keeps(b, r, expired) }
 	}
@@ -110,7 +121,7 @@ func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	return left, nil
 }
 
-// level returns the topic's compression level for a codec.
+// level returns the topic's compression level for a codec, or the default level if the topic sets none.
 func (g *groupPass) level(c batch.Codec) int {
 	levels := g.state.Config.CompressionLevels
 	if int(c) >= len(levels) || levels[c] == 0 {
@@ -124,17 +135,20 @@ func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
 	g.countRecord(r)
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
-	case offset > g.offsets.latest, offset == g.state.End-1:
+	case offset > g.offsets.latest, offset == g.state.End-1: // beyond the end of the pass, or the last readable record
 		return true
 	case r.Key == nil:
 		return false
-	case r.Value == nil && expired:
+	case r.Value == nil && expired: // an expired tombstone
 		return false
 	}
+	// Keep the record unless its key has a newer one. get returns -1 for a key that is not in the dirty segments.
 	return offset >= g.offsets.get(r.Key)
 }
 
-// header returns b without its records if its header must be kept, and nil otherwise.
+// header returns b without its records if its header must be kept, and nil otherwise. The header of the group's last batch
+// is kept so that no gap opens between segments. A header that holds producer state is kept so that the state can be
+// rebuilt from the log.
 func (g *groupPass) header(b batch.Batch) batch.Batch {
 	if b.NextOffset() != g.end && !g.holdsProducerState(b) {
 		return nil
@@ -156,9 +170,10 @@ func (g *groupPass) holdsProducerState(b batch.Batch) bool {
 	switch {
 	case !ok:
 		return false
-	case last.LastOffset >= 0:
+	case last.LastOffset >= 0: // the producer has written data in its current epoch
 		return last.NeedsDataBatch(b)
 	}
+	// The producer has only a marker in its current epoch, so that marker is the only record of the epoch.
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 

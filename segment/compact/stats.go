@@ -8,7 +8,7 @@ import (
 type Stats struct {
 	Runs          int64 // successful passes
 	Failures      int64 // passes that failed and made their log uncleanable
-	NoSpace       int64 // passes ended by a full disk
+	NoSpace       int64 // passes ended by a lack of disk space or file descriptors
 	ReadBytes     int64
 	WrittenBytes  int64
 	MaxDirtyRatio float64   // highest dirty ratio of any log at the last check

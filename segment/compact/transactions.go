@@ -9,15 +9,19 @@ import (
 	"millrace/segment/batch"
 )
 
-// transactions tracks the transactions of a log while its batches are read in order, and classifies each batch.
+// transactions tracks the transactions of a log while its batches are read in order, and classifies each batch. A pass
+// needs that to remove aborted records, and to keep a marker for as long as any batch of its transaction remains.
+//
+// The transaction index says in advance which transactions abort. The caller passes the index's entries to expect before
+// each segment, calls read for each batch, and calls markKept for each batch that it writes to the new segment.
 type transactions struct {
 	known   []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
 	aborted map[int64]*transaction         // open transactions that will abort, by producer ID
-	others  map[int64]*transaction         // open transactions that are in no transaction index
+	others  map[int64]*transaction         // open transactions that are in no transaction index, and so should commit
 	keep    func(segment.AbortedTxn) error // adds an aborted transaction to the new index; may be nil
 }
 
-// transaction is a transaction whose marker has not been read yet.
+// transaction is a transaction whose marker has not been read yet. AbortedTxn is set only if the transaction will abort.
 type transaction struct {
 	segment.AbortedTxn
 	seen    bool // one of its batches was read
@@ -36,8 +40,9 @@ func (t *transactions) expect(list []segment.AbortedTxn) {
 	slices.SortFunc(t.known, func(a, b segment.AbortedTxn) int { return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1)) })
 }
 
-// begin activates the aborted transactions to which b may belong. If reading starts inside a segment, some of them have
-// already ended, and later batches of their producers do not belong to them.
+// begin moves the aborted transactions to which b may belong from t.known to t.aborted. If reading starts inside a
+// segment, some of the segment's transactions have ended before b although their markers were never read. begin drops
+// those transactions, so that later batches of the same producers are not taken for aborted.
 func (t *transactions) begin(b batch.Batch) {
 	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() {
 		delete(t.aborted, b.ProducerID())
@@ -45,6 +50,7 @@ func (t *transactions) begin(b batch.Batch) {
 	for len(t.known) > 0 && t.known[0].FirstOffset <= b.LastOffset() {
 		next := t.known[0]
 		t.known = t.known[1:]
+		// A transaction that spans segments is listed more than once, and must keep the state that it already has.
 		if next.LastOffset >= b.BaseOffset() && t.aborted[next.ProducerID] == nil {
 			t.aborted[next.ProducerID] = &transaction{AbortedTxn: next}
 		}
@@ -101,13 +107,17 @@ const (
 	commitMarker = 1
 )
 
+// marker returns the verdict on the control batch b, and ends the transaction that b commits or aborts.
 func (t *transactions) marker(b batch.Batch) (verdict, error) {
 	if b.IsResetMarker() {
-		return needed, nil // a replica that copies the log would otherwise remember the producers before it
+		// A reset marker makes a log forget all earlier producers. Without the marker, a replica that copies the log
+		// would remember them.
+		return needed, nil
 	}
 	if b.Count() == 0 {
-		return discardable, nil // its record was removed before
+		return discardable, nil // an earlier pass has removed its record
 	}
+	// The key of a control record is a version and a type, of two bytes each. -1 stands for an unknown type.
 	kind := int16(-1)
 	err := batch.ForEach(b, maxMarkerBytes, func(r *batch.Record) error {
 		if len(r.Key) >= 4 {
@@ -119,27 +129,28 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 		return needed, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	id := b.ProducerID()
-	x, a := t.others[id], t.aborted[id]
+	txn, aborted := t.others[id], t.aborted[id]
 	if kind != commitMarker && kind != abortMarker {
 		return needed, nil // an unknown control record is kept
 	}
 	delete(t.others, id)
 	if kind == abortMarker {
 		delete(t.aborted, id)
-		if a == nil && x != nil && x.records {
-			// Treating its records as committed would expose them to read_committed consumers.
+		if aborted == nil && txn != nil && txn.records {
+			// The index did not announce this abort, so the transaction's records were treated as committed. Going on
+			// would expose them to read_committed consumers.
 			return needed, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",
 				segment.ErrCorrupt, id, b.BaseOffset())
 		}
-		x = a
+		txn = aborted
 	}
 	switch {
-	case x == nil || !x.seen:
+	case txn == nil || !txn.seen: // no batch of the transaction is left in what was read
 		return discardable, nil
 	case kind == abortMarker && t.keep != nil:
-		err = t.keep(a.AbortedTxn)
+		err = t.keep(aborted.AbortedTxn) // the marker stays for now, so its index entry stays too
 	}
-	if x.kept {
+	if txn.kept {
 		return needed, err
 	}
 	return orphaned, err

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// retryDelay is how long a deletion is postponed at a time, and maxInUseWait how long in total if the file is open.
+	// retryDelay is the pause before a deletion is tried again. maxInUseWait is how long in total a deletion waits for
+	// readers to close a large file. After that the file is unlinked without being truncated first.
 	retryDelay   = time.Second
 	maxInUseWait = time.Minute
 )
@@ -28,7 +29,7 @@ var (
 // Options configures a Deleter.
 type Options struct {
 	FS     vfs.FS
-	Queue  *iosched.Queue
+	Queue  *iosched.Queue // each truncation and removal waits here, so that it does not delay commits
 	Logger *slog.Logger
 	// AppendedBytes returns the number of bytes that were appended to the log dir so far. Deletion keeps pace with it.
 	AppendedBytes func() int64
@@ -46,7 +47,9 @@ type Deleter struct {
 	wake chan struct{} // capacity 1
 	done chan struct{}
 
-	appendedAtStep int64 // Options.AppendedBytes at the last truncation, or when the goroutine woke up; only that goroutine uses it
+	// appendedAtStep is Options.AppendedBytes at the last truncation, or when the goroutine woke up. The bytes appended
+	// since then set the size of the next truncation. Only the Deleter's goroutine uses it.
+	appendedAtStep int64
 
 	mu        sync.Mutex
 	expedited atomic.Bool // ignore delays and the scheduler; written under mu
@@ -56,7 +59,7 @@ type Deleter struct {
 // job is a set of paths that are due at the same time.
 type job struct {
 	due      time.Time
-	firstTry time.Time
+	firstTry time.Time // start of maxInUseWait; zero before the first attempt
 	paths    []string
 }
 
@@ -130,7 +133,7 @@ func (d *Deleter) run() {
 		}
 		d.appendedAtStep = d.opts.AppendedBytes()
 		for j := d.dueJob(); j != nil; j = d.dueJob() {
-			if d.runJob(j) != nil {
+			if d.runJob(j) != nil { // the Deleter is closing
 				return
 			}
 		}
@@ -162,9 +165,10 @@ func (d *Deleter) runJob(j *job) error {
 		j.firstTry = time.Now()
 	}
 	mayPostpone := time.Since(j.firstTry) < maxInUseWait
-	var left []string
+	var left []string // the paths that remain to be deleted
 	defer func() { d.reschedule(j, left) }()
 	for i, path := range j.paths {
+		// First truncate the large files in steps. shrink skips a file that a reader has open, and returns errInUse.
 		switch err := d.shrink(path); {
 		case errors.Is(err, errClosed):
 			left = append(left, j.paths[i:]...)
@@ -173,6 +177,7 @@ func (d *Deleter) runJob(j *job) error {
 			left = append(left, path)
 			continue
 		}
+		// Then remove the path, even if a file is still open. step removes it before it reports errClosed.
 		if err := d.step(func() { d.removeOrRetry(path) }); err != nil {
 			left = append(left, j.paths[i+1:]...)
 			return err
@@ -181,11 +186,13 @@ func (d *Deleter) runJob(j *job) error {
 	return nil
 }
 
-// removeOrRetry removes a path. If that fails for lack of file descriptors, it schedules the path again.
+// removeOrRetry removes a path. If that fails for lack of file descriptors, it schedules the path again. A symbolic link
+// to a directory is not scheduled again, because by the time of the retry that directory may belong to another partition.
 func (d *Deleter) removeOrRetry(path string) {
-	_, linked := vfs.LinkedDir(path) // by the time of a retry, its target may belong to another partition
+	_, linked := vfs.LinkedDir(path)
 	if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
-		time.AfterFunc(retryDelay, func() { d.Schedule(0, path) }) // Expedite must not shorten this delay
+		// The delay is a timer and not an argument of Schedule, because Expedite must not shorten it.
+		time.AfterFunc(retryDelay, func() { d.Schedule(0, path) })
 	} else if err != nil {
 		d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
 	}
@@ -202,7 +209,8 @@ func (d *Deleter) reschedule(j *job, left []string) {
 	}
 }
 
-// step calls piece when the scheduler allows it, or at once on a full disk. Afterwards it returns errClosed if the Deleter is closing.
+// step calls piece when the scheduler allows it, or at once after Expedite. Afterwards it returns errClosed if the Deleter
+// is closing.
 func (d *Deleter) step(piece func()) error {
 	if d.expedited.Load() {
 		piece()

@@ -8,9 +8,9 @@ import (
 	"millrace/segment/vfs"
 )
 
-// remove removes path with everything in it. If path is a symbolic link to a directory, the caller's files in that
-// directory go first, and the directory too if it is then empty. The link goes last, so that the next start finds it
-// after a crash or an error.
+// remove removes path with everything in it. If path is a symbolic link to a directory, that directory may hold other data
+// too. So only the files that Options.OwnsFile accepts are removed from it, and then the directory if it is empty. The link
+// is removed last, so that after a crash or an error the next start finds it and deletes the rest.
 func (d *Deleter) remove(path string) error {
 	disk := d.opts.FS
 	if target, ok := vfs.LinkedDir(path); ok {
@@ -26,7 +26,7 @@ func (d *Deleter) remove(path string) error {
 	return disk.RemoveAll(path)
 }
 
-// ownFiles returns the paths of the caller's files in dir.
+// ownFiles returns the paths of the files in dir that Options.OwnsFile accepts. After an error it returns those found so far.
 func (d *Deleter) ownFiles(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the largest
-	// folio of the page cache: the kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
+	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the
+	// largest folio (a run of pages that the page cache manages as one), so that no truncation ends inside a folio. The
+	// kernel would zero the truncated part of that folio, even while a socket is still sending from it.
 	StepBytes = 2 << 20
 	// Deletion frees at least paceFactor bytes for each byte that is appended, so that a backlog of files shrinks.
 	paceFactor = 2
@@ -28,6 +29,8 @@ const (
 func (d *Deleter) shrink(path string) error {
 	var inUse error
 	visit := func(path string, e fs.DirEntry, err error) error {
+		// Skipping a file leaves it to be unlinked in one piece. That is wanted on a full disk (expedited), and necessary
+		// with larger pages, where truncation is not safe (see StepBytes).
 		if err != nil || !e.Type().IsRegular() || d.expedited.Load() || os.Getpagesize() > maxPageBytes {
 			return nil
 		}
@@ -36,13 +39,13 @@ func (d *Deleter) shrink(path string) error {
 			return nil
 		}
 		if err = d.truncateGradually(path, info.Size()); errors.Is(err, errInUse) {
-			inUse, err = err, nil
+			inUse, err = err, nil // go on with the other files, and report errInUse at the end
 		}
 		return err
 	}
 	roots := []string{path}
 	if target, ok := vfs.LinkedDir(path); ok {
-		roots, _ = d.ownFiles(target)
+		roots, _ = d.ownFiles(target) // the linked directory may also hold files that are not to be deleted
 	}
 	for _, root := range roots {
 		if err := filepath.WalkDir(root, visit); err != nil {
@@ -52,7 +55,9 @@ func (d *Deleter) shrink(path string) error {
 	return inUse
 }
 
-// truncateGradually truncates a file to nothing in steps, unless its content may still be needed.
+// truncateGradually truncates a file to nothing in steps, unless its content may still be needed. It returns errInUse if
+// the file is open elsewhere, and errClosed if the Deleter is closing. After any other failure it gives up and returns
+// nil, because the file can still be unlinked in one piece.
 func (d *Deleter) truncateGradually(path string, size int64) error {
 	fd, err := d.opts.FS.Open(path, unix.O_WRONLY)
 	if err != nil {
@@ -69,6 +74,7 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 		return errInUse
 	}
 	for size > 0 && err == nil && !d.expedited.Load() {
+		// The new size is the largest multiple of StepBytes that frees more than owedBytes.
 		size = max(size-1-d.owedBytes(), 0) &^ (StepBytes - 1)
 		if closed := d.step(func() { err = d.opts.FS.Truncate(fd, size) }); closed != nil {
 			return closed

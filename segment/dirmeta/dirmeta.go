@@ -31,8 +31,8 @@ var (
 	ErrCorrupt = errors.New("corrupt topic ID")
 )
 
-// lockTimeout is how long a start waits for the lock of a killed process. The kernel releases that lock only after the
-// process's last writes, which could otherwise overwrite new data (see uring.New).
+// lockTimeout is how long a start waits for the lock of a killed process. The kernel releases that lock only when the
+// process's last asynchronous writes have completed, so that they cannot overwrite new data (see uring.New).
 const lockTimeout = 3 * time.Second
 
 // Lock locks a log dir until the returned file is closed. It returns ErrLocked if the log dir is in use.
@@ -41,6 +41,7 @@ func Lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Retry for up to lockTimeout while another process holds the lock.
 	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
@@ -60,12 +61,12 @@ func Lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// lockAsKafka also takes an fcntl lock, which is the kind that Java uses. The two kinds do not exclude each other, so
-// without it Apache Kafka could run on the same log dir.
+// lockAsKafka takes an fcntl lock, which is the kind that Java uses. An fcntl lock and a flock do not exclude each other,
+// so with the flock alone Apache Kafka could run on the same log dir. It returns EWOULDBLOCK if the lock is held.
 func lockAsKafka(f *os.File) error {
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 	switch {
-	case errors.Is(err, unix.EACCES):
+	case errors.Is(err, unix.EACCES): // fcntl may report a held lock as either EACCES or EWOULDBLOCK
 		return unix.EWOULDBLOCK
 	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOLCK), errors.Is(err, unix.ENOTSUP):
 		return nil // the file system has no such locks
@@ -73,8 +74,8 @@ func lockAsKafka(f *os.File) error {
 	return err
 }
 
-// IsLocked reports whether Millrace or Kafka has locked a log dir, without taking the lock. The error says why Lock could
-// not open an existing lock file.
+// IsLocked reports whether Millrace or Kafka has locked a log dir, without taking the lock. It returns an error if the
+// lock file exists but cannot be read or written, in which case Lock would fail too.
 func IsLocked(dir string) (bool, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.Open(path)
@@ -85,6 +86,7 @@ func IsLocked(dir string) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
+	// Both brokers hold an fcntl lock. F_OFD_GETLK sets the type to F_UNLCK if no other lock is in the way.
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	locked := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
 	if err := unix.Access(path, unix.W_OK); err != nil {
@@ -98,16 +100,17 @@ func IsLocked(dir string) (bool, error) {
 func NewDirectoryID() string {
 	for {
 		var u [16]byte
-		_, _ = rand.Read(u[:]) // never fails
-		u[6] = u[6]&0x0f | 0x40
-		u[8] = u[8]&0x3f | 0x80
+		_, _ = rand.Read(u[:])  // never fails
+		u[6] = u[6]&0x0f | 0x40 // UUID version 4
+		u[8] = u[8]&0x3f | 0x80 // the variant of RFC 4122
 		if id := base64.RawURLEncoding.EncodeToString(u[:]); id[0] != '-' {
 			return id
 		}
 	}
 }
 
-// ReadProperties reads a file of key=value lines.
+// ReadProperties reads a Java properties file of key=value lines, such as meta.properties. Lines that begin with # or !
+// are comments. The only escape that it decodes is \: in a value.
 func ReadProperties(path string) (map[string]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -144,7 +147,8 @@ func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
 		return err
 	}
 	if len(bytes.Trim(b, "\x00")) == 0 {
-		return vfs.Replace(disk, path, content, false) // a power loss before that sync leaves an empty or zeroed file
+		// A power loss before the file was first synced leaves it empty or zeroed, so this counts as having no ID.
+		return vfs.Replace(disk, path, content, false)
 	}
 	found := topicIDIn(b)
 	if raw, err := base64.RawURLEncoding.DecodeString(found); err != nil || !bytes.Equal(raw, topicID[:]) {
@@ -176,7 +180,7 @@ func ReadTopicID(dir string) (id [16]byte, err error) {
 	return [16]byte(raw), nil
 }
 
-// CorruptTopicID reports whether found is id with a few bytes changed. Two random IDs have hardly a byte in common, so
+// CorruptTopicID reports whether found is id with one to four bytes changed. Two random IDs have hardly a byte in common, so
 // such a difference means corruption rather than another topic.
 func CorruptTopicID(found, id [16]byte) bool {
 	wrong := 0

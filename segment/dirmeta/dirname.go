@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxNameBytes = 255
+	maxNameBytes = 255 // the file system's limit for a file name
 
 	deleteSuffix = "-delete"
 	futureSuffix = "-future"
@@ -41,7 +41,7 @@ func ParsePartition(name string) (topic string, partition int32, ok bool) {
 // that of a segment or an index does, or with prepared.N., leader-epoch-checkpoint or partition.metadata.
 func IsPartitionFile(name string) bool { return partitionFile.MatchString(name) }
 
-// FutureName returns a new, unique name for a future log of a partition.
+// FutureName returns a new, unique name for a future log: the copy of a partition that is being moved into a log dir.
 func FutureName(topic string, partition int32) string {
 	return withSuffix(topic, fmt.Sprintf("-%d.%s%s", partition, randomID(), futureSuffix))
 }
@@ -59,13 +59,14 @@ func ParseFuture(name string) (partition int32, ok bool) {
 // DeletedName returns a new, unique name that marks the directory name as deleted.
 func DeletedName(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
 
-// IsDeleted reports whether name marks a directory as deleted. An operator's orders-0.do-not-delete does not.
+// IsDeleted reports whether name has the form of a result of DeletedName. The suffix -delete is not enough, so that a
+// directory that an operator has named orders-0.do-not-delete is left alone.
 func IsDeleted(name string) bool { return deleted.MatchString(name) }
 
 // OrphanName returns the name under which the partition directory name is set aside at the given Unix time in nanoseconds.
 // If that is too long, the topic is shortened and the partition number is kept.
 func OrphanName(name string, nanos int64) string {
-	i := max(strings.LastIndexByte(name, '-'), 0)
+	i := max(strings.LastIndexByte(name, '-'), 0) // name[i:] is "-PARTITION"
 	return withSuffix(name[:i], fmt.Sprintf("%s%s%d", name[i:], orphanInfix, nanos))
 }
 

@@ -19,24 +19,27 @@ import (
 var ErrFlush = errors.New("failed to flush")
 
 // File is the file of end offsets. It exists from the first Update or Write that has something to store.
+//
+// File keeps an image of the whole file in memory. Set and Remove change the image and mark its page as dirty. Update
+// writes the dirty pages, and Write also flushes them.
 type File struct {
 	fs   vfs.FS
 	path string
 
-	writeMu  sync.Mutex // guards the fields up to mu; taken before mu
-	fd       int        // -1 while the file is not open
-	stored   int        // pages that the file has, so that writing them needs no space
-	unsynced bool
-	named    bool  // the directory entry is durable
-	failure  error // of a flush
-	page     [pageBytes]byte
+	writeMu  sync.Mutex      // guards the fields up to mu; taken before mu
+	fd       int             // -1 while the file is not open
+	stored   int             // pages that the file already has; overwriting them needs no disk space
+	unsynced bool            // a page was written since the last successful flush
+	named    bool            // the directory entry is durable
+	failure  error           // of a failed flush, or os.ErrClosed; every later Write returns it
+	page     [pageBytes]byte // a copy of the page being written, so that mu is not held meanwhile
 
-	mu      sync.Mutex // never held across a file system call
-	content []byte     // whole pages
-	dirty   []bool     // by page
-	used    int        // the position after the last record
-	records map[checkpointfile.Key]int
-	free    map[int][]int // positions of removed records, by their size
+	mu      sync.Mutex                 // never held across a file system call
+	content []byte                     // the image of the file, in whole pages
+	dirty   []bool                     // by page
+	used    int                        // the position after the last record
+	records map[checkpointfile.Key]int // the position of each partition's record in content
+	free    map[int][]int              // positions of removed records, by their size
 	// removals counts the calls of Remove that found a record, and durableRemovals those that are on disk.
 	removals, durableRemovals int
 }
@@ -52,15 +55,16 @@ func Load(fs vfs.FS, path string) (*File, error) {
 	return f, nil
 }
 
-// parse marks all pages as dirty, because the last process may have left them in the page cache only.
+// parse builds the image from the valid records in content. It leaves out corrupt records, and any record of a partition
+// after its first. It marks all pages as dirty, because the last process may have left them in the page cache only.
 func (f *File) parse(content []byte) {
 	f.records, f.free = map[checkpointfile.Key]int{}, map[int][]int{}
 	f.stored = (len(content) + pageBytes - 1) / pageBytes
 	f.content = make([]byte, f.stored*pageBytes)
 	f.dirty = slices.Repeat([]bool{true}, f.stored)
-	content = append(content, f.content[len(content):]...)
+	content = append(content, f.content[len(content):]...) // pad with zeros to whole pages
 	for at := 0; at < len(content); {
-		key, ok := decode(content[at : at+sectorBytes-at%sectorBytes])
+		key, ok := decode(content[at : at+sectorBytes-at%sectorBytes]) // a record ends within its sector
 		if _, seen := f.records[key]; !ok || seen {
 			at += recordAlign
 			continue
@@ -97,14 +101,15 @@ func (f *File) Set(topic string, partition int32, offset int64) {
 	f.dirty[at/pageBytes] = true
 }
 
-// allocate returns the position for a new record. f.mu must be held.
+// allocate returns the position for a new record: that of a removed record of the same size, or else one after the last
+// record. f.mu must be held.
 func (f *File) allocate(size int) (at int) {
 	if free := f.free[size]; len(free) > 0 {
 		f.free[size] = free[:len(free)-1]
 		return free[len(free)-1]
 	}
 	if rest := sectorBytes - f.used%sectorBytes; rest < size {
-		f.used += rest
+		f.used += rest // a record must not cross a sector boundary
 	}
 	at = f.used
 	f.used += size
@@ -139,7 +144,7 @@ func (f *File) Keys() []checkpointfile.Key {
 	return slices.Collect(maps.Keys(f.records))
 }
 
-// Forget removes an entry durably. It writes the file only if a removed entry may be on disk.
+// Forget removes an entry durably. It writes the file only if this or an earlier removal is not durable yet.
 func (f *File) Forget(topic string, partition int32) error {
 	f.Remove(topic, partition)
 	f.mu.Lock()
@@ -159,6 +164,7 @@ func (f *File) Update() error {
 	return f.update()
 }
 
+// update implements Update. f.writeMu must be held.
 func (f *File) update() error {
 	for i := f.takeDirty(0); i >= 0; i = f.takeDirty(i + 1) {
 		err := f.writePage(i)
@@ -166,8 +172,10 @@ func (f *File) update() error {
 			continue
 		}
 		f.mu.Lock()
-		f.dirty[i] = true
+		f.dirty[i] = true // the next call tries this page again
 		f.mu.Unlock()
+		// The file cannot grow, so this page and all later ones are skipped. That is safe: their logs merely have no entry
+		// on disk, and a missing entry claims nothing.
 		if i >= f.stored && vfs.IsNoSpace(err) {
 			return nil
 		}
@@ -176,7 +184,8 @@ func (f *File) update() error {
 	return nil
 }
 
-// takeDirty copies the first dirty page from the given one on to f.page, and returns its number, or -1.
+// takeDirty finds the first dirty page whose number is at least from, copies it to f.page and marks it as clean. It returns
+// the page's number, or -1 if there is none. f.writeMu must be held.
 func (f *File) takeDirty(from int) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,6 +198,7 @@ func (f *File) takeDirty(from int) int {
 	return from + i
 }
 
+// writePage writes f.page as page i of the file, and creates the file if necessary. f.writeMu must be held.
 func (f *File) writePage(i int) error {
 	if f.fd < 0 {
 		fd, err := f.fs.Open(f.path, unix.O_WRONLY|unix.O_CREAT)
@@ -205,7 +215,7 @@ func (f *File) writePage(i int) error {
 	return nil
 }
 
-// Write is Update, and makes the changes durable. It does nothing if there are none.
+// Write does what Update does, and then makes the changes durable. It does nothing if there are none.
 func (f *File) Write() error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
@@ -213,7 +223,7 @@ func (f *File) Write() error {
 		return f.failure
 	}
 	f.mu.Lock()
-	removals := f.removals
+	removals := f.removals // a removal after this point may miss the write
 	f.mu.Unlock()
 	if err := f.update(); err != nil {
 		return err
@@ -227,6 +237,8 @@ func (f *File) Write() error {
 	return nil
 }
 
+// flush makes the written pages durable, and the first time also the file's directory entry. A failed fsync of the file
+// is permanent unless the disk is full. After any other error, the next call tries again. f.writeMu must be held.
 func (f *File) flush() error {
 	if !f.unsynced {
 		return nil

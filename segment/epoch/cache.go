@@ -31,8 +31,9 @@ func (c *Cache) Last() Entry {
 	return c.entries[len(c.entries)-1]
 }
 
-// Assign begins an epoch at offset start. It removes the entries that conflict
-// with the new one: those whose epoch or start offset is the same or higher.
+// Assign begins an epoch at offset start. It does nothing if that epoch is already the newest and begins at or before
+// start. Otherwise it removes the entries that conflict with the new one: those whose epoch or start offset is the same
+// or higher.
 func (c *Cache) Assign(epoch int32, start int64) {
 	n := len(c.entries)
 	if n > 0 && c.entries[n-1].Epoch == epoch && c.entries[n-1].StartOffset <= start {
@@ -45,8 +46,10 @@ func (c *Cache) Assign(epoch int32, start int64) {
 	c.entries = append(c.entries[:n], Entry{epoch, start})
 }
 
-// EndOffsetFor returns the largest epoch at or below the given one, and its end offset: the start of the next epoch, or
-// end for the latest. An epoch older than all entries ends where the first entry begins, because its records were
+// EndOffsetFor answers an OffsetForLeaderEpoch query. It returns the largest epoch at or below the given one, and its end
+// offset: the start of the next epoch. For the newest epoch, that is the parameter end, the log end offset.
+//
+// An epoch older than all entries is returned as it is, and ends where the first entry begins, because its records were
 // deleted and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
 func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
 	for _, e := range slices.Backward(c.entries) {
@@ -93,26 +96,30 @@ func (c *Cache) TruncateFromStart(offset int64) {
 	c.entries[0].StartOffset = offset
 }
 
-// DropContradicted makes the cache agree with a batch that has epoch last and ends just before offset next.
-// It removes the newer epochs that claim to start before next, which would cause every append to be refused, and reports
-// whether there were any. If epoch last is not in the cache after that, it is assigned at offset from.
-func (c *Cache) DropContradicted(last int32, next, from int64) bool {
+// DropContradicted makes the cache agree with a segment that recovery has read. The segment begins at baseOffset and ends
+// just before nextOffset. Its last batch has the epoch lastEpoch, which is negative if unknown; nothing changes then.
+//
+// The segment contradicts a newer epoch that claims to start before nextOffset, and such an entry would cause every append
+// to be refused. DropContradicted removes these entries from the end of the cache, and reports whether there were any.
+// If it has removed any and lastEpoch is not in the cache, it assigns lastEpoch at baseOffset.
+func (c *Cache) DropContradicted(lastEpoch int32, nextOffset, baseOffset int64) bool {
 	n := len(c.entries)
-	for n > 0 && c.entries[n-1].Epoch > last && c.entries[n-1].StartOffset < next {
+	for n > 0 && c.entries[n-1].Epoch > lastEpoch && c.entries[n-1].StartOffset < nextOffset {
 		n--
 	}
-	if last < 0 || n == len(c.entries) {
+	if lastEpoch < 0 || n == len(c.entries) {
 		return false
 	}
 	c.entries = c.entries[:n]
-	c.Assign(last, from)
+	c.Assign(lastEpoch, baseOffset)
 	return true
 }
 
-// DropNewer makes the cache agree with a batch that has the given epoch and ends just before offset next. If a newer epoch
-// claims to start before next, it is left over from before a truncation, and DropNewer removes all newer epochs.
-func (c *Cache) DropNewer(epoch int32, next int64) {
-	if c.At(next-1) <= epoch {
+// DropNewer makes the cache agree with a batch that recovery has read above the recovery point. The batch has the given
+// epoch and ends just before nextOffset. If a newer epoch claims to start before nextOffset, the cache was saved before a
+// truncation of the log. DropNewer then removes all newer epochs, even those that start at or after nextOffset.
+func (c *Cache) DropNewer(epoch int32, nextOffset int64) {
+	if c.At(nextOffset-1) <= epoch {
 		return
 	}
 	for c.Latest() > epoch && len(c.entries) > 0 {

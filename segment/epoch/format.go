@@ -42,7 +42,7 @@ func Parse(b []byte) (Cache, error) {
 		return c, errors.New("the last line is incomplete") // its offset may lack digits
 	}
 	lines := strings.Split(text, "\n")
-	var header [2]int
+	var header [2]int // the version and the number of entries
 	for i := range header {
 		if i >= len(lines) {
 			return c, fmt.Errorf("line %d is missing", i+1)
@@ -74,8 +74,8 @@ func Parse(b []byte) (Cache, error) {
 	if len(c.entries) != header[1] {
 		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), header[1])
 	}
-	// Assign drops each epoch that starts at the same offset as the next one. Such an epoch has no batch that could confirm it,
-	// and a wrong entry would hide that a follower has diverged.
+	// Rebuild the cache with Assign, which drops each epoch that starts at the same offset as the next one. Such an epoch
+	// has no batch that could confirm it, and a wrong entry would hide that a follower has diverged.
 	var assigned Cache
 	for _, e := range c.entries {
 		assigned.Assign(e.Epoch, e.StartOffset)

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxEvictionScan bounds how many slots Put examines, because thousands may be in use.
+	// maxEvictionScan bounds how many slots Put examines. Thousands of files may be being read, and none of those can be
+	// closed.
 	maxEvictionScan = 32
 	// contentionWindow is how long Contended stays true after a reader was refused.
 	contentionWindow = 5 * time.Second
@@ -44,20 +45,21 @@ func (s *Slot) Close() {
 	}
 }
 
-// Cache tracks the open files of one log dir.
+// Cache tracks the open files of one log dir. It evicts them by the clock algorithm: a hand moves round a ring of slots,
+// clears the reference bit of each file that has it set, and closes each file whose bit was already clear.
 type Cache struct {
 	softLimit, hardLimit int
 
 	reads, replicaReads *iosched.Queue
 	closer              closer
 	open                atomic.Int64 // files from Open that still have a reference
-	lastRefusal         wait.Moment
+	lastRefusal         wait.Moment  // when Fill last returned ErrAllInUse
 
 	mu   sync.Mutex
-	ring []*Slot
-	hand int // index in ring
+	ring []*Slot // the slots that Put has filled; some may have been emptied since
+	hand int     // index in ring
 
-	prefetches atomic.Int32 // in progress
+	prefetches atomic.Int32 // background loads of File.Prefetch that are in progress
 }
 
 // New returns a Cache that keeps up to softLimit unused files open, and refuses readers when hardLimit are in use.
@@ -95,7 +97,7 @@ func (c *Cache) Fill(s *Slot, path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.TryRetain()
+	f.TryRetain() // one reference for the slot and one for the caller; cannot fail
 	c.Put(s, f)
 	return f, nil
 }
@@ -115,7 +117,8 @@ func (c *Cache) Put(s *Slot, f *File) {
 	}
 }
 
-// makeRoom closes unused files until another one may be opened.
+// makeRoom closes unused files until another one may be opened, or returns ErrAllInUse. A descriptor that is still waiting
+// for the background closer counts towards the hard limit, so at the limit makeRoom also waits for the closer.
 func (c *Cache) makeRoom() error {
 	if c.open.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
 		return nil
@@ -123,6 +126,7 @@ func (c *Cache) makeRoom() error {
 	defer c.closer.wait() // after c.mu is released
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Two rounds reach every unused file: the first clears its reference bit, and the second closes it.
 	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.hardLimit); tries-- {
 		c.advanceHand(nil)
 	}
@@ -136,7 +140,7 @@ func (c *Cache) makeRoom() error {
 // Contended reports whether Fill has recently refused a reader.
 func (c *Cache) Contended() bool { return c.lastRefusal.Age() < contentionWindow }
 
-// CloseUnused empties all slots whose files are not being read.
+// CloseUnused empties all slots whose files are not being read. As in makeRoom, that takes two rounds of the hand.
 func (c *Cache) CloseUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,8 +152,9 @@ func (c *Cache) CloseUnused() {
 // AwaitClosed waits until all files whose last reference was released before the call are closed.
 func (c *Cache) AwaitClosed() { c.closer.wait() }
 
-// advanceHand moves the clock hand over one slot, and empties it unless its file was used since the last round. A file
-// that is being read is kept, because the next reader would open it a second time. c.mu must be held.
+// advanceHand moves the clock hand over one slot, and empties the slot unless its file was used since the last round. A
+// file that is being read is kept, because the next reader would open it a second time. The slot except, which may be nil,
+// is kept too. c.mu must be held.
 func (c *Cache) advanceHand(except *Slot) {
 	if len(c.ring) == 0 {
 		return
@@ -163,10 +168,12 @@ func (c *Cache) advanceHand(except *Slot) {
 		c.hand++
 		return
 	}
+	// Slot.Close does not take c.mu, so it may empty the slot first. It then releases the reference itself.
 	if f != nil && victim.file.CompareAndSwap(f, nil) {
 		f.Release()
 	}
 	victim.listed = false
+	// Remove the slot from the ring. The last slot takes its place, and is examined next.
 	last := len(c.ring) - 1
 	c.ring[c.hand], c.ring[last] = c.ring[last], nil
 	c.ring = c.ring[:last]

@@ -15,7 +15,7 @@ type closer struct {
 	mu      sync.Mutex
 	queue   []int
 	waiters []chan struct{} // closed when the descriptors now in queue are closed
-	running bool
+	running bool            // the goroutine exists
 }
 
 // close queues a descriptor. It does not block.
@@ -43,6 +43,7 @@ func (c *closer) wait() {
 	<-done
 }
 
+// run closes descriptors until there is no work left. It releases c.mu while it closes them.
 func (c *closer) run() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

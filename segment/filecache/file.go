@@ -17,24 +17,26 @@ import (
 var ErrNotCached = errors.New("data is not in the page cache")
 
 const (
-	prefetchBytes = 4 << 20
-	maxPrefetches = 8 // at a time in one log dir
+	prefetchBytes = 4 << 20 // how much one Prefetch loads
+	maxPrefetches = 8       // at a time in one log dir
 )
 
-// File is an open file with a reference count.
+// File is an open segment file with a reference count. It also holds what the readers of the file share: how much of it
+// no longer changes, whether a read has failed, and which ranges are known to be intact.
 type File struct {
-	Fd int // valid while the caller holds a reference; never 0
+	Fd int // valid while the caller holds a reference; never 0, which callers use for "no file"
 
 	cache      *Cache
 	counted    bool // it was opened by Cache.Open, and counts towards the limits
 	refs       atomic.Int32
-	used       atomic.Bool  // the reference bit of the clock algorithm
-	stable     atomic.Int64 // the bytes below this position no longer change
-	unreadable atomic.Bool
-	verified   verifiedRanges
+	used       atomic.Bool    // the reference bit of the clock algorithm
+	stable     atomic.Int64   // the bytes below this position no longer change
+	unreadable atomic.Bool    // see Unreadable
+	verified   verifiedRanges // ranges whose batches were checked, and whose pages have stayed cached since
 }
 
-// TryRetain adds a reference, unless the last one has been released.
+// TryRetain adds a reference, unless the last one has been released. It also marks the file as recently used, which delays
+// its eviction.
 func (f *File) TryRetain() bool {
 	for {
 		n := f.refs.Load()
@@ -77,16 +79,19 @@ func (f *File) WithFd(use func(fd int)) {
 	}
 }
 
-// Device returns a comparable value that identifies the log dir of the file.
+// Device returns a comparable value that identifies the log dir of the file. The network server keeps one pool of
+// goroutines for disk reads for each such value.
 func (f *File) Device() any { return f.cache }
 
-// Unreadable records that the disk failed to read a part of the file, or that the file ends too early.
+// Unreadable records that the disk failed to read a part of the file, or that the file ends too early. The next reader of
+// the segment learns of it from TakeUnreadable, and has the segment checked for corruption.
 func (f *File) Unreadable() { f.unreadable.Store(true) }
 
 // TakeUnreadable reports whether Unreadable was called since the last call of TakeUnreadable.
 func (f *File) TakeUnreadable() bool { return f.unreadable.Load() && f.unreadable.Swap(false) }
 
-// MarkStable records that the bytes below position n are in the file and will not change. Load reads only those.
+// MarkStable records that the bytes below position n are in the file and will not change. Load reads only those bytes.
+// The position never moves back.
 func (f *File) MarkStable(n int64) {
 	for {
 		old := f.stable.Load()
@@ -96,11 +101,12 @@ func (f *File) MarkStable(n int64) {
 	}
 }
 
-// NoteRead records that n bytes at off are about to be read through the page cache. It does not block.
+// NoteRead must be called before n bytes at off are read through the page cache. The read may load evicted pages from the
+// disk again, so NoteRead forgets that such pages were verified. It does not block.
 func (f *File) NoteRead(off int64, n int) { f.verified.forgetEvicted(f.Fd, off, off+int64(n)) }
 
-// Load brings n bytes at off into the page cache. It returns only I/O errors. A file that was cut short becomes
-// Unreadable.
+// Load brings n bytes at off into the page cache. A large load waits in the consumers' queue of the disk's scheduler.
+// Load returns only I/O errors. If the file is shorter than it should be, Load reports that by calling Unreadable instead.
 func (f *File) Load(off int64, n int) error { return f.load(f.cache.reads, off, n) }
 
 // LoadForReplica is Load for a reader that copies the log, such as a follower. It does not wait behind consumers.
@@ -109,7 +115,7 @@ func (f *File) LoadForReplica(off int64, n int) error { return f.load(f.cache.re
 func (f *File) load(queue *iosched.Queue, off int64, n int) error {
 	stable := f.stable.Load()
 	f.WithFd(func(fd int) {
-		f.verified.forgetEvicted(fd, off, off+int64(n))
+		f.verified.forgetEvicted(fd, off, off+int64(n)) // see NoteRead
 		var st unix.Stat_t
 		if unix.Fstat(fd, &st) == nil && st.Size < min(off+int64(n), stable) {
 			f.Unreadable()
@@ -138,6 +144,7 @@ func (f *File) Prefetch(off int64) {
 // ReadAtLeast reads between least and len(b) bytes at pos, or fewer if the file ends. If block is false and fewer than least
 // bytes can be read from the page cache, it returns ErrNotCached.
 func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, error) {
+	// First try without waiting. Even a non-blocking read of missing pages would start I/O, so check for them before.
 	n, err := 0, ErrNotCached
 	if pagecache.Resident(f.Fd, pos, pos+int64(len(b))) {
 		n, err = f.pread(b, pos, false)
@@ -148,10 +155,12 @@ func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, err
 	if err == nil || !block {
 		return n, err
 	}
+	// Load the pages first, so that the disk's scheduler controls the I/O, and then read them.
 	_ = f.Load(pos, len(b)) // the pread below reports any error
 	return f.pread(b, pos, true)
 }
 
+// pread reads once at pos. If block is false, it returns ErrNotCached instead of waiting for the disk.
 func (f *File) pread(b []byte, pos int64, block bool) (n int, err error) {
 	for {
 		if block {
@@ -162,11 +171,11 @@ func (f *File) pread(b []byte, pos int64, block bool) (n int, err error) {
 		switch {
 		case err == nil:
 			return n, nil
-		case errors.Is(err, unix.EINTR):
+		case errors.Is(err, unix.EINTR): // try again
 		case !block && errors.Is(err, unix.EAGAIN):
 			return 0, ErrNotCached
 		case !block && errors.Is(err, unix.EOPNOTSUPP):
-			block = true // an in-memory file system, which never blocks
+			block = true // try again without RWF_NOWAIT; this is an in-memory file system, which never waits
 		default:
 			return 0, fmt.Errorf("read %d bytes at %d: %w", len(b), pos, err)
 		}

@@ -8,9 +8,12 @@ import (
 	"millrace/segment/pagecache"
 )
 
-// The kernel does not say whether a cached page is the one that was verified, or was evicted and read again. But pages
-// are read again only because of a read of the file. Before each read, the verified ranges around it are therefore
-// forgotten unless their pages are still cached.
+// A log with replicas checks the CRCs of the batches that it sends to consumers from a file. This file remembers which
+// ranges were checked, so that a range that many consumers read is checked only once.
+//
+// A check holds only for the copy in the page cache: a page that is evicted and loaded again may come back corrupt. The
+// kernel does not say whether that has happened to a cached page. But it loads a page only because of a read of the file.
+// So before each read, forgetEvicted drops the verified ranges near the read whose pages are no longer all cached.
 
 const (
 	// A read may load this many bytes before and after itself: the rest of its first block, and the kernel's read-ahead.
@@ -22,9 +25,10 @@ const (
 	maxVerifiedRanges = 8
 )
 
-// Boundary is the position between two batches, and the offset after the first of them.
+// Boundary is the file position between two batches, and the log offset that follows the first of the two.
 type Boundary struct{ Pos, NextOffset int64 }
 
+// verifiedRange is the batches between the file positions from and to.Pos.
 type verifiedRange struct {
 	from  int64
 	to    Boundary
@@ -37,7 +41,8 @@ type verifiedRanges struct {
 	ranges []verifiedRange // the most recently extended last
 }
 
-// MarkVerified records that the batches from position from up to to have just been read and found intact.
+// MarkVerified records that the batches in the bytes [from, to.Pos) have just been read and found intact. The new range
+// absorbs the ranges that it overlaps or touches.
 func (f *File) MarkVerified(from int64, to Boundary) {
 	v := &f.verified
 	v.mu.Lock()
@@ -57,13 +62,13 @@ func (f *File) MarkVerified(from int64, to Boundary) {
 		return true
 	})
 	if len(v.ranges) == maxVerifiedRanges {
-		v.ranges = slices.Delete(v.ranges, 0, 1)
+		v.ranges = slices.Delete(v.ranges, 0, 1) // forget the least recently extended range
 	}
 	v.ranges = append(v.ranges, merged)
 }
 
-// VerifiedFrom returns the end of the verified range that contains the batch at pos, if there is one. The caller has
-// called NoteRead for the bytes that it will use.
+// VerifiedFrom returns the end of the verified range that contains the batch at pos, if there is one. The caller must
+// first call NoteRead for the bytes that it will use, which drops the ranges whose pages were evicted.
 func (f *File) VerifiedFrom(pos int64) (to Boundary, ok bool) {
 	v := &f.verified
 	v.mu.Lock()
@@ -76,7 +81,8 @@ func (f *File) VerifiedFrom(pos int64) (to Boundary, ok bool) {
 	return to, false
 }
 
-// forgetEvicted forgets the ranges that are too old, or of which a read of bytes [off, end) could load a page again.
+// forgetEvicted is called before a read of the bytes [off, end). It forgets each range that is older than verifiedTimeout,
+// and each range with an evicted page that the read could load again.
 func (v *verifiedRanges) forgetEvicted(fd int, off, end int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -3,10 +3,11 @@ package iosched
 import "time"
 
 const (
-	// minPause is the shortest pause that is worth a timer. Quick pieces, such as removals of small files, follow each other
-	// at once, until their pauses add up to minPause.
+	// minPause is the shortest pause that is worth a timer. Shorter pauses are postponed and added up. So quick pieces,
+	// such as removals of small files, follow each other at once until the sum reaches minPause.
 	minPause = time.Millisecond
-	// maxPause is enough for a few commits on a fast disk. A piece that took longer has mostly waited behind commits already.
+	// maxPause is the longest pause. It is enough for a few commits on a fast disk. A piece that took longer than this has
+	// mostly waited behind commits already.
 	maxPause = 2 * time.Millisecond
 	// maxWait is the longest that a piece holds up the next one, because a disk may retry an unreadable sector for seconds.
 	maxWait = 250 * time.Millisecond
@@ -14,9 +15,9 @@ const (
 
 // queueState decides when the pieces of one Queue start.
 type queueState struct {
-	started     uint64    // the number of pieces so far
-	newestBegun time.Time // zero if the newest piece has ended
-	lastEnd     time.Time
+	started     uint64    // the number of pieces so far, which is also the number of the newest piece
+	newestBegun time.Time // when the newest piece began; zero if it has ended
+	lastEnd     time.Time // when newestBegun was last reset to zero
 	// pause is how long after lastEnd the next piece waits.
 	pause time.Duration
 }
@@ -26,7 +27,7 @@ func (s *queueState) delay(now time.Time, expectsCommits bool) time.Duration {
 	switch {
 	case !expectsCommits:
 		return 0
-	case !s.newestBegun.IsZero():
+	case !s.newestBegun.IsZero(): // a piece is running
 		return max(maxWait-now.Sub(s.newestBegun), 0)
 	case s.pause >= minPause:
 		return max(s.pause-now.Sub(s.lastEnd), 0)
@@ -36,14 +37,14 @@ func (s *queueState) delay(now time.Time, expectsCommits bool) time.Duration {
 
 // start records that a piece has begun, and returns its number.
 func (s *queueState) start(now time.Time) (number uint64) {
-	s.pause = max(s.pause-now.Sub(s.lastEnd), 0)
+	s.pause = max(s.pause-now.Sub(s.lastEnd), 0) // the part of the pause that was not taken is carried over
 	s.started++
 	s.newestBegun = now
 	return s.started
 }
 
-// end records that a piece has ended. Only the end of the newest piece lets another one start. So if many pieces were started on an
-// idle disk, their number falls to one when commits begin.
+// end records that a piece has ended, and adds its duration to the pause. Only the end of the newest piece lets another
+// piece start. So if many pieces were started on an idle disk, they are not replaced one for one when commits begin.
 func (s *queueState) end(number uint64, now time.Time) {
 	if number != s.started {
 		return

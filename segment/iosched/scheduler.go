@@ -14,19 +14,20 @@ const commitWindow = time.Second
 // Scheduler schedules the background work of one disk. The zero value is ready to use. It has no goroutine, and needs no closing.
 type Scheduler struct {
 	commitWaits atomic.Bool // a commit has started since the last one ended
-	lastCommit  wait.Moment
+	lastCommit  wait.Moment // when commitWaits was last cleared
 }
 
 // Queue holds the pieces of one kind of work that wait. It needs no closing.
 type Queue struct {
 	scheduler *Scheduler
-	// turn is held by the piece that is next. The others wait for it in order, which a mutex does not promise. Its capacity is 1.
+	// turn is a lock: a channel of capacity 1. The piece that is next holds it until that piece starts. The other pieces
+	// get it in the order of their arrival, which a mutex does not promise.
 	turn chan struct{}
-	// ended tells the piece that is next that another one has ended. Its capacity is 1.
+	// ended wakes the holder of turn when a running piece ends. Its capacity is 1.
 	ended chan struct{}
 
 	mu    sync.Mutex
-	state queueState
+	state queueState // decides when the next piece starts; see "The rule" in doc.go
 }
 
 // NewQueue returns a queue for one more kind of work.
@@ -34,7 +35,8 @@ func (s *Scheduler) NewQueue() *Queue {
 	return &Queue{scheduler: s, turn: make(chan struct{}, 1), ended: make(chan struct{}, 1)}
 }
 
-// CommitStarted records that a commit waits for the disk. It is called for each log, so it avoids writing to shared memory.
+// CommitStarted records that a commit waits for the disk. It is called for each log in each commit, so it writes the
+// shared flag only if the flag changes.
 func (s *Scheduler) CommitStarted() {
 	if !s.commitWaits.Load() {
 		s.commitWaits.Store(true)
@@ -49,19 +51,21 @@ func (s *Scheduler) CommitEnded() {
 	}
 }
 
-// ExpectsCommits reports whether a commit waits or has done so recently. Reading more than is needed would then delay the next one.
+// ExpectsCommits reports whether a commit is waiting for the disk, or has ended within commitWindow. Callers should then
+// read no more than they need, because that would delay the next commit.
 func (q *Queue) ExpectsCommits() bool {
 	return q.scheduler.commitWaits.Load() || q.scheduler.lastCommit.Age() <= commitWindow
 }
 
-// Do waits until a piece of work may use the disk, and then calls piece. The piece should read, write or free at most about 2 MiB, and
-// must not call Do. Each earlier piece delays it by a quarter of a second at most, even on a disk that hangs.
+// Do waits until a piece of work may use the disk, and then calls piece. The piece should read, write or free at most about
+// 2 MiB, and must not call Do. Each earlier piece in the queue delays it by at most maxWait, even on a disk that hangs.
 func (q *Queue) Do(piece func()) {
 	number := q.awaitTurn()
 	defer q.end(number)
 	piece()
 }
 
+// awaitTurn waits until a piece may start, records the start, and returns the piece's number for end.
 func (q *Queue) awaitTurn() (number uint64) {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()

@@ -9,12 +9,13 @@ import (
 	"millrace/segment/vfs"
 )
 
-// File is one journal file.
+// File is one journal file. It is used many times. Each use, from its first group until it is recycled, is an
+// incarnation with its own generation and salt.
 type File struct {
 	path    string
 	fd      int
-	size    int64
-	used    int64
+	size    int64 // fixed when the file is created
+	used    int64 // bytes of the groups in this incarnation; the next group is placed here
 	written int64 // blocks below this have been written, in this incarnation or an earlier one
 	incarnation
 }
@@ -27,7 +28,8 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 	}
 	err = j.disk.Fallocate(fd, 0, size)
 	if err == nil {
-		err = j.disk.Truncate(fd, size) // Fallocate may do nothing, and recovery takes a short file for a lost one
+		// Set the size explicitly, because Fallocate may do nothing, and recovery takes a short file for a lost one.
+		err = j.disk.Truncate(fd, size)
 	}
 	if err == nil {
 		err = j.disk.Fsync(fd)
@@ -43,16 +45,17 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 	return &File{path: path, fd: fd, size: size}, nil
 }
 
-// invalidate durably zeroes the first header of a file. The rest of that block is rewritten unchanged, so that after a
-// torn write the first group is either intact or absent, but never corrupt.
+// invalidate durably zeroes the first group header of a file, which marks the file as unused. The rest of that block is
+// rewritten unchanged, so that after a torn write the first group is either intact or absent, but never corrupt.
 func (j *Journal) invalidate(fd int) error {
+	// Mapped memory has the alignment that direct I/O needs.
 	block, err := unix.Mmap(-1, 0, Block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return err
 	}
 	defer unix.Munmap(block)
 	if _, err := unix.Pread(fd, block, 0); err != nil {
-		clear(block) // the content is no longer needed
+		clear(block) // the file's data is in segment files by now, so an unreadable block is simply zeroed
 	}
 	clear(block[:groupHeader])
 	if err := j.disk.WriteAt(fd, block, 0); err != nil {

@@ -9,19 +9,43 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file encodes and decodes commit groups; doc.go shows their format. The writer builds a Group with Add and Fill, and
+// Journal.Place seals it. Recovery reads it back as a parsedGroup.
+
 const (
 	// Block is the alignment of groups in a file and in memory, in bytes.
 	Block = 4096
 
 	magic        = "MILLJRN4"
-	magicFamily  = "MILLJRN"
-	groupHeader  = 48
-	entryHeader  = 48
+	magicFamily  = "MILLJRN" // the magic without its last byte, which is the format version
+	groupHeader  = 48        // bytes
+	entryHeader  = 48        // bytes, without the name
 	trailerBytes = 4
 	// concurrentFlag is set in a group's entry count if the previous group was in flight when it was placed.
 	concurrentFlag = 1 << 31
 	// maxName is the maximum length of a partition directory name, in bytes.
 	maxName = 255
+)
+
+// Positions of the fields in a group header. The magic is at 0.
+const (
+	posHeaderCRC  = 8 // covers the header from posLength on
+	posLength     = 12
+	posGeneration = 16
+	posSequence   = 24
+	posEntries    = 32
+	posBodyCRC    = 36 // "sum" in doc.go
+	posSalt       = 40
+)
+
+// Positions of the fields in an entry header. The length of the data is at 0.
+const (
+	posNameLength = 4
+	posCheck      = 6
+	posTopicID    = 8
+	posSegment    = 24
+	posPosition   = 32
+	posEnd        = 40
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -44,12 +68,12 @@ type Entry struct {
 // Group is a commit group that is being filled. Its memory is suitable for direct I/O.
 type Group struct {
 	mem     []byte // mapped
-	n       int
+	n       int    // bytes of mem in use, including the header and data that Copy has yet to copy
 	entries uint32
 	missing int // bytes of the last entry that Fill has yet to add
 
-	// Copy changes only mem and these fields.
-	uncopied []piece
+	// Copy may run on another goroutine. It changes only mem and the following fields.
+	uncopied []piece   // data from Fill that is not in mem yet
 	copied   int       // the bytes of mem below this position are complete
 	sums     checksums // of the entries below copied
 }
@@ -60,7 +84,8 @@ type piece struct {
 	data []byte
 }
 
-// checksums are two CRCs of the same bytes. They are computed entry by entry, while the bytes are in the CPU cache.
+// checksums are two CRCs of the same bytes: one for the header and one for the trailer. Two are needed to correct a wrong
+// byte safely (repair.go). They are computed entry by entry, while the bytes are in the CPU cache.
 type checksums struct{ castagnoli, ieee uint32 }
 
 func (s *checksums) add(p []byte) {
@@ -96,19 +121,20 @@ func (g *Group) Fits(name string, n int, limit int64) bool {
 	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
-// Add adds an entry of n bytes that Fits. The caller must then pass exactly n bytes to Fill. e.Data is ignored.
+// Add begins an entry with n bytes of data, for which Fits must have returned true. The caller must then pass exactly n
+// bytes to Fill. e.Data is ignored.
 func (g *Group) Add(e *Entry, n int) {
 	g.checkFilled()
 	h := g.mem[g.n:][:entryHeader]
 	binary.LittleEndian.PutUint32(h, uint32(n))
-	binary.LittleEndian.PutUint16(h[4:], uint16(len(e.Name)))
-	copy(h[8:], e.TopicID[:])
-	binary.LittleEndian.PutUint64(h[24:], uint64(e.Segment))
-	binary.LittleEndian.PutUint64(h[32:], uint64(e.Position))
-	binary.LittleEndian.PutUint64(h[40:], uint64(e.End))
+	binary.LittleEndian.PutUint16(h[posNameLength:], uint16(len(e.Name)))
+	copy(h[posTopicID:], e.TopicID[:])
+	binary.LittleEndian.PutUint64(h[posSegment:], uint64(e.Segment))
+	binary.LittleEndian.PutUint64(h[posPosition:], uint64(e.Position))
+	binary.LittleEndian.PutUint64(h[posEnd:], uint64(e.End))
 	g.n += entryHeader
 	g.n += copy(g.mem[g.n:], e.Name)
-	binary.LittleEndian.PutUint16(h[6:], checkEntry(h[:entryHeader+len(e.Name)]))
+	binary.LittleEndian.PutUint16(h[posCheck:], checkEntry(h[:entryHeader+len(e.Name)]))
 	g.missing = n
 	g.entries++
 }
@@ -120,8 +146,8 @@ func (g *Group) Fill(data []byte) {
 	g.missing -= len(data)
 }
 
-// Copy copies and checksums the data that Fill has added. That is most of the work of a group. Another goroutine may do it, while the
-// group's owner calls only Empty and Size. Otherwise Place does it.
+// Copy copies and checksums the data that Fill has added, which is most of the work of building a group. Another goroutine
+// may call it, while the group's owner calls only Empty and Size. Calling it is optional: Place copies what is left.
 func (g *Group) Copy() {
 	for _, p := range g.uncopied {
 		g.completeTo(p.at + copy(g.mem[p.at:], p.data))
@@ -130,6 +156,7 @@ func (g *Group) Copy() {
 	g.forgetPieces()
 }
 
+// completeTo adds the bytes of mem from g.copied up to end to the checksums. They must be in their final state.
 func (g *Group) completeTo(end int) {
 	g.sums.add(g.mem[g.copied:end])
 	g.copied = end
@@ -140,7 +167,8 @@ func (g *Group) forgetPieces() {
 	g.uncopied = g.uncopied[:0]
 }
 
-// checkFilled stops the process before a group with valid checksums and a wrong length can be written.
+// checkFilled panics unless Fill has added exactly the bytes that Add announced. The group would otherwise be written
+// with valid checksums and a wrong entry length.
 func (g *Group) checkFilled() {
 	if g.missing != 0 {
 		panic(fmt.Sprintf("journal: entry %d of a group lacks %d bytes", g.entries, g.missing))
@@ -159,16 +187,17 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	h := g.mem[:groupHeader]
 	end := g.n + trailerBytes
 	copy(h, magic)
-	binary.LittleEndian.PutUint32(h[12:], uint32(end))
-	binary.LittleEndian.PutUint64(h[16:], u.generation)
-	binary.LittleEndian.PutUint64(h[24:], sequence)
-	binary.LittleEndian.PutUint32(h[32:], entries)
+	binary.LittleEndian.PutUint32(h[posLength:], uint32(end))
+	binary.LittleEndian.PutUint64(h[posGeneration:], u.generation)
+	binary.LittleEndian.PutUint64(h[posSequence:], sequence)
+	binary.LittleEndian.PutUint32(h[posEntries:], entries)
 	g.checkFilled()
 	g.Copy()
+	// Each checksum covers the one before it: first the trailer, then the CRC of the body, then that of the header.
 	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.ieee)
-	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.n:end]))
-	binary.LittleEndian.PutUint64(h[40:], u.salt)
-	binary.LittleEndian.PutUint32(h[8:], crc32.Checksum(h[12:], castagnoli))
+	binary.LittleEndian.PutUint32(h[posBodyCRC:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.n:end]))
+	binary.LittleEndian.PutUint64(h[posSalt:], u.salt)
+	binary.LittleEndian.PutUint32(h[posHeaderCRC:], crc32.Checksum(h[posLength:], castagnoli))
 	out := g.mem[:padded(end)]
 	clear(out[end:])
 	return out
@@ -196,7 +225,8 @@ func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 // look like groups do not have its salt.
 type incarnation struct{ generation, salt uint64 }
 
-// resembles reports whether u and v are equal, allowing for corruption.
+// resembles reports whether u and v are equal, allowing for corruption of either the generation or up to 8 bits of the
+// salt. Two random salts differ in about 32 bits.
 func (u incarnation) resembles(v incarnation) bool {
 	fewSaltBitsFlipped := u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
 	return u.salt == v.salt || fewSaltBitsFlipped
@@ -206,8 +236,8 @@ func (u incarnation) resembles(v incarnation) bool {
 type parsedGroup struct {
 	incarnation
 	sequence   uint64
-	size       int64 // in the file, padding included
-	body       []byte
+	size       int64  // in the file, padding included
+	body       []byte // the entries and the trailer
 	entries    int
 	concurrent bool   // the previous group may not have been written
 	repaired   bool   // body is a corrected copy
@@ -220,36 +250,37 @@ func incarnationOf(b []byte) (u incarnation, ok bool) {
 	if len(b) < groupHeader {
 		return u, false
 	}
-	u = incarnation{binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[40:])}
-	return u, string(b[:8]) == magic
+	u = incarnation{generation: binary.LittleEndian.Uint64(b[posGeneration:]), salt: binary.LittleEndian.Uint64(b[posSalt:])}
+	return u, string(b[:len(magic)]) == magic
 }
 
 // validHeader reports whether b begins with an intact group header. It does not check the entries.
 func validHeader(b []byte) bool {
 	_, ok := incarnationOf(b)
-	return ok && crc32.Checksum(b[12:groupHeader], castagnoli) == binary.LittleEndian.Uint32(b[8:])
+	return ok && crc32.Checksum(b[posLength:groupHeader], castagnoli) == binary.LittleEndian.Uint32(b[posHeaderCRC:])
 }
 
 // sizeIn returns the group's size without padding from a valid header.
-func sizeIn(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b[12:])) }
+func sizeIn(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b[posLength:])) }
 
 // sequenceIn returns the group's sequence from a valid header.
-func sequenceIn(b []byte) uint64 { return binary.LittleEndian.Uint64(b[24:]) }
+func sequenceIn(b []byte) uint64 { return binary.LittleEndian.Uint64(b[posSequence:]) }
 
-// parseGroup parses the group at the start of b. ok is false if there is no complete, valid group.
+// parseGroup parses the group at the start of b. ok is false if there is no complete, valid group. Even then,
+// t.incarnation holds what the header claims.
 func parseGroup(b []byte) (t parsedGroup, ok bool) {
 	if t.incarnation, ok = incarnationOf(b); !ok {
 		return t, false
 	}
-	n := int64(binary.LittleEndian.Uint32(b[12:]))
+	n := int64(binary.LittleEndian.Uint32(b[posLength:]))
 	if n < groupHeader || n > int64(len(b)) {
 		return t, false
 	}
-	if !validHeader(b) || crc32.Checksum(b[groupHeader:n], castagnoli) != binary.LittleEndian.Uint32(b[36:]) {
+	if !validHeader(b) || crc32.Checksum(b[groupHeader:n], castagnoli) != binary.LittleEndian.Uint32(b[posBodyCRC:]) {
 		return t, false
 	}
 	t.sequence = sequenceIn(b)
-	entries := binary.LittleEndian.Uint32(b[32:])
+	entries := binary.LittleEndian.Uint32(b[posEntries:])
 	t.entries = int(entries &^ concurrentFlag)
 	t.concurrent = entries&concurrentFlag != 0
 	t.size = padded(int(n))
@@ -277,18 +308,20 @@ func parseEntry(b []byte) (e Entry, size int64, ok bool) {
 	if len(b) < entryHeader {
 		return e, 0, false
 	}
-	n, name := int64(binary.LittleEndian.Uint32(b)), int64(binary.LittleEndian.Uint16(b[4:]))
+	dataBytes, nameBytes := int64(binary.LittleEndian.Uint32(b)), int64(binary.LittleEndian.Uint16(b[posNameLength:]))
 	e = Entry{
-		TopicID:  [16]byte(b[8:24]),
-		Segment:  int64(binary.LittleEndian.Uint64(b[24:])),
-		Position: int64(binary.LittleEndian.Uint64(b[32:])),
-		End:      int64(binary.LittleEndian.Uint64(b[40:])),
+		TopicID:  [16]byte(b[posTopicID:posSegment]),
+		Segment:  int64(binary.LittleEndian.Uint64(b[posSegment:])),
+		Position: int64(binary.LittleEndian.Uint64(b[posPosition:])),
+		End:      int64(binary.LittleEndian.Uint64(b[posEnd:])),
 	}
-	size = entryHeader + name + n
-	if int64(len(b)) < size || name == 0 || name > maxName || e.Segment < 0 || e.Position < 0 || e.End < e.Segment {
+	size = entryHeader + nameBytes + dataBytes
+	validName := nameBytes > 0 && nameBytes <= maxName
+	validRange := e.Segment >= 0 && e.Position >= 0 && e.End >= e.Segment
+	if int64(len(b)) < size || !validName || !validRange {
 		return e, 0, false
 	}
-	e.Name = string(b[entryHeader:][:name])
-	e.Data = b[entryHeader+name:][:n:n]
+	e.Name = string(b[entryHeader:][:nameBytes])
+	e.Data = b[entryHeader+nameBytes:][:dataBytes:dataBytes]
 	return e, size, true
 }

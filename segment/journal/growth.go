@@ -9,24 +9,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file decides when the journal gets another file, and of what size. Files are created ahead of need and wait as
+// spares, empty and preallocated, so that a commit does not wait for the creation of one.
+
 const (
 	// firstBytes is the size of a journal's first file. Each further file is growth times larger, up to the maximum
 	// size or until half a file lasts for targetFillTime. A lightly loaded broker thus keeps a small journal.
 	firstBytes = 1 << 20
 	growth     = 8
-	// targetFillTime is roughly the time between checkpoints. With two files that last so long, one is recycled before
-	// the other is half full.
+	// targetFillTime is roughly the time between checkpoints, which recycle files. If half a file lasts that long, two
+	// files are enough: one is recycled before the other is half full.
 	targetFillTime = 5 * time.Second
 )
 
-// NeedsFile reports whether Prepare should be called: the current file is half full and there is no spare. A journal
-// whose files have reached the maximum size keeps two spares.
+// NeedsFile reports whether Prepare should be called: there is no spare, and the current file is half full or there is
+// none. A journal whose files have reached the maximum size keeps two spares. No file is needed at the limit of maxFiles.
 func (j *Journal) NeedsFile() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.needsFile()
 }
 
+// needsFile implements NeedsFile. j.mu must be held.
 func (j *Journal) needsFile() bool {
 	belowHalfFull := j.current != nil && j.current.used < j.current.size/2
 	if j.files == j.maxFiles || belowHalfFull {
@@ -39,7 +43,9 @@ func (j *Journal) needsFile() bool {
 	return len(j.spare) < wantedSpares
 }
 
-// nextBytes returns the size of the next file. j.mu must be held.
+// nextBytes returns the size of the next file. A journal needs a second file at any load, so the second file is larger
+// only if the first has filled too quickly. The need for a further file shows that the files are too small. j.mu must be
+// held.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest()
 	if j.files == 1 {
@@ -68,6 +74,7 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
 	}
 	j.mu.Lock()
+	// Count the file under the lock, and create it without the lock.
 	j.names++
 	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
 	j.files++
@@ -84,7 +91,8 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 		j.mu.Unlock()
 		return fmt.Errorf("create journal file: %w", err)
 	}
-	var outgrown []*File // smaller files that were recycled in the meantime
+	// The new file replaces any smaller spares, which were recycled while it was being created.
+	var outgrown []*File
 	for len(j.spare) > 0 && j.spare[0].size < size {
 		outgrown, j.spare = append(outgrown, j.spare[0]), j.spare[1:]
 	}

@@ -18,13 +18,17 @@ const (
 	// Depth is how many groups may be in flight at once. Done and Scan rely on it being at most 2.
 	Depth = 2
 	// The first write to a block that was only allocated changes file system metadata, which doubles the latency of a
-	// small group. A group of at most smallGroupBytes therefore also writes zeros up to the next multiple of
-	// zeroFillBytes.
+	// small group. When a group of at most smallGroupBytes reaches such a block, it therefore also writes zeros up to the
+	// next multiple of zeroFillBytes. The groups after it then find their blocks already written.
 	zeroFillBytes   = 256 << 10
 	smallGroupBytes = zeroFillBytes / 8
 )
 
-// Journal is the set of files that commit groups are written to.
+// Journal is the set of files that commit groups are written to. A file goes round three states: it waits as a spare,
+// takes groups as the current file, and is then full until Recycle makes it a spare again.
+//
+// Journal does not write the groups itself. For each group, the log dir's writer calls Claim, fills the group, calls Place,
+// writes the bytes and calls Done. A group is in flight from Place until Done.
 type Journal struct {
 	disk            vfs.FS
 	dir             string
@@ -33,26 +37,26 @@ type Journal struct {
 	flags           int // O_DIRECT or 0
 	scheduleRemoval func(path string)
 
-	// OnCreated, if not nil, is called when a new file is durable. After an error the file is not used.
+	// OnCreated, if not nil, is called when a new file is durable. If it returns an error, the file is removed unused.
 	OnCreated func(path string, size int64) error
 
 	mu             sync.Mutex
 	changed        sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
-	current        *File
+	current        *File     // nil before the first group, and after Rotate has ended the file
 	currentSince   time.Time // when the latest file was put into use
 	placed         int64     // bytes of the groups since then
 	full           []*File   // oldest generation first; to be recycled
 	spare          []*File   // the largest comes last
-	files          int
-	names          int // the number in the name of the newest file
-	generation     uint64
-	sequence       uint64 // of the last group placed
-	first          uint64 // sequence of the first group in the current file
-	lastZeroFill   uint64 // sequence of the last group that was followed by zeros
-	done           uint64 // all groups up to this sequence are on disk
-	doneOutOfOrder bool   // group done+2 is on disk too
-	claimed        bool   // between Claim and Place or Unclaim
-	aborted        bool
+	files          int       // current, full and spare files, and one that Prepare is creating
+	names          int       // the number in the name of the newest file
+	generation     uint64    // of the file that was put into use last
+	sequence       uint64    // of the last group placed
+	first          uint64    // sequence of the first group in the current file
+	lastZeroFill   uint64    // sequence of the last group that was followed by zeros
+	done           uint64    // all groups up to this sequence are on disk
+	doneOutOfOrder bool      // group done+2 is on disk too
+	claimed        bool      // between Claim and Place or Unclaim
+	aborted        bool      // see Abort
 }
 
 // Place says where to write a group.
@@ -86,12 +90,14 @@ func (j *Journal) Room() int64 {
 // Claim returns the size of the largest group that can be placed alongside the groups in flight, and keeps that room
 // available until Place or Unclaim. With no group in flight it equals Room. Only the writer may call it.
 //
-// A second group is never in flight in these cases:
+// While a group is in flight, Claim allows a second one only in the rest of the current file. A new file must wait, so that
+// a reader of a full file sees all of its groups. Claim returns 0 in these cases:
 //
-//   - alongside the first group of a file, because Scan takes a file without one for unused;
-//   - in a new file, so that readers of a full file see all of its groups;
-//   - with buffered I/O, because the kernel reports a write error once per file, to whichever caller comes first;
-//   - alongside a group that is followed by zeros, because those occupy its place.
+//   - Depth groups are in flight already.
+//   - The journal uses buffered I/O (j.flags is 0). The kernel then reports a write error once per file, to whichever
+//     caller comes first.
+//   - The group in flight is the first of its file (j.first). Scan takes a file without a first group for unused.
+//   - The group in flight is followed by zeros (j.lastZeroFill), which could overwrite the second group.
 func (j *Journal) Claim() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -113,6 +119,7 @@ func (j *Journal) Unclaim() {
 	j.changed.Broadcast()
 }
 
+// room returns the rest of the current file or the size of the largest spare, whichever is larger. j.mu must be held.
 func (j *Journal) room() int64 {
 	room := int64(0)
 	if j.current != nil {
@@ -124,13 +131,15 @@ func (j *Journal) room() int64 {
 	return room
 }
 
-// Place seals a group that fits the Claim, and returns where to write it. Only the writer may call it, and calls Done
-// after the write.
+// Place seals a group that fits the Claim, and returns where to write it. Only the writer may call it. The writer must call
+// Done after the write.
 func (j *Journal) Place(t *Group) Place {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = false
 	n := int64(t.Size())
+	// If the group does not fit, begin a new generation in the largest spare. Neither panic can happen to a group that
+	// fits the Claim.
 	if j.current == nil || j.current.size-j.current.used < n {
 		if j.done != j.sequence {
 			panic("journal: a new file while a group is in flight")
@@ -148,11 +157,13 @@ func (j *Journal) Place(t *Group) Place {
 		j.first = j.sequence + 1
 	}
 	f := j.current
+	// Number the group, seal it, and give it the next n bytes of the file.
 	j.sequence++
 	concurrent := j.done != j.sequence-1
 	sealed := t.seal(f.incarnation, j.sequence, concurrent)
 	p := Place{Fd: f.fd, Offset: f.used, Bytes: sealed, Generation: f.generation, sequence: j.sequence}
 	f.used += n
+	// If a small group reaches blocks that were never written, extend its write with zeros; see zeroFillBytes.
 	if f.used > f.written {
 		f.written = f.used
 		if n <= smallGroupBytes {
@@ -178,9 +189,10 @@ func (j *Journal) retire() {
 func (j *Journal) Done(p Place) {
 	j.mu.Lock()
 	switch {
+	// At most two groups are in flight, so p is either group done+1 or group done+2.
 	case p.sequence != j.done+1:
 		j.doneOutOfOrder = true
-	case j.doneOutOfOrder:
+	case j.doneOutOfOrder: // the later group has completed before this one
 		j.done += 2
 		j.doneOutOfOrder = false
 	default:
@@ -212,9 +224,9 @@ func (j *Journal) Live() uint64 {
 	return j.generation + 1
 }
 
-// Full reports whether files should be recycled, because at most a quarter of the permitted files is unused. Waiting
-// that long is cheaper: the cost of a checkpoint depends on the number of logs, not of files. mayGrow says whether
-// files that do not exist yet count as unused.
+// Full reports whether files should be recycled, because at most a quarter of the permitted files is unused. Recycling
+// needs a checkpoint, whose cost depends on the number of logs and not of files, so it is cheaper to recycle many files at
+// once. mayGrow says whether files that do not exist yet count as unused.
 func (j *Journal) Full(mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -252,6 +264,7 @@ func (j *Journal) Remaining(mayGrow bool) (left int64) {
 func (j *Journal) Rotate(force bool) (generation uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	// Claim has promised the writer room in the current file, so that file must not end before the group is placed.
 	for j.claimed && !j.aborted {
 		j.changed.Wait()
 	}
@@ -263,13 +276,15 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 	if n := len(j.full); n > 0 {
 		generation = j.full[n-1].generation
 	}
+	// Wait only for the groups placed so far. The writer may place further ones meanwhile.
 	for last := j.sequence; j.done < last && !j.aborted; {
 		j.changed.Wait()
 	}
 	return generation
 }
 
-// Recycle durably invalidates the files up to generation, and keeps them as spares unless the journal has outgrown them.
+// Recycle durably marks the full files up to and including generation as unused, oldest first, and keeps them as spares. A
+// file that is smaller than the journal's largest is removed instead.
 func (j *Journal) Recycle(generation uint64) error {
 	for {
 		j.mu.Lock()
@@ -279,6 +294,7 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		f := j.full[0]
 		j.mu.Unlock()
+		// The file stays in j.full until this is durable, so Live goes on counting its generation.
 		if err := j.invalidate(f.fd); err != nil {
 			return fmt.Errorf("recycle %s: %w", f.path, err)
 		}

@@ -8,11 +8,15 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file helps recovery with a group whose checksum is wrong. It corrects a single wrong byte, and tells corruption
+// from a write that a crash has torn. A torn group was never acknowledged, whereas a corrupt one may have been.
+
 // sectorBytes is the unit in which a write may be torn.
 const sectorBytes = 512
 
-// repairGroup returns the group at the start of b if only one of its bytes is wrong. The CRC-32C proposes the byte, and the
-// trailer, which has another polynomial, confirms it. A torn write that lacks only that byte is completed, which is harmless.
+// repairGroup returns a corrected copy of the group at the start of b, if at most one byte of its header and one byte of
+// its body are wrong. The CRC-32C proposes the byte of the body, and the trailer, which has another polynomial, confirms
+// it. A torn write that lacks only that byte is completed, which is harmless.
 func repairGroup(b []byte) (parsedGroup, bool) {
 	header, ok := repairHeader(b)
 	if !ok {
@@ -22,13 +26,14 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 	if n < groupHeader+trailerBytes || n > int64(len(b)) {
 		return parsedGroup{}, false
 	}
-	group := append(header, b[groupHeader:n]...)
+	group := append(header, b[groupHeader:n]...) // a copy; b may be mapped read-only
 	body := group[groupHeader:]
-	sum := binary.LittleEndian.Uint32(header[36:])
+	sum := binary.LittleEndian.Uint32(header[posBodyCRC:])
 	confirmed := func() bool {
 		end := len(body) - trailerBytes
 		return crc32.ChecksumIEEE(body[:end]) == binary.LittleEndian.Uint32(body[end:])
 	}
+	// Try each change of one byte that would make the CRC-32C match, and undo it unless the trailer agrees.
 	for pos, mask := range batch.CRCCorrections(len(body), crc32.Checksum(body, castagnoli), sum) {
 		body[pos] ^= mask
 		if confirmed() {
@@ -44,24 +49,25 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 
 // repairHeader returns a valid copy of the header at the start of b, if at most one of its bytes is wrong.
 func repairHeader(b []byte) ([]byte, bool) {
+	// The wrong byte may be in the magic, in the stored CRC, or in the fields that the CRC covers. Try them in that order.
 	if len(b) < groupHeader || differentBytes(b, []byte(magic)) > 1 {
 		return nil, false
 	}
 	h := bytes.Clone(b[:groupHeader])
 	copy(h, magic)
-	computed := crc32.Checksum(h[12:], castagnoli)
-	if differentBytes(h[8:], binary.LittleEndian.AppendUint32(nil, computed)) <= 1 {
-		binary.LittleEndian.PutUint32(h[8:], computed)
+	computed := crc32.Checksum(h[posLength:], castagnoli)
+	if differentBytes(h[posHeaderCRC:], binary.LittleEndian.AppendUint32(nil, computed)) <= 1 {
+		binary.LittleEndian.PutUint32(h[posHeaderCRC:], computed)
 		return h, true
 	}
-	for pos, mask := range batch.CRCCorrections(groupHeader-12, computed, binary.LittleEndian.Uint32(h[8:])) {
-		h[12+pos] ^= mask
+	for pos, mask := range batch.CRCCorrections(groupHeader-posLength, computed, binary.LittleEndian.Uint32(h[posHeaderCRC:])) {
+		h[posLength+pos] ^= mask
 		return h, true
 	}
 	return nil, false
 }
 
-// differentBytes counts the bytes of want that b does not begin with. b must be at least as long.
+// differentBytes counts the positions at which want differs from the start of b. b must be at least as long as want.
 func differentBytes(b, want []byte) (n int) {
 	for i := range want {
 		if b[i] != want[i] {
@@ -72,11 +78,14 @@ func differentBytes(b, want []byte) (n int) {
 }
 
 // cannotBeTorn reports whether the invalid group at the start of b is corrupt, and cannot be the result of a torn write.
-// A header with the salt of the given incarnation proves that the group's first sector was written, and a sector is written
-// whole. So an error within that sector is corruption: the header is invalid, or the group is no longer than the sector.
-func cannotBeTorn(b []byte, of incarnation) bool {
-	u, _ := incarnationOf(b)
-	firstSectorWritten := len(b) >= groupHeader && of.resembles(u)
+// expected is the generation and salt of the file's current use.
+//
+// A header that resembles expected proves that the group's first sector was written, and a sector is written whole. So an
+// error within that sector is corruption. The error must lie there if the header is invalid, or if the whole group fits
+// into the sector.
+func cannotBeTorn(b []byte, expected incarnation) bool {
+	u, _ := incarnationOf(b) // the magic may be the corrupt part, so it is not checked
+	firstSectorWritten := len(b) >= groupHeader && expected.resembles(u)
 	if !firstSectorWritten {
 		return false
 	}

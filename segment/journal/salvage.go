@@ -6,27 +6,33 @@ import (
 )
 
 // A group that was written completely can become corrupt later. Each entry header has its own checksum, so that the
-// corruption costs only the entries that it hit, not the records of hundreds of logs.
+// corruption costs only the entries that it hit, not the records of hundreds of logs. To salvage a corrupt group is to add
+// its entries with valid headers to Scanned.Entries, marked as Suspect.
+//
+// Files are reused, so the bytes after a group may be left from an earlier use, or incarnation, of the file. The parameter
+// named expected is the generation and salt of the current incarnation.
 
 // checkEntry returns the checksum of an entry's header and name, excluding the checksum field. It is never 0, which is
 // the field's value in files that predate the checksum.
 func checkEntry(b []byte) uint16 {
-	c := crc32.Update(0, castagnoli, b[:6])
-	c = crc32.Update(c, castagnoli, b[8:])
+	c := crc32.Update(0, castagnoli, b[:posCheck])
+	c = crc32.Update(c, castagnoli, b[posTopicID:])
 	return max(uint16(c^c>>16), 1)
 }
 
-// salvage adds the entries with valid headers from the corrupt groups at the start of b. It returns the number of groups of
-// which it has found all entries, and the bytes after the groups. If torn is not 0, the group with that sequence may be
-// partly written. salvage stops there, because stale entries of an earlier incarnation may follow the written part.
-func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) (whole uint64, rest []byte) {
+// salvage salvages the corrupt groups at the start of b. It returns the number of groups of which it has found all
+// entries, and the bytes after the groups.
+//
+// If tornSequence is not 0, the group with that sequence may be only partly written. salvage stops before that group,
+// because stale entries of an earlier incarnation may follow the written part.
+func (s *Scanned) salvage(b []byte, expected incarnation, tornSequence uint64) (whole uint64, rest []byte) {
 	for len(b) >= groupHeader {
-		u, _ := incarnationOf(b)
-		if !of.resembles(u) {
+		u, _ := incarnationOf(b) // the magic may be the corrupt part, so it is not checked
+		if !expected.resembles(u) {
 			break
 		}
-		mayBeTheTornGroup := !validHeader(b) || sequenceIn(b) == torn
-		if torn != 0 && mayBeTheTornGroup {
+		mayBeTheTornGroup := !validHeader(b) || sequenceIn(b) == tornSequence // an invalid header has no reliable sequence
+		if tornSequence != 0 && mayBeTheTornGroup {
 			break
 		}
 		size, all := s.salvageGroup(b)
@@ -40,17 +46,18 @@ func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) (whole uint64, 
 
 // salvageLast handles an invalid group at the start of b whose write may have been in flight at the crash. If a torn write can
 // explain the group, it is ignored. Otherwise it counts as missing, and its entries are salvaged.
-func (s *Scanned) salvageLast(b []byte, of incarnation) {
-	if cannotBeTorn(b, of) {
+func (s *Scanned) salvageLast(b []byte, expected incarnation) {
+	if cannotBeTorn(b, expected) {
 		_, all := s.salvageGroup(b)
 		s.Missing++
-		s.Unattributed = s.Unattributed || !all
+		s.Unattributed = s.Unattributed || !all // the entries that were not found may be of any log
 	}
 }
 
-// salvageGroup adds the entries with valid headers of one group. It returns the group's size in the file, and whether those
-// are all of its entries.
+// salvageGroup adds the entries of one group, up to the first entry whose header is invalid. It returns the group's size in
+// the file, and whether it has found all entries of the group.
 func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
+	// Only a valid group header says where the group ends. Otherwise the entries are followed as far as they are valid.
 	valid := validHeader(b)
 	end := int64(len(b))
 	if valid {
@@ -60,7 +67,7 @@ func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
 	var entries uint32
 	for {
 		e, size, ok := parseEntry(b[at:end])
-		if !ok || binary.LittleEndian.Uint16(b[at+6:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
+		if !ok || binary.LittleEndian.Uint16(b[at+posCheck:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
 			break
 		}
 		e.Suspect = true
@@ -76,5 +83,5 @@ func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
 	if !valid {
 		end = at
 	}
-	return padded(int(end)), entries > 0 && entries == binary.LittleEndian.Uint32(b[32:])&^concurrentFlag
+	return padded(int(end)), entries > 0 && entries == binary.LittleEndian.Uint32(b[posEntries:])&^concurrentFlag
 }

@@ -20,6 +20,13 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file reads the journal after a crash. It maps each file and finds its valid groups (parse), and then joins the files
+// in the order of their generations (join). A gap in the groups' sequence numbers shows that groups are missing.
+//
+// The main question is whether an invalid group was torn by the crash or became corrupt later. A torn group was never
+// acknowledged, and is ignored. A corrupt group counts as missing and is salvaged: its entries with valid headers are
+// returned as Suspect (salvage.go). An incarnation is one use of a file, identified by its generation and salt.
+
 var errEntry = errors.New("invalid journal entry")
 
 // Scanned is the content of a journal.
@@ -31,7 +38,8 @@ type Scanned struct {
 	// Missing counts groups that were written and are corrupt or absent. The last group, and one that was in flight together
 	// with it, count only if an incomplete write cannot explain their state.
 	Missing uint64
-	// Unattributed is set if some entries of the missing groups are not among the Suspect ones. They may be of any log.
+	// Unattributed is set if some entries of the missing groups could not be salvaged. It is then unknown which logs have
+	// lost data.
 	Unattributed bool
 	// Repaired counts groups in which one wrong byte was corrected. Their entries are intact.
 	Repaired int
@@ -77,12 +85,16 @@ func Read(paths ...string) (s Scanned, err error) {
 		}
 	}()
 	defer recoverFault("files", debug.SetPanicOnFault(true), &err)
+
+	// Parse the files in parallel.
 	read, errs := make([]scannedFile, len(paths)), make([]error, len(paths))
 	var wg sync.WaitGroup
 	for i, path := range paths {
 		wg.Go(func() { read[i], errs[i] = readGroups(path) })
 	}
 	wg.Wait()
+
+	// Classify them. A file that fits no case is unused, or a torn write can explain its only group.
 	var files []scannedFile        // those with a valid group
 	var corruptFiles []scannedFile // those whose only group is corrupt
 	for _, f := range read {
@@ -92,11 +104,13 @@ func Read(paths ...string) (s Scanned, err error) {
 		if len(f.groups) > 0 {
 			files = append(files, f)
 		} else if f.content != nil && !validHeader(f.content) {
-			s.Missing++ // at least one; the file's latest incarnation is unknown
+			// The file was in use, but even its first header is corrupt. Its groups cannot be told from stale ones.
+			s.Missing++ // the real number may be higher
 			s.Unattributed = true
 		} else if u, _ := incarnationOf(f.content); cannotBeTorn(f.content, u) {
 			corruptFiles = append(corruptFiles, f)
 		}
+		// A truncated file has lost an unknown number of groups, which count as one.
 		if f.truncated {
 			s.Missing++ // at least
 			s.Unattributed = true
@@ -105,10 +119,13 @@ func Read(paths ...string) (s Scanned, err error) {
 	if err := errors.Join(errs...); err != nil {
 		return s, err
 	}
+
+	// Collect the entries in the order in which they were written.
 	slices.SortFunc(files, func(a, b scannedFile) int { return cmp.Compare(a.groups[0].generation, b.groups[0].generation) })
 	if err = s.join(files); err != nil {
 		return s, err
 	}
+	// A file without a valid group is salvaged only if it is newer than all files that have one.
 	for _, f := range corruptFiles {
 		u, _ := incarnationOf(f.content)
 		if n := len(files); n == 0 || u.generation > files[n-1].groups[0].generation {
@@ -124,31 +141,38 @@ func Read(paths ...string) (s Scanned, err error) {
 // join collects the entries of files, which are sorted by generation, and counts the missing groups.
 func (s *Scanned) join(files []scannedFile) (err error) {
 	last := uint64(0)
-	var afterGap *parsedGroup // a group whose predecessor is absent, and may never have been written
+	// afterGap is a group that was in flight together with its predecessor, and whose predecessor is absent. The crash may
+	// have come before that predecessor was written, so the gap is judged only when it is known whether more groups follow.
+	var afterGap *parsedGroup
 	for i := range files {
 		for k := range files[i].groups {
 			t := &files[i].groups[k]
-			if afterGap != nil { // a later group was placed, so the predecessor was written
+			if afterGap != nil {
+				// At most two groups are in flight, so t was placed only after the absent group was on disk.
 				s.Missing++
 				salvaged, _ := s.salvage(afterGap.before, afterGap.incarnation, 0)
 				s.Unattributed = s.Unattributed || salvaged == 0
 				afterGap = nil
 			}
+
+			// Count the groups that are missing between the previous valid group and t.
 			missing := uint64(0)
 			switch {
 			case last != 0 && t.sequence == last+2 && t.concurrent:
 				afterGap = t
 			case last != 0:
 				missing = max(t.sequence, last+1) - last - 1
-			case len(t.before) > 0:
+			case len(t.before) > 0: // the first valid group is not at the start of its file
 				missing = 1 // at least
 			}
 			if missing > 0 {
 				s.Missing += missing
+				// Salvage them. If t is the first valid group of its file, they may begin at the end of the previous file.
 				salvaged := uint64(0)
 				if k == 0 && i > 0 {
 					salvaged, _ = s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, 0)
 				}
+				// If t's predecessor was still in flight when t was placed, the predecessor may be torn. 0 means none.
 				torn := uint64(0)
 				if t.concurrent {
 					torn = t.sequence - 1
@@ -158,6 +182,8 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 				mayMissMore := last == 0 && len(rest) > 0
 				s.Unattributed = s.Unattributed || salvaged+more < missing || mayMissMore
 			}
+
+			// Add t itself.
 			if t.repaired {
 				s.Repaired++
 			}
@@ -169,9 +195,11 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 		}
 	}
 	if afterGap != nil {
+		// No group follows, so the absent group may have been in flight at the crash.
 		s.salvageLast(afterGap.before, afterGap.incarnation)
 	}
 	if n := len(files); n > 0 {
+		// A group after the last valid one may have been in flight at the crash too.
 		s.salvageLast(files[n-1].rest, files[n-1].groups[0].incarnation)
 	}
 	return nil
@@ -197,6 +225,7 @@ type scannedFile struct {
 	truncated bool          // the file ends within a group or a block
 }
 
+// readGroups maps and parses one file. A file that ends within its first header is reported as truncated, not as an error.
 func readGroups(path string) (f scannedFile, err error) {
 	defer recoverFault(path, debug.SetPanicOnFault(true), &err)
 	f.content, err = readUsed(path)
@@ -209,8 +238,8 @@ func readGroups(path string) (f scannedFile, err error) {
 	return f, err
 }
 
-// readUsed maps a file. It returns nil if the file is unused, which means that it begins with zeros. One wrong byte
-// among those does not count.
+// readUsed maps a file. It returns nil if the file is unused, which means that its first header is all zeros, apart from
+// at most one corrupt byte. It returns io.ErrUnexpectedEOF if a used file ends within that header.
 func readUsed(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -219,6 +248,7 @@ func readUsed(path string) ([]byte, error) {
 	defer f.Close()
 	var head [groupHeader]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
+		// A file that is shorter than a header is truncated if it has any content, and unused otherwise.
 		if errors.Is(err, io.EOF) && differentBytes(head[:], make([]byte, groupHeader)) > 0 {
 			err = io.ErrUnexpectedEOF
 		} else if errors.Is(err, io.EOF) {
@@ -249,6 +279,7 @@ func readUsed(path string) ([]byte, error) {
 // corrupt if a valid header of our version follows, or if the group is otherwise valid and its version differs from ours in
 // one bit. A later format must therefore choose a version that differs in more bits.
 func isOfAnotherVersion(b []byte) bool {
+	// The magic is either ours, or not that of any version.
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
 	}
@@ -263,9 +294,12 @@ func isOfAnotherVersion(b []byte) bool {
 	return true
 }
 
-// parse finds the valid groups of the incarnation that the first header names, in sequence order. It skips invalid
-// blocks, so groups that follow a corrupt one are found. The first header may be corrupt too: the salt of another
-// incarnation differs in many more bits than corruption is likely to flip.
+// parse finds the valid groups of the file's current incarnation, in sequence order. It skips invalid blocks, so it finds
+// the groups that follow a corrupt one, and it ignores stale groups of earlier incarnations.
+//
+// The first header names the current incarnation. If that header is corrupt, parse takes the incarnation from the first
+// valid group that resembles it. That is safe, because the salt of another incarnation differs in many more bits than
+// corruption is likely to flip.
 func (f *scannedFile) parse() {
 	b := f.content
 	u, _ := incarnationOf(b)
@@ -273,8 +307,9 @@ func (f *scannedFile) parse() {
 	f.rest = b
 	for last := uint64(0); len(b) > 0; {
 		t, ok := parseGroup(b)
-		found, _ := incarnationOf(b)
-		mayBeOfIncarnation := found.salt == u.salt || found.generation == u.generation
+		// Repair an invalid group only if its header has the right salt or generation. One wrong byte cannot spoil both.
+		claimed, _ := incarnationOf(b)
+		mayBeOfIncarnation := claimed.salt == u.salt || claimed.generation == u.generation
 		if !ok && mayBeOfIncarnation {
 			if repaired, valid := repairGroup(b); valid {
 				t, ok = repaired, true
@@ -284,6 +319,7 @@ func (f *scannedFile) parse() {
 		if ok && !confirmed && u.resembles(t.incarnation) {
 			u, confirmed = t.incarnation, true
 		}
+		// An intact header announces more bytes than the file has.
 		if !ok && validHeader(b) && t.incarnation == u && sizeIn(b) > int64(len(b)) {
 			f.truncated = true
 		}
@@ -293,10 +329,11 @@ func (f *scannedFile) parse() {
 			last = t.sequence
 			f.rest = b[min(t.size, int64(len(b))):]
 		} else {
-			t.size = Block
+			t.size = Block // no group of this incarnation begins here, so try the next block
 		}
 		b = b[min(t.size, int64(len(b))):]
 	}
+	// A file is created with whole blocks. If it ends in the last group's padding or in the next header, it was cut short.
 	if len(f.rest) < groupHeader && len(f.content)%Block != 0 {
 		f.truncated = true
 	}
@@ -332,8 +369,9 @@ func Discard(disk vfs.FS, dir string) error {
 	return nil
 }
 
-// generationOf returns the generation in a file's first header, or 0 if the file is unused or unreadable. An unused file
-// counts as the oldest: if the flush failed when it was recycled, the disk still has its groups.
+// generationOf returns the generation in a file's first header, or 0 if the file is unused or unreadable. Discard thus
+// removes unused files first. That matters if the flush failed when such a file was recycled: the file then reads as
+// unused, but the disk still has its groups, which are older than all others.
 func generationOf(path string) uint64 {
 	f, err := os.Open(path)
 	if err != nil {

@@ -5,9 +5,12 @@
 //	for each log: length uint32 | varints, see Entry.append
 //	CRC-32C of all of the above, uint32
 //
-// Fixed-size integers are big-endian. Version 1 had the same layout, but also listed logs with aborted transactions in
-// the last segment, and did not imply that the message formats had been checked. Version 2 lacks the last
-// varint, and is still read.
+// Fixed-size integers are big-endian. The ID is repeated in the log dir's clean-shutdown marker, and the manifest counts
+// only if the two match.
+//
+// The current version is 3. Version 2 lacks the last varint of each log, Entry.PlainFrom, and is still read. Version 1 is
+// not read. It had the layout of version 2, but also listed logs with aborted transactions in the last segment, and did
+// not imply that the message formats had been checked.
 //
 // The package has no state, and any goroutine may call it.
 package manifest
@@ -28,7 +31,7 @@ import (
 const (
 	magic       = "MRSTOP"
 	version     = 3
-	headerBytes = len(magic) + 2 + 16 + 4
+	headerBytes = len(magic) + 2 + 16 + 4 // magic, version, ID and number of logs
 )
 
 // ErrCorrupt means that a file is not a valid manifest.
@@ -36,7 +39,8 @@ var ErrCorrupt = errors.New("corrupt manifest")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Entry is the state of a log when it was closed.
+// Entry is the state of a log when it was closed. Startup uses an entry only if the two modification times and the
+// segment sizes still match the files.
 type Entry struct {
 	Topic           string
 	Partition       int32
@@ -46,10 +50,14 @@ type Entry struct {
 	Epochs          []epoch.Entry
 	Producers       []byte // producer snapshot at the log end offset; empty if there are no producers and no aborts
 	Segments        []Segment
-	PlainFrom       int64 // see segment.Log.PlainFrom
+	// PlainFrom is an offset at and above which the log has no empty batch and no batch.ResetMarker, so that a fetch
+	// need not look for them there.
+	PlainFrom int64
 
-	// Of the last segment.
-	NextOffset                                   int64
+	// The remaining fields describe the last segment.
+	NextOffset int64 // one past its last offset
+	// FirstTimestamp is the largest timestamp of its first batch, and MaxTimestamp the largest of all its batches.
+	// MaxTimestampAt is the last offset of the batch that has MaxTimestamp. Each is -1 if there is none.
 	FirstTimestamp, MaxTimestamp, MaxTimestampAt int64
 }
 
@@ -63,12 +71,13 @@ func Encode(id [16]byte, logs []*Entry) []byte {
 	b = be.AppendUint32(append(b, id[:]...), uint32(len(logs)))
 	for _, s := range logs {
 		at := len(b)
-		b = s.append(append(b, 0, 0, 0, 0))
+		b = s.append(append(b, 0, 0, 0, 0)) // the zeros are room for the length
 		be.PutUint32(b[at:], uint32(len(b)-at-4))
 	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
+// append appends the encoding of s to b. Numbers are signed varints. A string or a list follows its length.
 func (s *Entry) append(b []byte) []byte {
 	put := func(values ...int64) {
 		for _, v := range values {
@@ -79,6 +88,7 @@ func (s *Entry) append(b []byte) []byte {
 	b = append(b, s.Topic...)
 	put(int64(s.Partition))
 	b = append(b, s.TopicID[:]...)
+	// The -1 fills a field that is unused.
 	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, -1, int64(len(s.Epochs)))
 	for _, e := range s.Epochs {
 		put(int64(e.Epoch), e.StartOffset)
@@ -103,6 +113,7 @@ func ReadFile(path string) (id [16]byte, logs []*Entry, err error) {
 	return [16]byte(b[len(magic)+2:]), logs, nil
 }
 
+// decode checks the header and the CRC of a whole manifest, and returns its entries.
 func decode(b []byte) (logs []*Entry, err error) {
 	be := binary.BigEndian
 	if len(b) < headerBytes+4 || !bytes.HasPrefix(b, []byte(magic)) {
@@ -114,7 +125,8 @@ func decode(b []byte) (logs []*Entry, err error) {
 	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
 		return nil, fmt.Errorf("%w: stored CRC %#x, computed %#x", ErrCorrupt, want, got)
 	}
-	n := be.Uint32(b[headerBytes-4:])
+	n := be.Uint32(b[headerBytes-4:]) // the number of logs
+	// The entries lie between the header and the CRC, and each follows its length of 4 bytes.
 	for b = b[headerBytes : len(b)-4]; len(b) > 0; {
 		if len(b) < 4 || be.Uint32(b) > uint32(len(b)-4) {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
@@ -133,6 +145,7 @@ func decode(b []byte) (logs []*Entry, err error) {
 	return logs, nil
 }
 
+// decodeEntry decodes the result of Entry.append, and reports whether the entry is valid.
 func decodeEntry(b []byte) (*Entry, bool) {
 	r := kbin.Reader{Src: b}
 	s := &Entry{}
@@ -153,10 +166,11 @@ func decodeEntry(b []byte) (*Entry, bool) {
 		s.Segments = append(s.Segments, Segment{r.Varlong(), r.Varlong()})
 	}
 	s.Producers = r.Span(int(r.Varlong()))
-	s.PlainFrom = s.NextOffset // version 2 lacks the field
+	s.PlainFrom = s.NextOffset // version 2 lacks the field; the log end is always a safe value
 	if len(r.Src) > 0 {
 		s.PlainFrom = r.Varlong()
 	}
+	// A valid entry fills b exactly, and has at least one segment. The base offsets ascend, and none lies above NextOffset.
 	ok := r.Ok() && len(r.Src) == 0 && len(s.Segments) > 0
 	for i, seg := range s.Segments {
 		ascends := i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset

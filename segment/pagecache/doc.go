@@ -8,7 +8,8 @@
 // A block is read whole only if none of it can change, because a direct write evicts the pages that it touches and
 // waits for reads of them. At the end of a file that is still being written, only the requested bytes are read.
 //
-// A commit queues behind all reads in flight on its disk. Each large read therefore asks the disk's scheduler first.
+// A commit, the synchronous write for which producers wait, queues behind all reads in flight on its disk. Each large read
+// therefore first waits for its turn in an iosched.Queue, which belongs to the disk's scheduler.
 //
 // Any goroutine may call the package. Load waits for the disk, so an event loop must not call it.
 package pagecache

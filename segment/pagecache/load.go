@@ -13,7 +13,7 @@ import (
 const (
 	// blockSize is the size and alignment of a large read in bytes: one huge page on the supported machines.
 	blockSize = 2 << 20
-	// smallRead is the largest read that never waits for other reads, in bytes.
+	// smallRead is the size in bytes up to which a read is too small to delay a commit; see isCheap.
 	smallRead = 64 << 10
 )
 
@@ -23,9 +23,12 @@ type File interface {
 	WithFd(use func(fd int))
 }
 
-// Load brings n bytes of f at off into the page cache, possibly with the rest of their blocks. It does not read bytes
-// from position stable on, which may still change. It returns only I/O errors, which can take the disk seconds.
-// Large reads wait in the queue.
+// Load brings n bytes of f at off into the page cache, possibly with the rest of their blocks. stable is the file
+// position from which bytes may still change; Load reads nothing at or after it. Large reads first wait for their turn
+// in queue.
+//
+// Load returns only I/O errors, and a disk can take seconds to report one. A file that is closed or too short is no
+// error.
 func Load(queue *iosched.Queue, f File, off int64, n int, stable int64) (err error) {
 	f.WithFd(func(fd int) {
 		for end := min(off+int64(n), stable); off < end && err == nil; {
@@ -39,10 +42,14 @@ func Load(queue *iosched.Queue, f File, off int64, n int, stable int64) (err err
 func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64, err error) {
 	block := off &^ (blockSize - 1)
 	next = min(block+blockSize, end)
+	// While the disk is busy with commits, a cheap range is loaded without the rest of its block and without waiting in
+	// the queue.
 	if queue.ExpectsCommits() && isCheap(fd, off, next) {
 		return next, loadPages(fd, off, next)
 	}
 	queue.Do(func() {
+		// Load the whole block. If a part of it may still change, or it cannot be loaded as a huge page, load only the
+		// range.
 		if block+blockSize > stable || !loadBlock(fd, block) {
 			err = loadPages(fd, off, next)
 		}
@@ -59,14 +66,16 @@ func loadBlock(fd int, off int64) bool { return HugePages() && populateHuge(fd, 
 // HugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux has
 // done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
 var HugePages = sync.OnceValue(func() bool {
+	// The descriptor is invalid on purpose. Only ENOSYS and EPERM mean that the system call is missing or forbidden. The
+	// size of a huge page is blockSize only if ordinary pages have 4 KiB.
 	err := unix.Cachestat(^uint(0), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0)
 	return os.Getpagesize() == 4096 && err != unix.ENOSYS && err != unix.EPERM
 })
 
 // populateHuge calls populate for the block at off, asking for one huge page.
 func populateHuge(fd int, off int64) bool {
-	// Open the file again, because the kernel tracks read-ahead per open file. On the shared one it would take the
-	// next reader for a sequential continuation of this one, and read ahead for it.
+	// Open the file again, because the kernel tracks read-ahead per open file. With the shared descriptor, the kernel
+	// would take the next read for a sequential continuation of this read, and would read ahead.
 	own, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
@@ -75,7 +84,8 @@ func populateHuge(fd int, off int64) bool {
 	return populate(own, off, off+blockSize, unix.MADV_HUGEPAGE)
 }
 
-// populate waits until the pages of bytes [off, end) are in the page cache, and reports whether it succeeded.
+// populate maps bytes [off, end) of the file, applies the given madvise(2) advice, and waits until the pages are in the
+// page cache. It reports whether it succeeded.
 func populate(fd int, off, end int64, advice ...int) bool {
 	off -= off % int64(os.Getpagesize())
 	m, err := unix.Mmap(fd, off, int(end-off), unix.PROT_READ, unix.MAP_SHARED)
@@ -95,17 +105,20 @@ func populate(fd int, off, end int64, advice ...int) bool {
 // loadPages loads bytes [off, end) in small pages. It requests all of them and then waits for each, so that an
 // unreadable page fails here and not in sendfile on an event loop.
 func loadPages(fd int, off, end int64) error {
-	// The kernel shortens each request to the limit of the device, so repeat it until the last page is being read.
-	const least = 128 << 10
-	for at := off; at < end; at += least {
+	// Start the reads. The kernel shortens each request to the limit of the device, so repeat the request from a later
+	// position until the last page is being read.
+	const stepBytes = 128 << 10
+	for at := off; at < end; at += stepBytes {
 		_ = unix.Fadvise(fd, at, end-at, unix.FADV_WILLNEED)
 		if Resident(fd, end-1, end) {
 			break
 		}
 	}
+	// Wait for the reads.
 	if populate(fd, off, end) {
 		return nil
 	}
+	// populate does not tell why it failed. Reading one byte of each page also waits for the pages, and returns any I/O error.
 	page := int64(os.Getpagesize())
 	var b [1]byte
 	for off < end {
@@ -135,6 +148,7 @@ func KnownResident(fd int, off, end int64) bool {
 	return resident && err == nil
 }
 
+// countResident reports whether cachestat(2) counts as many cached pages as bytes [off, end) span.
 func countResident(fd int, off, end int64) (all bool, err error) {
 	var have unix.Cachestat_t
 	err = unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)

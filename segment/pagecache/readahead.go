@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LongReadAhead is the smallest device read-ahead, in KiB, at which sending from a huge page makes the kernel read the
-// following ones by itself. Those reads bypass the limit of one large read at a time.
+// LongReadAhead is the smallest read-ahead of a device, in KiB, that is too long for this package. With such a setting,
+// sendfile from one huge page makes the kernel read the following huge pages by itself. The kernel's reads bypass the
+// disk's scheduler, which allows one large read at a time.
 const LongReadAhead = blockSize >> 10
 
 // ReadAhead is the read-ahead setting of a block device.
@@ -20,7 +21,7 @@ type ReadAhead struct {
 	Setting string // path of the sysfs file with the setting
 }
 
-// ReadAheadOf returns the read-ahead of the device that holds dir.
+// ReadAheadOf returns the read-ahead of the device that holds dir, or the zero value if it cannot be determined.
 func ReadAheadOf(dir string) (a ReadAhead) {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {

@@ -16,32 +16,36 @@ const (
 	producerBytes = 256
 	// minShare is the number of producers that every log may have, however many logs there are.
 	minShare = 16
-	// minIdleMs is how long a producer must have been idle before it is evicted for the Budget. By default a client stops
-	// retrying a batch after two minutes.
+	// minIdleMs is the time without an append after which a producer counts as idle, and may be evicted for the Budget.
+	// An evicted producer's retry would be appended twice, but by default a client stops retrying a batch after two
+	// minutes.
 	minIdleMs = 5 * 60_000
 )
 
-// Stricter rules apply when all logs together have these multiples of the Budget's size.
+// Stricter rules apply when the number of producers in all logs reaches these multiples of Budget.size.
 const (
-	// At refuseFactor, a leader refuses new producers in every log that has minShare producers, unless one of those is idle.
+	// From refuseFactor on, a log with minShare producers is full even if its share is larger. A leader then admits a
+	// new producer only in place of an idle producer.
 	refuseFactor = 1.5
-	// At evictFactor, a log that is over its share evicts active producers too.
+	// From evictFactor on, a log that has reached its share evicts active producers too.
 	evictFactor = 2
-	// At hardFactor, the share of every log that grows or is loaded is minShare.
+	// From hardFactor on, a log with minShare producers evicts active producers too. It does so when it gets a new
+	// producer, and when it is loaded (SetBudget).
 	hardFactor = 3
 )
 
-// Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. It is
-// divided equally between the logs that have producers, and not between users, whom a log does not know. While the Budget is
-// used up, a log that has reached its share evicts its idle producers, and refuses new ones if none is idle.
+// Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. Each
+// log that has producers gets an equal share. (Shares per user are not possible here, because a log does not know
+// users.) While the Budget is used up, a log that has reached its share evicts its idle producers, and refuses new
+// producers if none is idle.
 //
 // Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
 // refuseFactor, evictFactor and hardFactor limit that excess. Any goroutine may use a Budget.
 type Budget struct {
-	size      int64 // in producers
-	producers atomic.Int64
-	logs      atomic.Int64 // that have producers
-	expected  atomic.Int64 // entries of State.expected
+	size      int64        // the number of producers that fit
+	producers atomic.Int64 // the number of producers in all logs
+	logs      atomic.Int64 // the number of logs that have producers
+	expected  atomic.Int64 // the number of retries that all logs await from unknown producers; see State.Expect
 }
 
 // NewBudget returns a Budget of the given memory. For 0 it returns nil, which bounds nothing.
@@ -53,7 +57,9 @@ func NewBudget(bytes int64) *Budget {
 }
 
 // SetBudget makes the producers count against b instead of the previous Budget. b may be nil.
+// If b is then exceeded by hardFactor, SetBudget evicts the log's least recently active producers.
 func (s *State) SetBudget(b *Budget) {
+	// Withdraw the counts from the previous Budget, and add them to b.
 	s.count(0)
 	s.countExpected(0)
 	s.budget = b
@@ -71,7 +77,8 @@ func (s *State) countExpected(n int) {
 	s.countedExpected = n
 }
 
-// expectedFull reports whether State.expected has no room for another entry.
+// expectedFull reports whether State.expected has no room for another entry. The log's limit is much lower while all
+// logs together have half as many entries as the Budget has room for producers.
 func (s *State) expectedFull() bool {
 	n := len(s.expected)
 	nodeHasMany := s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
@@ -85,12 +92,14 @@ func (s *State) expectedFull() bool {
 func (s *State) count(n int) {
 	if s.budget != nil {
 		s.budget.producers.Add(int64(n - s.counted))
+		// Budget.logs changes by one when the log gets its first producer or loses its last.
 		s.budget.logs.Add(int64(min(n, 1) - min(s.counted, 1)))
 	}
 	s.counted = n
 }
 
-// overShare reports whether the log has its share or more, and all logs together have the Budget's size times factor.
+// overShare reports whether the log has at least its share of producers, while all logs together have at least factor
+// times Budget.size. With a factor of 1, the second condition means that the Budget is used up.
 func (s *State) overShare(factor int64) bool {
 	b := s.budget
 	if b == nil || b.producers.Load() < factor*b.size {
@@ -108,7 +117,7 @@ func (s *State) overMinShare(factor float64) bool {
 // full reports whether a new producer has to replace an idle one.
 func (s *State) full() bool { return s.overShare(1) || s.overMinShare(refuseFactor) }
 
-// oldestIdle returns the producer that may be evicted for the Budget, or nil.
+// oldestIdle returns the least recently active producer that is idle and has no open transaction, or nil.
 func (s *State) oldestIdle(nowMs int64) *producer {
 	for p := s.byAge.First; p != nil && nowMs-p.lastAppendMs >= minIdleMs; p = p.Next {
 		if p.txnFirstOffset < 0 {
@@ -118,8 +127,9 @@ func (s *State) oldestIdle(nowMs int64) *producer {
 	return nil
 }
 
-// CheckBudget refuses the batch of an unknown producer for which Update could make no room. It calls nowMs only if the
-// log is full and the producer is unknown.
+// CheckBudget returns ErrTooManyProducers if b comes from an unknown producer, the log is full, and Update would find no
+// idle producer to evict. Batches without a producer ID and markers always pass. CheckBudget calls nowMs only if the log
+// is full and the producer is unknown.
 func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
 	if b.ProducerID() < 0 || b.IsControl() || !s.full() || s.producers[b.ProducerID()] != nil || s.oldestIdle(nowMs()) != nil {
 		return nil
@@ -140,9 +150,10 @@ func (s *State) evictIdle(nowMs int64) bool {
 	return p != nil
 }
 
-// makeRoom evicts a producer before one is added, if a limit calls for that. It prefers an idle producer. But a follower
-// and the replay of a log cannot refuse a batch, and during a replay no producer looks idle. From evictFactor on, makeRoom
-// therefore evicts the oldest producer even if it is active.
+// makeRoom evicts a producer before another is added, if a limit calls for that. It prefers an idle producer. There may
+// be none, because a follower and the replay of a log cannot refuse a batch, and during a replay no producer looks idle.
+// makeRoom therefore evicts an active producer at evictFactor, at hardFactor, and at maxProducers, the fixed limit of
+// one log.
 func (s *State) makeRoom(nowMs int64) {
 	if s.evictIdle(nowMs) {
 		return

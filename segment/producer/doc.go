@@ -14,9 +14,11 @@
 //     log that has never held a record requires sequence 0 (CheckFirst), and a batch that was refused for a transient
 //     reason must be retried first (Expect).
 //   - A higher epoch must start at sequence 0. A lower epoch is refused.
-//   - A batch.ResetMarker makes every producer unknown.
+//   - A batch.ResetMarker makes every producer unknown. The broker appends that control batch after batches that were
+//     mirrored or restored from tiered storage, because their producer IDs may come from another cluster.
 //
-// verification.go has the additional rules for transactions. A Budget bounds the producers of all logs together.
+// verification.go has the additional rules for transactions and for their markers, the control batches that commit or abort
+// them. A Budget bounds the producers of all logs together.
 //
 // # Snapshot
 //

@@ -30,7 +30,8 @@ func newEntry(lastSequence int32, lastOffset int64, offsetDelta int32, timestamp
 
 func (e *Entry) offsetDelta() int32 { return int32(e.LastOffset - e.BaseOffset) }
 
-// decrementSequence is the inverse of batch.IncrementSequence.
+// decrementSequence returns the sequence that lies n before seq, wrapping around from 0 to math.MaxInt32. It is the
+// inverse of batch.IncrementSequence.
 func decrementSequence(seq, n int32) int32 {
 	if seq < n {
 		return math.MaxInt32 - (n - seq) + 1
@@ -42,18 +43,18 @@ func decrementSequence(seq, n int32) int32 {
 type producer struct {
 	id               int64
 	epoch            int16
-	coordinatorEpoch int32 // -1: no marker seen
-	lastTimestamp    int64 // of the last batch, by its own max timestamp
-	lastAppendMs     int64 // by the broker's clock
-	txnFirstOffset   int64 // -1: no open transaction
+	coordinatorEpoch int32 // of the transaction coordinator that wrote the last marker; -1: no marker seen
+	lastTimestamp    int64 // the max timestamp of the last batch or marker
+	lastAppendMs     int64 // when that batch was appended or replayed, by the broker's clock; decides expiry
+	txnFirstOffset   int64 // the first offset of the open transaction; -1: none is open
 	// batches[:n] are the remembered batches of this epoch, oldest first.
 	batches [Window]Entry
 	n       int
-	// Neighbours in order of lastAppendMs.
+	// The neighbours in State.byAge, the list of producers in order of lastAppendMs.
 	wait.Links[producer]
 }
 
-// lastSequence returns -1 if no batch of the current epoch is remembered.
+// lastSequence returns the last sequence of the newest batch, or -1 if no batch of the current epoch is remembered.
 func (p *producer) lastSequence() int32 {
 	if p.n == 0 {
 		return -1
@@ -61,6 +62,7 @@ func (p *producer) lastSequence() int32 {
 	return p.batches[p.n-1].LastSequence
 }
 
+// find returns the remembered batch with exactly these sequences, or nil.
 func (p *producer) find(baseSequence, lastSequence int32) *Entry {
 	for i := p.n - 1; i >= 0; i-- {
 		if e := &p.batches[i]; e.BaseSequence == baseSequence && e.LastSequence == lastSequence {
@@ -70,10 +72,11 @@ func (p *producer) find(baseSequence, lastSequence int32) *Entry {
 	return nil
 }
 
-// add remembers a batch. A sequence can go backwards during replay: the producer's state had been dropped with its
-// records, and the producer then started over. The older entries are discarded in that case, because new batches could
-// be mistaken for duplicates of them.
+// add remembers a batch, and forgets the oldest batch if the window is full.
 func (p *producer) add(e Entry) {
+	// A sequence can go backwards during replay, if the producer's state had been dropped with its records and the
+	// producer then started over. Discard the older entries, because new batches could be mistaken for duplicates of
+	// them. After math.MaxInt32, a lower sequence is only the normal wraparound.
 	if last := p.lastSequence(); e.BaseSequence <= last && last < math.MaxInt32 {
 		p.n = 0
 	}

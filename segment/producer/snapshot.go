@@ -10,6 +10,9 @@ import (
 	"slices"
 )
 
+// This file encodes and decodes snapshots. The package comment shows the layout. In the names below, "snapshot" stands
+// for Kafka's part of the file, and "section" for the Millrace section that follows it.
+
 // ErrCorrupt means that a snapshot is corrupt. The caller should rebuild the state from an older snapshot or from the
 // start of the log.
 var ErrCorrupt = errors.New("corrupt producer snapshot")
@@ -19,15 +22,18 @@ const (
 	sectionVersion  = 1
 	sectionMagic    = "MRPS"
 
+	// Byte positions in the file.
 	snapshotCRCPos   = 2
-	snapshotCountPos = 6
-	snapshotHeader   = 10
-	snapshotProducer = 46
-	sectionHeader    = 4 + 2
-	sectionProducer  = 9
-	sectionBatch     = 24
-	sectionEnded     = 16
-	sectionAbortsEnd = 8 // less than sectionEnded, so the length of the section tells whether it is there
+	snapshotCountPos = 6 // the CRC covers everything from here on
+
+	// Sizes in bytes.
+	snapshotHeader   = 10    // version, CRC and count
+	snapshotProducer = 46    // one producer with its newest batch
+	sectionHeader    = 4 + 2 // magic and version
+	sectionProducer  = 9     // lastAppendMs and the number of older batches
+	sectionBatch     = 24    // one older batch
+	sectionEnded     = 16    // one transaction whose marker was not below the high watermark
+	sectionAbortsEnd = 8     // less than sectionEnded, so the length of the section tells whether it is there
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
 		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded + sectionAbortsEnd
@@ -45,12 +51,14 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	be := binary.BigEndian
 	start := len(dst)
 	olderBatches := 0
+
+	// Kafka's part: the header, and each producer with its newest batch.
 	dst = slices.Grow(dst, s.SnapshotBytes())
 	dst = be.AppendUint16(dst, snapshotVersion)
-	dst = be.AppendUint32(dst, 0) // CRC
+	dst = be.AppendUint32(dst, 0) // the CRC, which is filled in at the end
 	dst = be.AppendUint32(dst, uint32(len(s.producers)))
 	for p := s.byAge.First; p != nil; p = p.Next {
-		last := Entry{LastSequence: -1, LastOffset: -1, BaseOffset: -1}
+		last := Entry{LastSequence: -1, LastOffset: -1, BaseOffset: -1} // stands for no batch
 		if p.n > 0 {
 			last = p.batches[p.n-1]
 		}
@@ -64,6 +72,8 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 		dst = be.AppendUint64(dst, uint64(p.txnFirstOffset))
 		olderBatches += max(p.n-1, 0)
 	}
+
+	// The Millrace section: each producer's older batches, the ended transactions, and abortsEnd.
 	dst = slices.Grow(dst, sectionHeader+len(s.producers)*sectionProducer+olderBatches*sectionBatch)
 	dst = append(dst, sectionMagic...)
 	dst = be.AppendUint16(dst, sectionVersion)
@@ -83,9 +93,11 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 		dst = be.AppendUint64(dst, uint64(t.firstOffset))
 		dst = be.AppendUint64(dst, uint64(t.markerOffset))
 	}
+	// If a producer uses transactions, even 0 is written, because DecodeSnapshot would take a missing field as unknown.
 	if s.abortsEnd > 0 || s.UsesTxns() {
 		dst = be.AppendUint64(dst, uint64(s.abortsEnd))
 	}
+
 	crc := crc32.Checksum(dst[start+snapshotCountPos:], castagnoli)
 	be.PutUint32(dst[start+snapshotCRCPos:], crc)
 	return dst
@@ -128,6 +140,8 @@ func (s *State) DecodeSnapshot(b []byte) error {
 	if count < 0 || count > maxProducers || count*snapshotProducer > int64(len(rest)) {
 		return fmt.Errorf("%w: %d producers in %d bytes", ErrCorrupt, count, len(b))
 	}
+
+	// Decode the producers from both parts of the file, without changing s.
 	list := make([]*producer, count)
 	seen := make(map[int64]*producer, count)
 	for i := range list {
@@ -144,14 +158,16 @@ func (s *State) DecodeSnapshot(b []byte) error {
 	if err != nil {
 		return err
 	}
+
+	// Nothing can fail from here on. rest holds the ended transactions, and then possibly abortsEnd.
 	s.replace(list, seen)
 	for ; len(rest) >= sectionEnded && len(s.ended) < maxEnded; rest = rest[sectionEnded:] {
-		s.ended = append(s.ended, endedTxn{int64(be.Uint64(rest)), int64(be.Uint64(rest[8:]))})
+		s.ended = append(s.ended, endedTxn{firstOffset: int64(be.Uint64(rest)), markerOffset: int64(be.Uint64(rest[8:]))})
 	}
 	switch {
 	case len(rest) == sectionAbortsEnd:
 		s.abortsEnd = max(int64(be.Uint64(rest)), 0)
-	case s.UsesTxns():
+	case s.UsesTxns(): // the field is missing, as in Kafka's snapshots, but a transaction may have been aborted
 		s.abortsEnd = abortsUnknown
 	default:
 		s.abortsEnd = 0
@@ -159,6 +175,10 @@ func (s *State) DecodeSnapshot(b []byte) error {
 	return nil
 }
 
+// decodeProducer decodes one producer of Kafka's part. The byte positions of the fields are:
+//
+//	0 producerID | 8 epoch | 10 lastSequence | 14 lastOffset | 22 offsetDelta |
+//	26 timestamp | 34 coordinatorEpoch | 38 txnFirstOffset
 func decodeProducer(b []byte) (*producer, error) {
 	be := binary.BigEndian
 	p := &producer{
@@ -168,7 +188,7 @@ func decodeProducer(b []byte) (*producer, error) {
 		coordinatorEpoch: int32(be.Uint32(b[34:])),
 		txnFirstOffset:   int64(be.Uint64(b[38:])),
 	}
-	p.lastAppendMs = p.lastTimestamp
+	p.lastAppendMs = p.lastTimestamp // decodeSection replaces this estimate, if the file has the section
 	if p.id < 0 || p.epoch < 0 || p.txnFirstOffset < -1 {
 		return nil, fmt.Errorf("%w: producer %d, epoch %d, transaction from %d", ErrCorrupt, p.id, p.epoch, p.txnFirstOffset)
 	}
@@ -183,6 +203,7 @@ func decodeProducer(b []byte) (*producer, error) {
 	return p, nil
 }
 
+// decodeBatch checks the stored fields of a batch and returns its Entry.
 func decodeBatch(lastSequence uint32, lastOffset uint64, offsetDelta uint32, timestampMs int64) (Entry, error) {
 	seq, offset, delta := int32(lastSequence), int64(lastOffset), int32(offsetDelta)
 	if seq < 0 || delta < 0 || offset < int64(delta) {
@@ -191,8 +212,9 @@ func decodeBatch(lastSequence uint32, lastOffset uint64, offsetDelta uint32, tim
 	return newEntry(seq, offset, delta, timestampMs), nil
 }
 
-// decodeSection adds the contents of the Millrace section to list, and returns the rest of the section. A missing
-// section, or one of a later version, is ignored.
+// decodeSection adds the time of the last append and the older batches to each producer in list, and returns the rest of
+// the Millrace section. A missing section, or a section of another version, is no error: list stays unchanged and rest
+// is nil.
 func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 	be := binary.BigEndian
 	if len(b) < sectionHeader || string(b[:len(sectionMagic)]) != sectionMagic ||
@@ -211,6 +233,8 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 		if older >= Window || lacksNewestBatch || len(b) < older*sectionBatch {
 			return nil, fmt.Errorf("%w: producer %d: %d older batches in %d bytes", ErrCorrupt, p.id, older, len(b))
 		}
+		// So far p has at most one batch, the newest, from Kafka's part. Rebuild the window with the older batches
+		// before it.
 		newest := p.batches[0]
 		if older > 0 {
 			p.n = 0
@@ -227,7 +251,8 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 	return b, nil
 }
 
-// replace makes list the state, ordered by the time of the last append.
+// replace makes the producers in list the state, and derives the open transactions from them. byID maps the same
+// producers by their ID.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	s.producers = byID
@@ -238,7 +263,7 @@ func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	for _, p := range list {
 		s.byAge.Push(p)
 		if p.txnFirstOffset >= 0 {
-			s.open = append(s.open, openTxn{p.txnFirstOffset, p.id})
+			s.open = append(s.open, openTxn{firstOffset: p.txnFirstOffset, producerID: p.id})
 		}
 	}
 	slices.SortFunc(s.open, func(a, b openTxn) int { return cmp.Compare(a.firstOffset, b.firstOffset) })

@@ -26,7 +26,8 @@ var (
 // the least recently active producer is evicted as if it had expired.
 const maxProducers = 100_000
 
-// State is the producer state of one log.
+// State is the producer state of one log. A leader calls Check before it appends a batch. Every replica calls Update for
+// each batch that it has appended or replays.
 type State struct {
 	expirationMs int64
 	producers    map[int64]*producer
@@ -34,27 +35,31 @@ type State struct {
 	byAge wait.List[producer, *producer]
 	// open holds the open transactions in order of their first offset.
 	open []openTxn
-	// ended holds the transactions that were the earliest open one when they ended, in order. See FirstUnstable.
+	// ended holds transactions that have a marker, but hold back the last stable offset until the high watermark passes
+	// that marker. They are in offset order. See FirstUnstable.
 	ended []endedTxn
-	// abortsEnd is the result of AbortsEnd. It outlives the producers.
+	// abortsEnd is the offset after the last abort marker, or 0 if there is none. It outlives the producers. It is
+	// abortsUnknown from reading a snapshot that lacks it until the next Update. See AbortsEnd.
 	abortsEnd int64
-	// guards holds the valid guards by producer ID.
+	// guards holds, by producer ID, the transactions that are being verified with their coordinator. See Guard.
 	guards map[int64]*Guard
-	// expected holds the first sequence that is required from unknown producers. See Expect.
+	// expected holds, by producer ID, the batch that an unknown producer must retry before any other. See Expect.
 	expected map[int64]expected
-	// budget may be nil. counted and countedExpected are the sizes of producers and expected that it was last told.
+	// budget bounds the producers of all logs of the node, and may be nil. counted and countedExpected are
+	// len(producers) and len(expected) as they were last reported to the budget.
 	budget                   *Budget
 	counted, countedExpected int
 }
 
+// expected identifies a batch that was refused for a transient reason.
 type expected struct {
-	sequence int32
+	sequence int32 // the base sequence
 	epoch    int16
-	atMs     int64
+	atMs     int64 // when the batch was refused
 }
 
-// maxExpected limits the size of State.expected, and minExpected does so while all logs together have many entries. When
-// the limit is reached, all entries are dropped.
+// State.expected holds at most maxExpected entries, or only minExpected while all logs together have many. When the limit
+// is reached, all entries are dropped.
 const (
 	maxExpected = 10_000
 	minExpected = 8
@@ -91,6 +96,7 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 	}
 	p := s.producers[id]
 	if p == nil {
+		// An unknown producer may start at any sequence, unless Expect has recorded a batch of this epoch to be retried.
 		if e, ok := s.expected[id]; ok && !b.IsControl() && e.epoch == b.ProducerEpoch() && e.sequence != b.BaseSequence() {
 			return nil, fmt.Errorf("%w: producer %d: sequence %d, but sequence %d must be retried first",
 				ErrOutOfOrderSequence, id, b.BaseSequence(), e.sequence)
@@ -102,6 +108,7 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 		return nil, p.checkMarker(b)
 	}
 	seq := b.BaseSequence()
+	// Look for a duplicate first, because a retry would fail the check of the sequence.
 	if epoch == p.epoch {
 		if e := p.find(seq, b.LastSequence()); e != nil {
 			return e, nil
@@ -129,16 +136,18 @@ func CheckFirst(b batch.Batch) error {
 }
 
 // Expect records that b passed Check but could not be appended for a transient reason, so that the producer will retry
-// it. An unknown producer may otherwise start at any sequence, and a batch that it has pipelined behind b would be
-// taken for its first.
+// b. Check then refuses the producer's other batches of that epoch. This is needed only for an unknown producer, which
+// may start at any sequence: a batch that was pipelined behind b would be accepted as the first, and the retry of b
+// would be out of order.
 func (s *State) Expect(b batch.Batch, nowMs int64) {
 	if s.producers[b.ProducerID()] == nil {
 		s.ExpectAfterReset(b, nowMs)
 	}
 }
 
-// ExpectAfterReset is Expect for the log of a mirrored topic, which accepts no producer before its next batch.ResetMarker. It
-// records b even if the producer ID is known, because the known producer is one of the source cluster.
+// ExpectAfterReset is like Expect, but records b even if its producer ID is known. It is for the log of a mirrored
+// topic, which refuses all producers until its next batch.ResetMarker. A known ID there belongs to a producer of the
+// source cluster, and the marker will make the ID unknown.
 func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
 	if id < 0 || b.IsControl() {
@@ -147,10 +156,11 @@ func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	if s.expected == nil || s.expectedFull() {
 		s.expected = map[int64]expected{}
 	}
-	s.expected[id] = expected{b.BaseSequence(), b.ProducerEpoch(), nowMs}
+	s.expected[id] = expected{sequence: b.BaseSequence(), epoch: b.ProducerEpoch(), atMs: nowMs}
 	s.countExpected(len(s.expected))
 }
 
+// checkSequence returns an error unless a batch with this epoch and base sequence may be the producer's next.
 func (p *producer) checkSequence(epoch int16, seq int32) error {
 	switch {
 	case epoch < p.epoch:
@@ -175,6 +185,7 @@ func (p *producer) fenced(epoch int16) error {
 	return fmt.Errorf("%w: producer %d: epoch %d, current is %d", ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
 }
 
+// checkMarker returns an error if the transaction marker b has an outdated producer epoch or coordinator epoch.
 func (p *producer) checkMarker(b batch.Batch) error {
 	if b.ProducerEpoch() < p.epoch {
 		return fmt.Errorf("%w: producer %d: marker of epoch %d, current is %d",
@@ -190,6 +201,8 @@ func (p *producer) checkMarker(b batch.Batch) error {
 // Update applies a batch that was appended at baseOffset or is being replayed from the log. It refuses nothing. nowMs
 // is the broker's clock. If b is a marker that ends a transaction, Update returns that transaction and true.
 func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
+	// The snapshot did not say where the last abort marker is. This batch follows the snapshot, so its offset is an
+	// upper bound.
 	if s.abortsEnd == abortsUnknown {
 		s.abortsEnd = baseOffset
 	}
@@ -209,13 +222,14 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 	p.lastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() && p.txnFirstOffset < 0 {
 		p.txnFirstOffset = baseOffset
-		s.open = append(s.open, openTxn{baseOffset, id})
-		delete(s.guards, id)
+		s.open = append(s.open, openTxn{firstOffset: baseOffset, producerID: id})
+		delete(s.guards, id) // the batches of an open transaction need no verification
 	}
 	return CompletedTxn{}, false
 }
 
-// reset forgets all producers at a batch.ResetMarker. Its writer has aborted the open transactions, or deleted their records.
+// reset forgets all producers at a batch.ResetMarker. The writer of the marker has already aborted the open
+// transactions, or deleted their records, so any that are still listed as open simply end at the marker.
 func (s *State) reset(markerOffset int64) {
 	for len(s.open) > 0 {
 		s.closeTxn(s.producers[s.open[0].producerID], markerOffset)
@@ -225,18 +239,19 @@ func (s *State) reset(markerOffset int64) {
 	}
 }
 
+// updateMarker is Update for a control batch.
 func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
 	m, isMarker := b.Marker()
-	if !isMarker {
+	if !isMarker { // another kind of control record, or a batch that compaction has emptied
 		return CompletedTxn{}, false
 	}
 	p := s.touch(b.ProducerID(), b.ProducerEpoch(), nowMs)
 	p.coordinatorEpoch = m.CoordinatorEpoch
 	p.lastTimestamp = b.MaxTimestamp()
-	if p.txnFirstOffset < 0 {
+	if p.txnFirstOffset < 0 { // the producer has no open transaction in this log
 		return CompletedTxn{}, false
 	}
-	done = CompletedTxn{p.id, p.txnFirstOffset, baseOffset, !m.Commit}
+	done = CompletedTxn{ProducerID: p.id, FirstOffset: p.txnFirstOffset, LastOffset: baseOffset, Aborted: !m.Commit}
 	if done.Aborted {
 		s.abortsEnd = baseOffset + 1
 	}
@@ -250,7 +265,7 @@ func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 	if p == nil {
 		delete(s.expected, id)
 		s.countExpected(len(s.expected))
-		s.makeRoom(nowMs)
+		s.makeRoom(nowMs) // may evict another producer
 		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirstOffset: -1}
 		s.producers[id] = p
 		s.count(len(s.producers))
@@ -287,7 +302,7 @@ func (s *State) forgetOldest() bool {
 func (s *State) Expire(nowMs int64) {
 	maps.DeleteFunc(s.expected, func(_ int64, e expected) bool { return nowMs-e.atMs >= s.expirationMs })
 	if len(s.expected) == 0 {
-		s.expected = nil // a map keeps its memory
+		s.expected = nil // an emptied map would keep its memory
 	}
 	s.countExpected(len(s.expected))
 	for p := s.byAge.First; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
@@ -297,6 +312,8 @@ func (s *State) Expire(nowMs int64) {
 		}
 		p = next
 	}
+	// Shrink towards the log's share. Idle producers go first. Active producers go only while the Budget is exceeded by
+	// evictFactor.
 	for evicted := true; evicted; {
 		evicted = s.evictIdle(nowMs)
 		if !evicted && s.overShare(evictFactor) {
@@ -321,7 +338,9 @@ func (s *State) Producers() []Info {
 	return infos
 }
 
-// Below returns the state without the batches from offset on, and without transactions. Replaying those batches completes it.
+// Below returns a copy of the state without the batches from offset on, and without transactions. It is for a new log
+// that begins at offset, as when a replica moves to another log dir. That log completes the state by applying the
+// batches from offset on. offset must not be above the last stable offset.
 func (s *State) Below(offset int64) *State {
 	below := New(s.expirationMs)
 	for p := s.byAge.First; p != nil; p = p.Next {
@@ -330,6 +349,8 @@ func (s *State) Below(offset int64) *State {
 		for q.n > 0 && q.batches[q.n-1].LastOffset >= offset {
 			q.n--
 		}
+		// Leave out a producer that has lost all its remembered batches, because its last sequence below offset is
+		// unknown. Keep a producer that had none, such as after a marker with a new epoch.
 		if q.n > 0 || p.n == 0 {
 			below.producers[q.id] = &q
 			below.byAge.Push(&q)
@@ -338,8 +359,9 @@ func (s *State) Below(offset int64) *State {
 	return below
 }
 
-// LargestID returns the largest producer ID, or -1 if there is none. It ignores the upper half of the ID range: such
-// IDs were invented by a client, and allocating above them could exhaust the range.
+// LargestID returns the largest producer ID, or -1 if there is none. The broker allocates new IDs above the result.
+// LargestID ignores the upper half of the ID range: such IDs were invented by a client, and allocating above them could
+// exhaust the range.
 func (s *State) LargestID() int64 {
 	largest := int64(-1)
 	for id := range s.producers {
@@ -350,7 +372,7 @@ func (s *State) LargestID() int64 {
 	return largest
 }
 
-// LastRecord locates the last record that a producer has in the log.
+// LastRecord locates the last batches that a producer has in the log, so that compaction can keep them.
 type LastRecord struct {
 	ProducerID    int64
 	LastOffset    int64 // of its last data batch in its current epoch; -1 if it has only a marker
@@ -358,8 +380,10 @@ type LastRecord struct {
 	ProducerEpoch int16
 }
 
-// NeedsDataBatch reports whether a replica needs the header of b, a batch of this producer below the last stable offset, to continue its
-// sequence or to recognize a retry. The batches of an ended transaction are not retried.
+// NeedsDataBatch reports whether the header of b must stay in the log, so that a replica can rebuild the producer's
+// state. b is a data batch of this producer below the last stable offset. The last batch is needed to continue the
+// sequence, and the other remembered batches to recognize retries. A transactional b belongs to a transaction that has
+// ended and is not retried, so it is needed only if it is the last batch.
 func (r LastRecord) NeedsDataBatch(b batch.Batch) bool {
 	if b.IsTransactional() {
 		return b.LastOffset() == r.LastOffset
@@ -371,7 +395,7 @@ func (r LastRecord) NeedsDataBatch(b batch.Batch) bool {
 // the producer state can be rebuilt from the log.
 func (s *State) LastRecords(dst []LastRecord) []LastRecord {
 	for p := s.byAge.First; p != nil; p = p.Next {
-		r := LastRecord{p.id, -1, -1, p.epoch}
+		r := LastRecord{ProducerID: p.id, LastOffset: -1, OldestOffset: -1, ProducerEpoch: p.epoch}
 		if p.n > 0 {
 			r.LastOffset, r.OldestOffset = p.batches[p.n-1].LastOffset, p.batches[0].LastOffset
 		}

@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file tracks the transactions that hold back a log's last stable offset. A transaction is in State.open from its
+// first batch until its marker. It then stays in State.ended until the high watermark passes the marker, because a
+// truncation could still remove the marker.
+
 // CompletedTxn is a transaction that a marker has ended.
 type CompletedTxn struct {
 	ProducerID  int64
@@ -27,11 +31,13 @@ func (s *State) closeTxn(p *producer, markerOffset int64) {
 	i := slices.IndexFunc(s.open, func(t openTxn) bool { return t.producerID == p.id })
 	s.open = slices.Delete(s.open, i, i+1)
 	switch {
-	case i > 0: // an earlier transaction will end later, so this one never determines the last stable offset
+	case i > 0:
+		// An earlier transaction is still open. It begins before this transaction and will end after it, so this
+		// transaction never determines the last stable offset and needs no entry.
 	case len(s.ended) == maxEnded:
 		s.ended[maxEnded-1].markerOffset = markerOffset
 	default:
-		s.ended = append(s.ended, endedTxn{p.txnFirstOffset, markerOffset})
+		s.ended = append(s.ended, endedTxn{firstOffset: p.txnFirstOffset, markerOffset: markerOffset})
 	}
 	p.txnFirstOffset = -1
 }
@@ -48,8 +54,11 @@ func (s *State) FirstOpenOffset() (int64, bool) {
 func (s *State) OpenTxns() int { return len(s.open) }
 
 // FirstUnstable returns the first offset and the marker's offset of the earliest transaction that is open, or whose
-// marker is at or above the high watermark. Each is math.MaxInt64 if it does not exist. The high watermark must not be
-// lower than in earlier calls, because the transactions that have ended below it are forgotten.
+// marker is at or above the high watermark. markerOffset is math.MaxInt64 if that transaction is open, and both results
+// are if there is no such transaction.
+//
+// FirstUnstable also forgets the transactions that have ended below the high watermark, so highWatermark must not be
+// lower than in earlier calls.
 func (s *State) FirstUnstable(highWatermark int64) (firstOffset, markerOffset int64) {
 	n := 0
 	for n < len(s.ended) && s.ended[n].markerOffset < highWatermark {
@@ -65,7 +74,8 @@ func (s *State) FirstUnstable(highWatermark int64) (firstOffset, markerOffset in
 	return math.MaxInt64, math.MaxInt64
 }
 
-// IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open.
+// IdleTxnSinceMs returns the time of the last append to the open transaction that has been idle longest, or false if no
+// transaction is open.
 func (s *State) IdleTxnSinceMs() (int64, bool) {
 	since := int64(math.MaxInt64)
 	for _, t := range s.open {
@@ -74,18 +84,21 @@ func (s *State) IdleTxnSinceMs() (int64, bool) {
 	return since, len(s.open) > 0
 }
 
-// abortsUnknown is the value of State.abortsEnd after a snapshot without that field was read. Update replaces it with the
-// offset of the next batch.
+// abortsUnknown is the value of State.abortsEnd after reading a snapshot that lacks the field, but has producers that
+// use transactions. Update replaces the value with the offset of the next batch.
 const abortsUnknown = math.MaxInt64
 
-// AbortsEnd returns the offset after the marker of the last aborted transaction, or 0 if there is none. Kafka's snapshots lack
-// that offset. If any producer in such a snapshot uses transactions, the result is only an upper bound, as if a transaction had
-// been aborted just before the snapshot.
+// AbortsEnd returns the offset after the marker of the last aborted transaction, or 0 if there is none. The log uses it
+// to tell which segments cannot hold an abort marker.
+//
+// Kafka's snapshots lack that offset. If any producer in such a snapshot uses transactions, the result is only an upper
+// bound, as if a transaction had been aborted just before the snapshot.
 func (s *State) AbortsEnd() int64 { return s.abortsEnd }
 
 // UsesTxns reports whether any producer has an open transaction or has ended one.
 func (s *State) UsesTxns() bool {
 	for p := s.byAge.First; p != nil; p = p.Next {
+		// Only a marker gives a producer a coordinator epoch.
 		if p.txnFirstOffset >= 0 || p.coordinatorEpoch >= 0 {
 			return true
 		}

@@ -10,7 +10,11 @@ import (
 
 // A leader must not open a transaction that the coordinator does not know, because no marker would ever end it. It
 // therefore asks the coordinator before it appends the first batch (KIP-890). The answer can be out of date when it
-// arrives: the transaction may have been aborted in between. A Guard detects that.
+// arrives: the transaction may have been aborted in between. A Guard detects that:
+//
+//  1. BeginVerification issues a Guard and stores it in State.guards. The leader then asks the coordinator.
+//  2. If a marker is appended meanwhile, Revoke removes the Guard from State.guards.
+//  3. CheckTxn lets the batch open a transaction only if its Guard is still the stored one, that is, valid.
 
 // ErrUnverified means that a batch would open a transaction, but its Guard is not valid.
 var ErrUnverified = errors.New("record was not part of an ongoing transaction")
@@ -19,25 +23,28 @@ var ErrUnverified = errors.New("record was not part of an ongoing transaction")
 // ended the verified transaction, and only for the State that has issued it.
 type Guard struct{ epoch int16 }
 
-// whileOpen is the Guard of a transaction that is already open. It is never valid, so it cannot open another.
+// whileOpen is the Guard for a batch of a transaction that is already open. It is never stored in State.guards. If the
+// transaction ends before the batch is appended, the batch is therefore refused and does not open a new transaction.
 var whileOpen = new(Guard)
 
 // maxGuards limits the size of State.guards. When the limit is reached, all guards are revoked.
 const maxGuards = 10_000
 
-// TxnRules are the additional rules for a transactional batch or a marker that a leader appends.
+// TxnRules are the additional rules for a batch or a marker that a leader appends. CheckTxn applies Guard and
+// BumpsEpoch. The other fields are for the log, and are not limited to transactions.
 type TxnRules struct {
 	// Guard, if not nil, is the result of BeginVerification for the batch.
 	Guard *Guard
-	// BumpsEpoch is set under transaction version 2, in which each transaction has a producer epoch of its own, and
-	// its markers have the next one.
+	// BumpsEpoch is set under transaction version 2. Each transaction then has a producer epoch of its own, and its
+	// markers carry the next higher epoch.
 	BumpsEpoch bool
 	// FromCoordinator is set for a batch that a coordinator writes for a producer. As in Kafka, each such batch has the
 	// sequence 0, so CheckEpoch takes the place of Check.
 	FromCoordinator bool
-	// BeyondBudget admits a new producer although the log is over its share of the Budget. It applies to any batch.
+	// BeyondBudget skips CheckBudget, and so admits a new producer although the log has reached its share of the Budget.
 	BeyondBudget bool
 	// FromBroker is set for a batch that a broker has made and sent to the leader, such as the dead letters of a queue.
+	// In a dead-letter topic, such a batch may use disk space that is closed to producers.
 	FromBroker bool
 	// FollowersFull is set if the followers' disks are full. The log then refuses a producer's batch as if its own disk were full.
 	FollowersFull bool
@@ -70,14 +77,14 @@ func (s *State) BeginVerification(id int64, epoch int16) (g *Guard, needed bool,
 	return g, true, nil
 }
 
-// AbandonVerification frees a Guard with which no batch will be appended. Only a marker would free it otherwise, and an
-// unconfirmed transaction gets none.
+// AbandonVerification frees a Guard with which no batch will be appended. The Guard would otherwise stay until the
+// producer's next marker, and a transaction that the coordinator has not confirmed gets no marker.
 func (s *State) AbandonVerification(id int64, g *Guard) {
 	if s.guards[id] == g {
 		delete(s.guards, id)
 	}
 	if len(s.guards) == 0 {
-		s.guards = nil // a map keeps its memory
+		s.guards = nil // an emptied map would keep its memory
 	}
 }
 
@@ -94,8 +101,9 @@ func (p *producer) inTxn(epoch int16) bool {
 	return p != nil && p.txnFirstOffset >= 0 && p.epoch == epoch
 }
 
-// Revoke revokes the guard of a transaction that an appended marker may have ended. A marker that bumps the epoch ends
-// only transactions of earlier epochs. It usually arrives while the producer's next transaction is being verified.
+// Revoke makes the producer's Guard invalid if the appended marker may have ended the transaction that is being
+// verified. A marker that bumps the epoch ends only transactions of earlier epochs. Such a marker usually arrives while
+// the producer's next transaction is being verified, and the Guard of that transaction stays valid.
 func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
 	g := s.guards[marker.ProducerID()]
 	if g == nil {
@@ -114,15 +122,18 @@ func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	switch p := s.producers[id]; {
 	case b.IsControl():
-		// A late copy of the previous transaction's marker must not end the open one (KIP-1228). The last epoch cannot
-		// be bumped.
+		// The marker of the open transaction would carry a higher epoch. A marker with the same epoch is a late copy
+		// from the previous transaction, and must not end the open transaction (KIP-1228). The exception is the epoch
+		// math.MaxInt16, which cannot be bumped.
 		if r.BumpsEpoch && p.inTxn(epoch) && epoch < math.MaxInt16 {
 			return fmt.Errorf("%w: producer %d: marker of epoch %d for an open transaction of the same epoch",
 				ErrInvalidProducerEpoch, id, epoch)
 		}
 	case r.Guard != nil && !p.inTxn(epoch) && s.guards[id] != r.Guard:
+		// The batch would open a transaction, but its Guard has been revoked or replaced, or is whileOpen.
 		return ErrUnverified
 	case r.BumpsEpoch && p == nil && b.BaseSequence() > 0:
+		// Each transaction has a new epoch and so starts at sequence 0, even if the producer is unknown.
 		return fmt.Errorf("%w: producer %d: a transaction begins with sequence %d, expected 0",
 			ErrOutOfOrderSequence, id, b.BaseSequence())
 	}

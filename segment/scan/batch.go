@@ -8,22 +8,35 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// BatchAt returns the batch at pos, or nil if there is none. A batch must have magic 2, lie within the file, and have a
-// base offset and leader epoch of at least minOffset and minEpoch. If check is set, its CRC must match too and the
-// result is the whole batch; otherwise the result is only the header.
-func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, check bool) (batch.Batch, error) {
+const (
+	magicPos = 16 // the position of the magic byte in a batch
+	magicV2  = 2  // the magic byte of message format v2, the only supported format
+)
+
+// Values for the parameter checkCRC of BatchAt.
+const (
+	withCRC    = true
+	headerOnly = false
+)
+
+// BatchAt returns the batch at pos. A batch must have magic 2, lie within the file, and have a base offset and leader
+// epoch of at least minOffset and minEpoch. If checkCRC is set, its CRC must match too and the result is the whole
+// batch; otherwise the result is only the header. The result is valid until the next call of the Scanner.
+//
+// If there is no such batch, BatchAt returns nil and no error. An error means that the file could not be read.
+func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, checkCRC bool) (batch.Batch, error) {
 	h, err := s.Bytes(pos, batch.HeaderSize)
 	if err != nil || len(h) < batch.HeaderSize {
 		return nil, err
 	}
 	b := batch.Batch(h)
 	size := int64(b.Length()) + batch.LogOverhead
-	isPlausible := b.Magic() == 2 && size >= batch.HeaderSize && pos+size <= s.size && b.LastOffsetDelta() >= 0
+	isPlausible := b.Magic() == magicV2 && size >= batch.HeaderSize && pos+size <= s.size && b.LastOffsetDelta() >= 0
 	isInOrder := b.BaseOffset() >= minOffset && b.LeaderEpoch() >= minEpoch
 	if !isPlausible || !isInOrder {
 		return nil, nil
 	}
-	if !check {
+	if !checkCRC {
 		return b, nil
 	}
 	if size > WindowBytes {
@@ -52,6 +65,7 @@ func (s *Scanner) CheckCRC(pos, size int64) (bool, error) {
 	return s.matchesCRC(pos+batch.CRCStart, pos+size, castagnoli, batch.Batch(h).CRC())
 }
 
+// matchesCRC reports whether bytes [from, to) have the checksum want. It never makes the window grow.
 func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (bool, error) {
 	var sum uint32
 	for from < to {
@@ -66,13 +80,17 @@ func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (b
 }
 
 // maxOffsetGap exceeds any gap between the offsets of two batches in a segment. Many positions in compressed records
-// look like a header, and each would be read whole for its CRC; this bound rules out nearly all of them.
+// look like a header, and Next would read each of these false batches whole to check its CRC. Nearly all of them have a
+// base offset that is more than maxOffsetGap too high, which rules them out without that read.
 const maxOffsetGap = 1 << 40
 
-// Next returns the position of the first valid batch at or after pos, trying every byte position. If there is none,
-// found is false, and zeros reports whether the rest of the file holds only zeros.
+// Next returns the position of the first valid batch at or after pos, trying every byte position. minOffset and minEpoch
+// are as for BatchAt. If there is no valid batch, found is false, and zeros reports whether the rest of the file holds
+// only zeros.
 func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, zeros bool, err error) {
 	zeros = true
+	// Search one chunk at a time, and skip the parts of the file that were never written. The chunks overlap, so that a
+	// header that begins at the end of one chunk is complete in the next.
 	for pos = s.skipHole(pos); pos < s.size; pos = s.skipHole(pos) {
 		chunk, err := s.Bytes(pos, min(WindowBytes/2, int(s.size-pos)))
 		if err != nil {
@@ -86,10 +104,11 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 			continue
 		}
 		zeros = false
-		// Checking a candidate overwrites the window, so collect all plausible headers first.
+		// Checking a candidate overwrites the Scanner's window, into which chunk points, so collect all plausible
+		// headers first.
 		var candidates []int64
 		for i := 0; i+batch.HeaderSize <= len(chunk); i++ {
-			if chunk[i+16] != 2 { // the magic byte
+			if chunk[i+magicPos] != magicV2 {
 				continue
 			}
 			b := batch.Batch(chunk[i:])
@@ -101,7 +120,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 		}
 		step := int64(max(len(chunk)-batch.HeaderSize+1, 1))
 		for _, c := range candidates {
-			b, err := s.BatchAt(c, minOffset, minEpoch, true)
+			b, err := s.BatchAt(c, minOffset, minEpoch, withCRC)
 			if err != nil {
 				return 0, false, false, err
 			}

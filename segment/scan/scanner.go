@@ -12,18 +12,19 @@ const (
 	// WindowBytes is the size of a scanner's window, unless a larger batch makes it grow.
 	WindowBytes = 1 << 20
 
-	blockSize      = 4096 // the alignment of direct I/O
-	firstReadBytes = 32 << 10
+	blockSize      = 4096     // the alignment of direct I/O
+	firstReadBytes = 32 << 10 // the initial value of Scanner.ahead
 )
 
-// Scanner reads one file. Slices that it returns are valid until its next call.
+// Scanner reads one file through a buffer, the window. Slices that it returns point into the window, and are valid until
+// its next call.
 type Scanner struct {
 	// Pread reads the file. The default is unix.Pread.
 	Pread func(fd int, b []byte, off int64) (int, error)
 	// SkipUnreadable is called for each block that the disk cannot read (EIO). If it returns true the scan goes on, and
 	// the block reads as garbage. If it is nil or returns false the read fails.
 	SkipUnreadable func() bool
-	// OnClose, if set, is called by Close. It lets the scanner own its file.
+	// OnClose, if set, is called by Close. The creator of the Scanner can use it to close the file.
 	OnClose func()
 
 	fd   int
@@ -31,7 +32,8 @@ type Scanner struct {
 	buf  []byte // the window; anonymous mapped memory
 	from int64  // file position of buf[0]
 	have int    // valid bytes in buf
-	// ahead is the size of the next read. It starts small, because most recovered logs have little to read.
+	// ahead is how much the next read fetches, even if less is needed. It starts small, because most recovered logs have
+	// little to read, and grows with each read up to WindowBytes.
 	ahead int
 }
 
@@ -50,6 +52,7 @@ func New(fd int, size int64) (*Scanner, error) {
 	}
 }
 
+// grow replaces the window with an empty window of n bytes.
 func (s *Scanner) grow(n int) error {
 	mem, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -71,6 +74,8 @@ func (s *Scanner) Close() {
 	}
 }
 
+// releaseWindow keeps the window for another Scanner if it has the usual size and spareWindows has room, and otherwise
+// unmaps it.
 func (s *Scanner) releaseWindow() {
 	buf := s.buf
 	s.buf = nil
@@ -92,12 +97,14 @@ func (s *Scanner) Invalidate() { s.have = 0 }
 // Bytes returns n bytes at pos, or fewer if the file ends.
 func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 	if pos >= s.from && pos+int64(n) <= s.from+int64(s.have) {
-		return s.buf[pos-s.from:][:n], nil
+		return s.buf[pos-s.from:][:n], nil // already in the window
 	}
 	n = int(max(min(int64(n), s.size-pos), 0))
 	if n == 0 {
 		return nil, nil
 	}
+
+	// Move the window to the block that contains pos. Direct I/O reads only whole blocks.
 	start := pos - pos%blockSize
 	need := alignUp(int(pos-start)+n, blockSize)
 	if need > len(s.buf) {
@@ -108,6 +115,8 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 	until := min(max(need, s.ahead), len(s.buf))
 	s.ahead = min(s.ahead*4, WindowBytes)
 	s.from, s.have = start, 0
+
+	// Fill s.buf[:until], or as much of it as the file has.
 	for s.have < until && start+int64(s.have) < s.size {
 		k, err := s.Pread(s.fd, s.buf[s.have:until], start+int64(s.have))
 		if errors.Is(err, unix.EINTR) {
@@ -127,13 +136,14 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 			break // the end of the file
 		}
 	}
+	// The reads may have ended before pos+n, or even before pos.
 	return s.buf[pos-start:][:max(min(n, s.have-int(pos-start)), 0)], nil
 }
 
 func alignUp(n, to int) int { return (n + to - 1) / to * to }
 
-// lostBlock replaces a block that cannot be read. Zeros would not do: a record may hold zeros there, and then its CRC
-// would match.
+// lostBlock replaces a block that cannot be read, and must make the CRC of its batch fail. Zeros would not do: if the
+// record really holds zeros there, the CRC would match and the unreadable block would go unnoticed.
 var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/16)
 
 // salvage reads b block by block, and substitutes lostBlock for the blocks that cannot be read.
@@ -163,7 +173,7 @@ func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {
 func (s *Scanner) skipHole(pos int64) int64 {
 	at, err := unix.Seek(s.fd, pos, unix.SEEK_DATA)
 	if errors.Is(err, unix.ENXIO) {
-		return s.size
+		return s.size // no data follows pos
 	}
 	if err != nil {
 		return pos // the file system cannot tell

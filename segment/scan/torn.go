@@ -8,6 +8,13 @@ import (
 	"millrace/segment/batch"
 )
 
+// This file helps recovery decide what to do with an invalid batch at the end of a segment. A write that a crash has
+// interrupted was never acknowledged as durable, and is truncated. A batch that was written completely may have been
+// acknowledged, so recovery must not drop it silently.
+//
+// Segments are preallocated with zeros, so a sector of zeros is the sign of an interrupted write. A single flipped bit
+// is recognized by the CRC, which matches once the bit is flipped back.
+
 // sectorBytes is the unit in which a write may be torn.
 const sectorBytes = 512
 
@@ -18,10 +25,11 @@ const maxDiagnosedBytes = 16 << 20
 type Cause uint8
 
 const (
-	// Torn means that an incomplete write explains the bytes. Such a write leaves zeros in the sectors that it has not reached.
+	// Torn means that an incomplete write explains the bytes. Such a write leaves zeros in the sectors that it has not
+	// reached. Torn is also the result for bytes that cannot be recognized as the expected batch.
 	Torn Cause = iota
-	// Changed means that all sectors of the batch were written. Either they have changed since, or the file system shows
-	// other data than zeros where it has written nothing.
+	// Changed means that no sector of the batch looks unwritten, but its CRC is wrong. Either the sectors have changed
+	// since they were written, or the file system shows data other than zeros where it has written nothing.
 	Changed
 	// FlippedBit means that the batch was written completely, and one of its bits has changed since.
 	FlippedBit
@@ -35,12 +43,17 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 		return Torn, 0, err
 	}
 	header := batch.Batch(bytes.Clone(h))
-	wrongBits := bits.OnesCount64(uint64(header.BaseOffset()^baseOffset)) + bits.OnesCount8(uint8(header.Magic())^2)
+	// The right base offset and magic byte are known. If they are off by more than one bit, this is not taken for the
+	// expected batch.
+	wrongBits := bits.OnesCount64(uint64(header.BaseOffset()^baseOffset)) + bits.OnesCount8(uint8(header.Magic())^magicV2)
 	if wrongBits > 1 || firstSectorMayBeOld(header, pos, baseOffset) {
 		return Torn, 0, nil
 	}
+
+	// Look for a flipped bit in the fields that the CRC does not cover: base offset, length, leader epoch and magic. The CRC
+	// then matches, given the right length. Try the length with each of its 32 bits flipped, and then as it is: 1<<32 is 0 in
+	// a uint32.
 	length := uint32(header.Length())
-	// Try the length with each of its 32 bits flipped, and then as it is.
 	for bit := range 33 {
 		size := int64(length^1<<bit) + batch.LogOverhead
 		if size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
@@ -51,6 +64,8 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 			return FlippedBit, baseOffset + int64(header.LastOffsetDelta()) + 1, err
 		}
 	}
+
+	// The CRC does not match, so look at the bytes that it covers. That requires a header without any other fault.
 	size := int64(length) + batch.LogOverhead
 	if wrongBits > 0 || size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
 		return Torn, 0, nil
@@ -63,36 +78,46 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 	return cause, next, nil
 }
 
-// firstSectorMayBeOld reports whether a torn write may have missed the sector in which the header at pos begins. The part of
-// the header in that sector is then all zeros, although it should not be.
+// firstSectorMayBeOld reports whether a torn write may have missed the sector in which the header at pos begins. The
+// part of the header in that sector is then all zeros. Zeros prove nothing if the part is so short that it holds only
+// high bytes of the base offset, and those bytes are zero in the expected baseOffset too.
 func firstSectorMayBeOld(header batch.Batch, pos, baseOffset int64) bool {
 	part := header[:min(sectorBytes-pos%sectorBytes, batch.HeaderSize)]
 	expected := binary.BigEndian.AppendUint64(nil, uint64(baseOffset))
-	shouldBeZero := len(part) <= len(expected) && AllZero(expected[:len(part)]) // the high bytes of the base offset
+	shouldBeZero := len(part) <= len(expected) && AllZero(expected[:len(part)])
 	return AllZero(part) && !shouldBeZero
 }
 
-// diagnoseContent examines a batch at pos whose CRC is wrong. It may change b.
+// diagnoseContent examines a batch at pos whose CRC is wrong. Its results are those of Diagnose. It may change b.
 func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
 	cause = Changed
+	// Look for a sector of zeros after the first sector, which Diagnose has examined.
 	for at := int(sectorBytes - pos%sectorBytes); at < len(b); at += sectorBytes {
 		part := b[at:min(at+sectorBytes, len(b))]
 		if AllZero(part) && len(part) > 1 {
 			return Torn, 0
 		}
-		if AllZero(part) { // most batches end with a zero, so a flipped bit is still worth looking for
+		if AllZero(part) {
+			// Only the batch's last byte is in this sector. The write may have missed it, but most batches end with a
+			// zero anyway, so a flipped bit is still worth looking for.
 			cause = Torn
 		}
 	}
+
+	// Look for a flipped bit in the stored CRC itself.
 	stored, computed := b.CRC(), b.ComputeCRC()
 	if bits.OnesCount32(stored^computed) == 1 {
 		return FlippedBit, b.NextOffset()
 	}
+
+	// Look for a flipped bit in the rest. CRCCorrections yields each byte that would make the CRC match if it were XORed
+	// with mask.
 	for i, mask := range batch.CRCCorrections(len(b)-batch.CRCStart, computed, stored) {
 		at := batch.CRCStart + i
 		sectorEnd := min(at+int(sectorBytes-(pos+int64(at))%sectorBytes), len(b))
-		if bits.OnesCount8(mask) == 1 && !AllZero(b[at:sectorEnd]) { // otherwise a write may have ended there
-			b[at] ^= mask
+		// If there are only zeros from this byte to the end of its sector, a write may have ended there instead.
+		if bits.OnesCount8(mask) == 1 && !AllZero(b[at:sectorEnd]) {
+			b[at] ^= mask // the bit may be in a field that NextOffset reads
 			return FlippedBit, b.NextOffset()
 		}
 	}

@@ -13,9 +13,12 @@ const (
 	maxUnreadableBlocks = 1024
 	// unreadableCost is how many bytes an unreadable block counts for when a scan is paced.
 	unreadableCost = 4096
+	// anyEpoch is the minEpoch with which Scanner.BatchAt and Scanner.Next accept every leader epoch.
+	anyEpoch = math.MinInt32
 )
 
-// SkipUnreadableBlocks makes s skip unreadable blocks, until there are too many or pace returns false.
+// SkipUnreadableBlocks makes s skip unreadable blocks, until there are too many or pace returns false. pace is the
+// caller's rate limit, as in Verifier.Pace.
 func (s *Scanner) SkipUnreadableBlocks(pace func(n int64) bool) {
 	unreadable := 0
 	s.SkipUnreadable = func() bool {
@@ -36,15 +39,15 @@ type CorruptRange struct {
 type Verifier struct {
 	Scanner                      *Scanner
 	Size, BaseOffset, NextOffset int64                          // of the segment
-	Known                        []CorruptRange                 // ranges to skip
+	Known                        []CorruptRange                 // corrupt ranges that were found earlier; Run skips them
 	Accept                       func(b batch.Batch) bool       // a further condition for a valid batch; may be nil
 	OnBatch                      func(b batch.Batch, pos int64) // called with each valid batch; may be nil
-	Pace                         func(n int64) bool             // called after n bytes; false stops Run; may be nil
+	Pace                         func(n int64) bool             // rate limit for n bytes read; false stops Run; may be nil
 
 	// Results of Run.
-	Found     []CorruptRange // without the known ones
+	Found     []CorruptRange // the corrupt ranges, except those in Known
 	ReadBytes int64
-	Stopped   bool // by Pace
+	Stopped   bool // Pace has ended the run early
 }
 
 func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
@@ -52,48 +55,53 @@ func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
 // Run verifies the segment. It returns an error only if the file cannot be read to its end.
 func (v *Verifier) Run() error {
 	v.Scanner.SkipUnreadableBlocks(v.pace)
-	pos, least := int64(0), v.BaseOffset // the position of the next batch, and the lowest base offset that it may have
-	// last holds pos and least as they were for the previous batch, and the base offset of that batch.
-	var last struct{ pos, least, base int64 }
+	pos, minOffset := int64(0), v.BaseOffset // the position of the next batch, and the lowest base offset that it may have
+	// prev describes the previous batch or corrupt range: pos and minOffset as they were there, and its base offset.
+	// base is above minOffset if the batch followed a gap in the offsets.
+	var prev struct{ pos, minOffset, base int64 }
 	for pos < v.Size {
 		if i := slices.IndexFunc(v.Known, func(r CorruptRange) bool { return r.From <= pos && pos < r.To }); i >= 0 {
-			pos, least = v.Known[i].To, v.Known[i].ToOffset
+			pos, minOffset = v.Known[i].To, v.Known[i].ToOffset
 			continue
 		}
-		b, err := v.validBatch(pos, least)
+		b, err := v.validBatch(pos, minOffset)
 		if err == nil && b == nil {
-			v.Scanner.Invalidate() // read it from the disk once more
-			b, err = v.validBatch(pos, least)
+			v.Scanner.Invalidate() // read the bytes once more before they count as corrupt
+			b, err = v.validBatch(pos, minOffset)
 		}
-		if err == nil && b == nil && last.base > last.least { // the previous batch followed a gap
-			if base, yes, err := v.previousMisplaced(pos, last.least, least); err != nil {
+		if err == nil && b == nil && prev.base > prev.minOffset {
+			// The previous batch followed a gap. Compaction leaves gaps, but so does a base offset that corruption has
+			// raised. The batch at pos then only seems invalid, because minOffset is too high. In that case, report the
+			// previous batch as corrupt, and try pos again with the right minOffset.
+			if base, misplaced, err := v.previousMisplaced(pos, prev.minOffset, minOffset); err != nil {
 				return err
-			} else if yes {
-				v.Found = append(v.Found, CorruptRange{From: last.pos, To: pos, FromOffset: last.least, ToOffset: base})
-				least = base
-				last.least, last.base = base, base
+			} else if misplaced {
+				v.Found = append(v.Found, CorruptRange{From: prev.pos, To: pos, FromOffset: prev.minOffset, ToOffset: base})
+				minOffset = base
+				prev.minOffset, prev.base = base, base
 				continue
 			}
 		}
 		if err != nil {
 			return err
 		}
-		last.pos, last.least = pos, least
-		last.base = least
+		// Advance past the valid batch, or past the corrupt range that begins here.
+		prev.pos, prev.minOffset = pos, minOffset
+		prev.base = minOffset
 		if b != nil {
-			last.base = b.BaseOffset()
-			pos, least = pos+int64(b.Size()), b.NextOffset()
+			prev.base = b.BaseOffset()
+			pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 			if v.OnBatch != nil {
-				v.OnBatch(b, last.pos)
+				v.OnBatch(b, prev.pos)
 			}
 		} else {
-			if pos, least, err = v.ResumeAfter(pos, least); err != nil {
+			if pos, minOffset, err = v.ResumeAfter(pos, minOffset); err != nil {
 				return err
 			}
-			v.Found = append(v.Found, CorruptRange{From: last.pos, To: pos, FromOffset: last.least, ToOffset: least})
+			v.Found = append(v.Found, CorruptRange{From: prev.pos, To: pos, FromOffset: prev.minOffset, ToOffset: minOffset})
 		}
-		v.ReadBytes += pos - last.pos
-		if !v.pace(pos - last.pos) {
+		v.ReadBytes += pos - prev.pos
+		if !v.pace(pos - prev.pos) {
 			v.Stopped = true
 			return nil
 		}
@@ -102,8 +110,8 @@ func (v *Verifier) Run() error {
 }
 
 // validBatch returns the valid batch at pos, or nil if there is none.
-func (v *Verifier) validBatch(pos, least int64) (batch.Batch, error) {
-	b, err := v.Scanner.BatchAt(pos, least, math.MinInt32, true)
+func (v *Verifier) validBatch(pos, minOffset int64) (batch.Batch, error) {
+	b, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, withCRC)
 	if err != nil || b == nil || b.NextOffset() > v.NextOffset {
 		return nil, err
 	}
@@ -113,39 +121,41 @@ func (v *Verifier) validBatch(pos, least int64) (batch.Batch, error) {
 	return b, nil
 }
 
-// previousMisplaced reports whether the batch before pos has a corrupt base offset, a field that the CRC does not
-// cover. That is the case if the batch at pos is valid and begins in [before, least), among the offsets that the
-// previous batch skips or claims. offset is the base offset of the batch at pos.
-func (v *Verifier) previousMisplaced(pos, before, least int64) (offset int64, yes bool, err error) {
-	b, err := v.Scanner.BatchAt(pos, before, math.MinInt32, true)
-	if err != nil || b == nil || b.BaseOffset() >= least {
+// previousMisplaced reports whether the batch before pos has a corrupt base offset, a field that the CRC does not cover.
+// That is the case if the batch at pos is valid and its base offset is in [prevMinOffset, minOffset), the offsets that
+// the previous batch skips or claims. offset is the base offset of the batch at pos.
+func (v *Verifier) previousMisplaced(pos, prevMinOffset, minOffset int64) (offset int64, misplaced bool, err error) {
+	b, err := v.Scanner.BatchAt(pos, prevMinOffset, anyEpoch, withCRC)
+	if err != nil || b == nil || b.BaseOffset() >= minOffset {
 		return 0, false, err
 	}
 	return b.BaseOffset(), true, nil
 }
 
-// ResumeAfter returns the position and offset at which the log continues after a corrupt batch at pos.
-func (v *Verifier) ResumeAfter(pos, least int64) (next, offset int64, err error) {
+// ResumeAfter returns the position and offset at which the log continues after a corrupt batch at pos. minOffset is the
+// lowest base offset that the next batch may have. If no valid batch follows, the result is the end of the segment.
+func (v *Verifier) ResumeAfter(pos, minOffset int64) (next, offset int64, err error) {
 	// Usually the length field is intact and leads to the next batch. Trying that first avoids searching the bytes in
 	// between, where the value of a record could look like a batch.
-	if h, err := v.Scanner.BatchAt(pos, least, math.MinInt32, false); err != nil {
+	if h, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, headerOnly); err != nil {
 		return 0, 0, err
 	} else if h != nil {
 		at := pos + int64(h.Size())
 		if at == v.Size {
 			return v.Size, v.NextOffset, nil
 		}
-		if b, err := v.Scanner.BatchAt(at, least, math.MinInt32, true); err != nil {
+		if b, err := v.Scanner.BatchAt(at, minOffset, anyEpoch, withCRC); err != nil {
 			return 0, 0, err
 		} else if b != nil && b.NextOffset() <= v.NextOffset {
 			return at, b.BaseOffset(), nil
 		}
 	}
-	at, found, _, err := v.Scanner.Next(pos+1, least, math.MinInt32)
+	// The header does not lead to a valid batch, so try every later position.
+	at, found, _, err := v.Scanner.Next(pos+1, minOffset, anyEpoch)
 	if err != nil || !found {
 		return v.Size, v.NextOffset, err
 	}
-	b, err := v.Scanner.BatchAt(at, least, math.MinInt32, false)
+	b, err := v.Scanner.BatchAt(at, minOffset, anyEpoch, headerOnly)
 	if err != nil || b == nil || b.NextOffset() > v.NextOffset {
 		return v.Size, v.NextOffset, err
 	}

@@ -10,19 +10,20 @@ import (
 const (
 	// cacheTimeout is how long data stays in the cache if its memory is not needed earlier.
 	cacheTimeout = 15 * time.Minute
-	// emptyTimeout is how long the memory of deleted data is kept for new data, which would otherwise need fresh memory.
+	// emptyTimeout is how long a chunk stays after all its data was dropped. New data can reuse such a chunk instead of
+	// mapping fresh memory.
 	emptyTimeout = time.Minute
 )
 
 // Cache holds the chunks that have left the budget of their pool. The pools of a node share one cache, so the newest data
 // displaces the oldest, whichever log dir it belongs to.
 type Cache struct {
-	lendable int64        // the limit of lent
+	lendable int64        // the most that lent may be; 0 if the cache is disabled
 	lent     atomic.Int64 // bytes that readers hold in copies and in chunks
 
 	mu     sync.Mutex
 	limit  int64        // the size above which the oldest chunk is reused for new data
-	chunks stdlist.List // of *chunk; the empty ones, and then the others from the oldest on
+	chunks stdlist.List // of *chunk, in the order of removal: empty chunks first, then from oldest to newest
 }
 
 // NewCache returns a cache of up to the given number of bytes. With 0 it never holds anything.
@@ -36,23 +37,25 @@ func (c *Cache) bytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
 
 // cached is the state of a chunk that is or was in the cache. Guarded by Cache.mu, which from then on also guards chunk.used.
 type cached struct {
-	until   time.Time
-	element *stdlist.Element // in cache.chunks; nil once the chunk has left
-	readers int              // the last one unmaps a chunk that has left
+	until   time.Time        // when trim removes the chunk
+	element *stdlist.Element // in Cache.chunks; nil once the chunk has left the cache
+	readers int              // reads in progress; if the chunk has left the cache, the last reader unmaps it
 }
 
-// moveToCache takes a chunk out of the budget and keeps its slabs readable. It fails if a log or a reader holds one of
-// them. p.mu must be held.
+// moveToCache takes a chunk out of the budget and keeps its parked slabs readable. It reports false and changes nothing
+// if a log or a reader holds a slab of the chunk. p.mu must be held.
 func (p *Pool) moveToCache(ch *chunk) bool {
 	if ch.parked < ch.used {
-		return false
+		return false // a slab is in use but not parked
 	}
+	// Drop the pool's reference to each parked slab. If a slab has a reader, take the references back.
 	for i, s := range ch.slabs {
 		if s.parked && !s.suspend() {
 			resume(ch.slabs[:i])
 			return false
 		}
 	}
+	// Take the free slabs and the parked slabs off the pool's lists.
 	for _, s := range ch.slabs {
 		if !s.parked {
 			p.free[ch.kind].Remove(s)
@@ -70,7 +73,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 // suspend drops the pool's reference if it is the only one, and reports whether it did. Unlike evict it keeps the
 // generation, so that readers look for the slab in the cache. pool.mu must be held.
 func (s *Slab) suspend() bool {
-	v := s.state.Load()
+	v := s.state.Load() // generation<<32 | references
 	return uint32(v) == 1 && s.state.CompareAndSwap(v, v-1)
 }
 
@@ -91,7 +94,8 @@ func (c *Cache) add(ch *chunk) {
 	ch.pool().cachedBytes.Add(ChunkSize)
 }
 
-// drop makes a cached slab unreadable, unless it has been recycled since the given generation. An empty chunk is the next to be reused.
+// drop makes a cached slab unreadable, unless it has been recycled since the given generation. If that leaves its chunk
+// empty, the chunk becomes the next to be reused.
 func (c *Cache) drop(s *Slab, generation uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,8 +123,9 @@ func (c *Cache) expire(p *Pool) {
 	}
 }
 
-// takeFirst removes chunks from the front of the list while they are due. It stops at the first one that has no reader, and
-// hands its mapping to the caller. A removed chunk that has readers is unmapped by the last of them.
+// takeFirst removes chunks from the front of the list, for as long as due returns true for the first chunk. It stops
+// after removing a chunk without readers, and hands the mapping of that chunk to the caller. ok is false if it found no
+// such chunk. A removed chunk that has readers is unmapped by its last reader. due is called with c.mu held.
 func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,7 +148,8 @@ func (c *Cache) takeSurplus() (_ mapping, ok bool) {
 	return c.takeFirst(func(ch *chunk) bool { return ch.used == 0 || c.bytes() > c.limit })
 }
 
-// trim unmaps the chunks that are too old or too many. Appends go on meanwhile.
+// trim unmaps the chunks that have timed out or exceed the limit. It holds no lock while it unmaps, so appends are not
+// delayed.
 func (c *Cache) trim(now time.Time) {
 	due := func(ch *chunk) bool { return c.bytes() > c.limit || !now.Before(ch.cached.until) }
 	for {

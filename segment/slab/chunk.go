@@ -9,8 +9,8 @@ import (
 // mapping is ChunkSize bytes of anonymous memory.
 type mapping struct{ mem []byte }
 
-// newMapping asks for a huge page, which saves CPU time for copying data in and writing it out: there are fewer TLB
-// misses, and the kernel pins one page instead of 512.
+// newMapping maps fresh memory, and reports false if the system has none. It asks for a huge page, which saves CPU time
+// for copying data in and writing it out: there are fewer TLB misses, and the kernel pins one page instead of 512.
 func newMapping() (m mapping, ok bool) {
 	mem, err := unix.Mmap(-1, 0, ChunkSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -26,8 +26,9 @@ func (m mapping) unmap() {
 	}
 }
 
-// kind is what the slabs of a chunk have in common: their class, and whether they go to the cache. The cache takes only
-// whole chunks, so that it can return any amount of memory to the system at once.
+// kind is what the slabs of a chunk have in common: their Class, which is their size, and whether they go to the cache.
+// It is encoded as 2*class, plus 1 if cacheable. The two sorts of slabs do not share a chunk, because the cache takes
+// only whole chunks, so that it can return any amount of memory to the system at once.
 type kind int8
 
 const kinds = 2 * kind(classes)
@@ -49,13 +50,15 @@ type chunk struct {
 	kind   kind
 	slabs  []*Slab
 	used   int     // number of slabs that are not free
-	parked int     // number of those that are parked
+	parked int     // number of used slabs that are parked
 	cached *cached // set when the chunk moves to the cache; it never returns to the pool, but its mapping may be reused
 }
 
 func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }
 
-// mapChunk adds a chunk to the budget and carves it into free slabs of kind k. It reports whether there was memory.
+// mapChunk adds a chunk to the pool and carves it into free slabs of kind k. It prefers memory that the cache can spare
+// to fresh memory, and reports false if there is neither. The caller checks the budget. p.mu must be held, as for all
+// methods of Pool in this file.
 func (p *Pool) mapChunk(k kind) bool {
 	m, ok := p.cache.takeSurplus()
 	if !ok {
@@ -96,8 +99,8 @@ func (p *Pool) reuse(ch *chunk, k kind) {
 	p.carve(p.dissolve(ch), k)
 }
 
-// dissolve removes an empty chunk's slabs from the pool. Stale pointers to them are harmless: the slabs have no
-// references, and their generation has advanced.
+// dissolve removes an empty chunk's slabs from the pool, and returns the chunk's memory. Stale pointers to the slabs are
+// harmless: the slabs have no references, and their generation has advanced.
 func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
 		p.free[ch.kind].Remove(s)

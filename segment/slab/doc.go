@@ -1,5 +1,5 @@
 // Package slab provides the memory for appended batches. A slab is first the buffer from which data is written to disk,
-// and then part of the hot tail from which consumers and followers are served.
+// and then part of the hot tail: the newest data of a log, which consumers and followers are served from memory.
 //
 // Memory is mapped outside the Go heap in chunks of ChunkSize. It is page-aligned, as O_DIRECT requires. Each chunk is
 // carved into slabs of one of three sizes. Quiet partitions use small slabs, so that thousands of them fit into the
@@ -33,9 +33,10 @@
 // oldest parked slab is in such a chunk, the whole chunk moves to the cache without a copy (cache.go). All logs thus keep
 // the same span of time, and reads neither add to the cache nor reorder it.
 //
-// The pools of a node share one [Cache], which its owner adapts to the machine's memory with SetLimit. A chunk leaves the cache a minute
-// after its data is dropped, after 15 minutes, or when the cache is full. So that slow readers cannot keep it from shrinking, a small
-// read gets a copy, and all readers together hold at most LendableBytes (read.go).
+// Each log dir has a pool, and the pools of a node share one [Cache]. The owner of the cache adapts it to the machine's
+// memory with SetLimit. A chunk leaves the cache a minute after its data is dropped, after 15 minutes, or when the cache
+// is full. Slow readers must not keep the cache from shrinking, so a small read gets a copy, and all readers together
+// hold at most LendableBytes (read.go).
 //
 // # Concurrency
 //

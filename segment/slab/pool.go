@@ -13,7 +13,8 @@ import (
 // evictScan limits how many parked slabs with readers one Get skips while it looks for a slab to evict.
 const evictScan = 512
 
-// Eviction skips a slab repeatedly only while the skipped slabs are less than 1/skippedDivisor of the parked memory; see skip.
+// skippedDivisor limits how much memory eviction passes over. A slab that was skipped once is skipped again only while
+// the skipped slabs make up less than 1/skippedDivisor of the parked memory; see Pool.skip.
 const skippedDivisor = 4
 
 // Stats is a snapshot of a pool. Sizes are in bytes.
@@ -30,9 +31,11 @@ type Stats struct {
 	CacheLimit int64 // the size that the whole cache may have now
 }
 
+// list is a doubly linked list of slabs.
 type list struct{ wait.List[Slab, *Slab] }
 
-// Pool hands out slabs under one budget.
+// Pool hands out slabs under one budget. It maps memory in chunks, and all slabs of a chunk have the same kind: the same
+// Class, and either all or none of them may move to the cache. All sizes are in bytes.
 type Pool struct {
 	budget  int64
 	working int64 // the part of the budget for unwritten data; the rest is for readers
@@ -42,11 +45,13 @@ type Pool struct {
 	cachedBytes atomic.Int64 // the pool's part of the cache
 	cacheRead   atomic.Int64 // bytes that readers were given from that part
 
-	// heldByReaders is set while readers hold so much memory that appends may find none.
+	// heldByReaders is set while readers hold so much memory that appends may find none. get sets it when nothing is
+	// left within the budget, and Trim recomputes it from held.
 	heldByReaders atomic.Bool
 	// held is the total size of the slabs that have a reader, that is, more than one reference.
 	held atomic.Int64
 
+	// mu guards the fields below. Stats describes the counters.
 	mu          sync.Mutex
 	free        [kinds]list // unused slabs
 	emptyChunks [kinds]int  // number of chunks with no slab in use
@@ -59,7 +64,9 @@ type Pool struct {
 	refused     int64
 	closed      bool
 
-	minFree      int64 // lowest amount of free mapped memory since minFreeSince
+	// minFree is the lowest amount of free mapped memory since minFreeSince. That much was never needed in that time, so
+	// Trim may unmap it.
+	minFree      int64
 	minFreeSince time.Time
 }
 
@@ -83,13 +90,15 @@ func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false), p.limit) }
 // GetCacheable is like Get, for data that should move to the cache when it would be evicted.
 func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.cache.enabled()), p.limit) }
 
-// GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for logs that the broker cannot work without.
+// GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for appends that the broker cannot work without:
+// transaction markers, internal topics and the metadata log.
 func (p *Pool) GetUrgent(c Class) *Slab { return p.get(kindOf(c, false), p.limit+urgentBytes) }
 
 // urgentBytes is how far GetUrgent may exceed the limit.
 const urgentBytes = 4 * ChunkSize
 
-// get allocates a slab while keeping at most limit bytes mapped.
+// get allocates a slab while keeping at most limit bytes mapped. It tries the five steps that the package comment lists,
+// and starts over whenever a step has made memory available.
 func (p *Pool) get(k kind, limit int64) *Slab {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,6 +118,7 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 		if s := p.otherFree(k); s != nil {
 			return p.take(s)
 		}
+		// Nothing is free or can be evicted, so exceed the budget.
 		p.heldByReaders.Store(true)
 		if p.mapped+ChunkSize <= limit && p.mapChunk(k) {
 			continue
@@ -138,8 +148,8 @@ func (p *Pool) otherFree(k kind) *Slab {
 // served from the file, because a slow reader keeps its slabs from being evicted.
 func (p *Pool) HeldByReaders() bool { return p.heldByReaders.Load() }
 
-// LowUsage reports whether slabs owned by logs take less than a quarter of the memory for unwritten data. A log may
-// then move to larger slabs. With many logs, one large slab each would not fit.
+// LowUsage reports whether slabs owned by logs take less than a quarter of the memory for unwritten data. Only then may
+// a log move to larger slabs, because with many logs, a large slab for each would not fit.
 func (p *Pool) LowUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,8 +164,9 @@ func (p *Pool) HighUsage() bool {
 	return p.inUse-p.parked > p.working/2
 }
 
-// Pressure measures how much of the budget is owned by logs. It is 0 up to three quarters of the budget, and rises by
-// one for each further sixteenth, to Full and beyond.
+// Pressure measures how much of the budget is owned by logs, as opposed to parked or free. It is 0 up to three quarters
+// of the budget and 1 just above. It rises by one for each further sixteenth, and so reaches Full when logs own the
+// whole budget.
 func (p *Pool) Pressure() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,28 +189,32 @@ func (p *Pool) take(s *Slab) *Slab {
 	s.chunk.used++
 	p.inUse += int64(len(s.mem))
 	p.minFree = min(p.minFree, p.mapped-p.inUse)
-	s.state.Add(1)
+	s.state.Add(1) // the caller's reference
 	return s
 }
 
-// reclaim evicts the oldest parked slabs until one of kind k is free, until an empty chunk has been carved again or
-// unmapped, or until a chunk has moved to the cache. It reports whether it made progress.
+// reclaim makes room for a slab of kind k by evicting the oldest parked slabs. It returns true as soon as a slab of kind
+// k is free, an empty chunk has been carved again or unmapped, or a chunk has moved to the cache. A parked slab that has
+// a reader is called busy, and cannot be evicted.
 func (p *Pool) reclaim(k kind) bool {
 	now := time.Now()
-	var firstBusy *Slab // the scan has seen every slab when it meets this one again
+	var firstBusy *Slab // when the scan meets this slab again, it has seen every slab
+	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end.
 	for s, busy := p.oldest.First, 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
 		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
 			return true
 		}
+		// Evicting a cacheable slab would keep its data out of the cache, so the slab is skipped at its first turn. It
+		// is skipped again only if this scan has met no busy slab, and little memory has been skipped.
 		maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
 		maySkip := !s.skipped || maySkipAgain
 		if s.chunk.kind.cacheable() && maySkip {
 			p.skip(s, now)
-			firstBusy = nil
+			firstBusy = nil // s is now behind firstBusy in the list, and the scan must be able to reach s again
 			continue
 		}
 		if !s.evict() {
-			p.requeue(s, now) // it has a reader
+			p.requeue(s, now) // s is busy
 			firstBusy = cmp.Or(firstBusy, s)
 			busy++
 			continue
@@ -215,7 +230,7 @@ func (p *Pool) reclaim(k kind) bool {
 			return true
 		}
 	}
-	// Another kind may have an empty chunk.
+	// Eviction has not helped, but a chunk of another kind may be empty.
 	for other := range kinds {
 		if other == k || p.emptyChunks[other] == 0 {
 			continue
@@ -230,9 +245,9 @@ func (p *Pool) reclaim(k kind) bool {
 	return false
 }
 
-// skip postpones the eviction of a slab whose chunk cannot move to the cache yet, because a log or a reader holds another
-// slab of that chunk. The chunk can usually move when eviction next reaches the slab. But an idle log may own its slab for
-// much longer, so reclaim skips a limited amount of data repeatedly.
+// skip postpones the eviction of a slab whose chunk cannot move to the cache yet, because a log or a reader holds a slab
+// of that chunk. The chunk can usually move when eviction next reaches the slab. But an idle log may own its slab for
+// much longer, so reclaim may skip the same slab repeatedly, within the limit of skippedDivisor.
 func (p *Pool) skip(s *Slab, now time.Time) {
 	if !s.skipped {
 		s.skipped = true
@@ -265,7 +280,7 @@ func (p *Pool) recycle(s *Slab) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := s.state.Load()
-	s.state.Store((v>>32 + 1) << 32)
+	s.state.Store((v>>32 + 1) << 32) // the next generation, with no references
 	p.put(s)
 }
 
@@ -293,7 +308,7 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case !s.Readable(generation):
+	case !s.Readable(generation): // already recycled
 	case s.chunk.cached != nil:
 		p.cache.drop(s, generation)
 	case s.parked:
@@ -302,16 +317,17 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 	}
 }
 
-// dropLocked releases one reference. p.mu must be held.
+// dropLocked is Slab.Release for a caller that holds p.mu.
 func (p *Pool) dropLocked(s *Slab) {
-	v := s.state.Add(^uint64(0))
+	v := s.state.Add(^uint64(0)) // subtracts 1 from the references, which are the low 32 bits
 	s.countRelease(v)
 	if uint32(v) == 0 {
-		s.state.Store((v>>32 + 1) << 32)
+		s.state.Store((v>>32 + 1) << 32) // the next generation, with no references
 		p.put(s)
 	}
 }
 
+// unpark takes a slab off the eviction list. It does not change the slab's references.
 func (p *Pool) unpark(s *Slab) {
 	if s.skipped {
 		p.skipped -= int64(len(s.mem))
@@ -322,9 +338,9 @@ func (p *Pool) unpark(s *Slab) {
 	p.parked -= int64(len(s.mem))
 }
 
-// Trim evicts slabs that have been parked for idle or longer, or moves them to the cache, and unmaps memory that has been
-// unused for as long, so that an idle process stays small. It also updates HeldByReaders, and removes old data
-// from the cache.
+// Trim keeps an idle process small, and is called periodically. It evicts the slabs that have been parked for at least
+// the duration idle, or moves them to the cache, and unmaps memory that has been unused for as long. It also updates
+// HeldByReaders, and removes old data from the cache.
 func (p *Pool) Trim(idle time.Duration) { p.trim(time.Now(), idle) }
 
 func (p *Pool) trim(now time.Time, idle time.Duration) {
@@ -335,8 +351,11 @@ func (p *Pool) trim(now time.Time, idle time.Duration) {
 	p.cache.trim(now)
 }
 
+// trimParked evicts the slabs that have been parked for at least the duration idle. Cacheable slabs move to the cache
+// instead, unless they are already older than the cache would keep them. A slab that cannot be evicted or moved stays
+// parked.
 func (p *Pool) trimParked(now time.Time, idle time.Duration) {
-	var chunks []*chunk // moving one changes the list
+	var chunks []*chunk // to be moved after the loop, because moveToCache changes p.oldest
 	for s := p.oldest.First; s != nil && now.Sub(s.parkedAt) >= idle; {
 		next := s.Next
 		if s.chunk.kind.cacheable() && now.Sub(s.parkedAt) < cacheTimeout {
@@ -349,12 +368,14 @@ func (p *Pool) trimParked(now time.Time, idle time.Duration) {
 		s = next
 	}
 	for _, ch := range slices.Compact(chunks) {
-		if ch.cached == nil {
+		if ch.cached == nil { // chunks may list a chunk more than once
 			p.moveToCache(ch)
 		}
 	}
 }
 
+// trimFree updates heldByReaders. Once per period of length idle, it also unmaps as much memory as was free throughout
+// that period. If idle is 0, it unmaps all empty chunks.
 func (p *Pool) trimFree(now time.Time, idle time.Duration) {
 	p.heldByReaders.Store(p.held.Load() > p.budget/2)
 	if idle == 0 {
@@ -377,7 +398,7 @@ func (p *Pool) unmapFree(bytes int64) {
 			}
 			p.unmap(s.chunk)
 			bytes -= ChunkSize
-			s = p.free[k].Last
+			s = p.free[k].Last // start over, because unmap has removed the chunk's slabs from the list
 		}
 	}
 }

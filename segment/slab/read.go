@@ -2,22 +2,28 @@ package slab
 
 import "sync"
 
+// This file reads a slab in any of its states. An owned or parked slab is read in place, under a reference. A cached
+// slab has no references, so a read is counted on its chunk instead, which keeps the whole chunk mapped. The memory that
+// readers hold of the cache is said to be lent, and is limited to LendableBytes.
+
 // Ref keeps the result of Read valid. The holder must call Release exactly once.
 type Ref interface{ Release() }
 
-// Read returns bytes [from, to) of the slab, which must no longer change. ok is false if the slab has been recycled
-// since the given generation, or if readers hold too much of the cache.
+// Read returns bytes [from, to) of the slab, which must no longer change. generation is the slab's Generation when the
+// bytes were written. ok is false if the slab has been recycled since then, or if readers hold too much of the cache.
 func (s *Slab) Read(generation uint32, from, to int) (mem []byte, ref Ref, ok bool) {
 	if s.TryRetain(generation) {
 		return s.mem[from:to:to], s, true
 	}
+	// The slab is in the cache, is being moved there, or has been recycled.
 	if to-from <= Medium.Bytes() {
 		return s.readCopy(generation, from, to)
 	}
 	return s.readLarge(generation, from, to)
 }
 
-// readCopy serves a small read from the cache. Holding the slab would keep its whole chunk from being unmapped.
+// readCopy serves a small read from the cache with a copy, because holding the slab would keep its whole chunk from
+// being unmapped.
 func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	class := Small
 	if to-from > Small.Bytes() {
@@ -46,6 +52,7 @@ type copied struct {
 	mem   []byte
 }
 
+// copies holds unused *copied buffers, indexed by class: Small and Medium.
 var copies [Large]sync.Pool
 
 func (c *copied) Release() {
@@ -62,6 +69,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 	case retained:
 		return s.mem[from:to:to], s, true
 	}
+	// The slab is in the cache. The reader keeps the whole chunk mapped, and is charged for all of it.
 	if !s.pool.lend(ChunkSize) {
 		s.releaseCached()
 		return nil, nil, false
@@ -101,12 +109,13 @@ func (s *Slab) Readable(generation uint32) bool { return s.Generation() == gener
 type access int8
 
 const (
-	recycled access = iota
-	retained        // the caller calls Slab.Release
-	inCache         // the caller calls Slab.releaseCached
+	recycled access = iota // the data is gone, and there is nothing to release
+	retained               // the caller has a reference, and must call Slab.Release
+	inCache                // the caller counts as a reader of the cached chunk, and must call Slab.releaseCached
 )
 
-// acquire keeps the slab's memory from being reused or unmapped.
+// acquire keeps the slab's memory from being reused or unmapped, unless the slab has been recycled since the given
+// generation.
 func (s *Slab) acquire(generation uint32) access {
 	if s.TryRetain(generation) {
 		return retained
@@ -114,10 +123,12 @@ func (s *Slab) acquire(generation uint32) access {
 	if !s.Readable(generation) {
 		return recycled
 	}
+	// The slab still has the generation, but no references. Pool.moveToCache may be at work: under pool.mu, it drops the
+	// references of a chunk's slabs, and restores them if a slab turns out to have a reader. Wait for the outcome.
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	switch {
-	case s.TryRetain(generation): // moveToCache has given up
+	case s.TryRetain(generation): // moveToCache has restored the reference
 		return retained
 	case s.chunk.cached != nil && s.retainCached(generation):
 		return inCache
@@ -136,7 +147,7 @@ func (s *Slab) retainCached(generation uint32) bool {
 	return true
 }
 
-// releaseCached ends a read of a cached slab.
+// releaseCached ends a read of a cached slab. If the chunk has left the cache meanwhile, its last reader unmaps it.
 func (s *Slab) releaseCached() {
 	s.pool.cache.mu.Lock()
 	c := s.chunk.cached
@@ -148,7 +159,8 @@ func (s *Slab) releaseCached() {
 	}
 }
 
-// LendableBytes returns how much memory the readers of a cache of the given size may hold. Cache.SetLimit cannot free it.
+// LendableBytes returns how much memory the readers of a cache of the given size may hold: an eighth of the size, but at
+// least two chunks and at most 512 MiB. Cache.SetLimit cannot free memory that readers hold.
 func LendableBytes(cacheBytes int64) int64 {
 	if cacheBytes == 0 {
 		return 0
@@ -165,5 +177,6 @@ func (p *Pool) lend(n int) bool {
 	return false
 }
 
-// CacheHeldByReaders reports whether readers hold so much of the cache that others may have to read the files.
+// CacheHeldByReaders reports whether readers hold more than three quarters of LendableBytes. Further reads may then be
+// refused, and have to use the segment files instead.
 func (p *Pool) CacheHeldByReaders() bool { return p.cache.lent.Load() > p.cache.lendable/4*3 }

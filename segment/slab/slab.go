@@ -12,10 +12,10 @@ type Class int8
 
 // The sizes a slab can have, smallest first.
 const (
-	Small  Class = iota // 16 KiB
-	Medium              // 128 KiB
-	Large               // 1 MiB
-	classes
+	Small   Class = iota // 16 KiB
+	Medium               // 128 KiB
+	Large                // 1 MiB
+	classes              // the number of classes
 )
 
 const (
@@ -37,14 +37,17 @@ type Slab struct {
 	chunk *chunk
 	class Class
 
-	// state is generation<<32 | references. The generation changes whenever the slab is recycled.
+	// state is generation<<32 | references, so that TryRetain can check the generation and take a reference in one step.
+	// In the code, uint32(v) is the number of references in state v. The generation changes whenever the slab is
+	// recycled. One reference belongs to the owning log, or to the pool while the slab is parked. Any others belong to
+	// readers.
 	state atomic.Uint64
 
 	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
 	wait.Links[Slab]
 	parked   bool
-	skipped  bool // eviction has passed it, because its chunk could not move to the cache yet
-	parkedAt time.Time
+	skipped  bool      // eviction was postponed, because the slab's chunk could not move to the cache yet
+	parkedAt time.Time // when the slab was last put at the end of the eviction list
 }
 
 // Bytes returns the slab's memory, which is valid while the caller holds a reference.
@@ -62,7 +65,7 @@ func (s *Slab) TryRetain(generation uint32) bool {
 			return false
 		}
 		if s.state.CompareAndSwap(v, v+1) {
-			if uint32(v) == 1 {
+			if uint32(v) == 1 { // this is the first reader; Pool.held sums up the slabs that have readers
 				s.pool.held.Add(int64(s.class.Bytes()))
 			}
 			return true
@@ -72,23 +75,25 @@ func (s *Slab) TryRetain(generation uint32) bool {
 
 // Release drops one reference. Dropping the last one recycles the slab.
 func (s *Slab) Release() {
-	v := s.state.Add(^uint64(0))
+	v := s.state.Add(^uint64(0)) // subtracts 1
 	s.countRelease(v)
 	if uint32(v) == 0 {
 		s.pool.recycle(s)
-	} else if uint32(v) == ^uint32(0) {
+	} else if uint32(v) == ^uint32(0) { // the count has wrapped around
 		panic("slab: released more often than retained")
 	}
 }
 
-// countRelease updates Pool.held after a release that left the slab in state v.
+// countRelease subtracts the slab from Pool.held if a release has left only one reference. v is the state after that
+// release.
 func (s *Slab) countRelease(v uint64) {
 	if uint32(v) == 1 {
 		s.pool.held.Add(-int64(s.class.Bytes()))
 	}
 }
 
-// evict drops the pool's reference if it is the only one, and reports whether it did. pool.mu must be held.
+// evict drops the pool's reference and advances the generation, unless the slab has a reader. It reports whether it did.
+// pool.mu must be held.
 func (s *Slab) evict() bool {
 	v := s.state.Load()
 	return uint32(v) == 1 && s.state.CompareAndSwap(v, (v>>32+1)<<32)

@@ -7,6 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The emergency reserve is a second preallocated file, for the case that another program has taken the space of the
+// released reserve. A write that finds no space draws from it, that is, shortens the file a little. Each priority must
+// leave the same fraction of it as of the ordinary reserve (mustLeave). Restore refills the file when there is room
+// again.
+
 const (
 	// EmergencyFile is the name of the emergency reserve in a log dir.
 	EmergencyFile = ".reserve-emergency"
@@ -14,12 +19,14 @@ const (
 	// firstDraw is what a write of unknown size takes from the emergency reserve at first. Each retry doubles it.
 	firstDraw = 16 << 10
 
-	// xfsScale enlarges the emergency reserve and its shares on XFS, which creates a file only while some 250 KiB are free.
-	// Another program can take what the file leaves of those, so the reserve is used up much sooner.
+	// xfsScale enlarges the emergency reserve and its shares on XFS, which creates a file only while some 250 KiB are
+	// free. Each new file thus makes the Manager draw that much, and another program can take whatever the file does not
+	// use. The emergency reserve is therefore used up much sooner than on other file systems.
 	xfsScale = 4
 )
 
-// KeepEmergencyReserve adds the emergency reserve. Call it after CreateReserve, before any other method.
+// KeepEmergencyReserve makes the Manager keep an emergency reserve. It takes over an existing file, and brings the file
+// to its full size if there is room. Call it after CreateReserve, before any other method.
 func (m *Manager) KeepEmergencyReserve() {
 	var st unix.Statfs_t
 	if m.fs.Statfs(m.dir, &st) == nil && st.Type == unix.XFS_SUPER_MAGIC {
@@ -34,8 +41,8 @@ func (m *Manager) KeepEmergencyReserve() {
 
 func (m *Manager) fullEmergencyBytes() int64 { return m.emergencyScale * reserveBytes }
 
-// refill brings the emergency reserve back to its size, if there is plenty of room. After an error, the next call tries
-// again.
+// refill brings the emergency reserve back to its full size, if the ordinary reserve exists and there is plenty of room.
+// It ignores errors, because the next call tries again.
 func (m *Manager) refill() {
 	if n := m.missing.Load(); n == 0 || m.released.Load() || !m.HasRoom(n) {
 		return
@@ -53,8 +60,10 @@ func (m *Manager) refill() {
 	}
 }
 
-// draw frees up to n bytes of the emergency reserve, and reports whether it has freed any. It frees none unless the
-// ordinary reserve is released and free blocks are short. It would not help a file system that lacks inodes, for example.
+// draw frees up to n bytes of the emergency reserve for priority p, and reports whether it has freed any. It frees bytes
+// only if p may use the reserves, the ordinary reserve is already released, and free blocks are short. The last
+// condition matters because ENOSPC has other causes, such as a lack of inodes, against which freeing blocks does not
+// help.
 func (m *Manager) draw(p Priority, n int64) bool {
 	if !p.UsesReserve() || !m.released.Load() || m.leaves(reserveBytes, n) {
 		return false
@@ -63,7 +72,7 @@ func (m *Manager) draw(p Priority, n int64) bool {
 	defer m.emergencyMu.Unlock()
 	size := max(m.emergencyBytes-n, m.emergencyScale*mustLeave[p])
 	if size >= m.emergencyBytes {
-		return false
+		return false // p has used up its share
 	}
 	fd, err := m.fs.Open(filepath.Join(m.dir, EmergencyFile), unix.O_RDWR)
 	if err != nil {
@@ -73,7 +82,7 @@ func (m *Manager) draw(p Priority, n int64) bool {
 	if m.fs.Truncate(fd, size) != nil {
 		return false
 	}
-	if m.missing.Swap(m.fullEmergencyBytes()-size) == 0 {
+	if m.missing.Swap(m.fullEmergencyBytes()-size) == 0 { // warn only at the first draw since the file was full
 		m.log.Warn("disk is full and the space reserve is used up; using the emergency reserve", "dir", m.dir)
 	}
 	m.emergencyBytes = size

@@ -12,7 +12,9 @@ const (
 	headroomDivisor  = 8
 	maxHeadroomBytes = 512 << 20
 
-	// brokerRetryTime is longer than the pause after which the broker repeats a refused write of priority Broker.
+	// brokerRetryTime is how long priority Data gets no space after priority Broker was refused. It is longer than the
+	// pause after which the broker repeats a refused write, so that the repeated write finds any space that was freed
+	// meanwhile.
 	brokerRetryTime = 5 * time.Second
 )
 
@@ -37,11 +39,12 @@ func (m *Manager) headroomLeftBy(p Priority, size int64) int64 {
 // KeepHeadroom makes the producers of all log dirs on the file system leave the headroom free from now on.
 func (m *Manager) KeepHeadroom() { m.shared.keepsHeadroom.Store(true) }
 
-// HeadroomInUse reports whether priority Replica or Broker has needed a part of the headroom, which is not free again yet. A log
-// must then keep producers out of the space that it has preallocated.
+// HeadroomInUse reports whether priority Replica or Broker has needed a part of the headroom, and the headroom is not
+// completely free again yet. Space that a log has preallocated may then be headroom, so the log must keep producers from
+// writing to it.
 func (m *Manager) HeadroomInUse() bool { return m.headroom.inUse.Load() }
 
-// checkHeadroom ends HeadroomInUse if the headroom is free again.
+// checkHeadroom ends HeadroomInUse if the whole headroom is free again, or if the free space is unknown.
 func (m *Manager) checkHeadroom() {
 	if !m.HeadroomInUse() {
 		return
@@ -59,18 +62,21 @@ func (m *Manager) beginAllocation(p Priority, n int64) bool {
 	if p == Data && h.refused.Age() < brokerRetryTime { // keep freed space for the retry of the refused Broker write
 		return false
 	}
+	// Count this allocation together with the others in progress, which the measured free space may not show yet.
 	allocating := m.shared.allocating.Add(n)
 	if !m.shared.keepsHeadroom.Load() || p.UsesReserve() {
-		return true
+		return true // no headroom is kept, or p ranks above it
 	}
 	free, size, ok := m.measure()
 	left := free - allocating
 	if !ok || size == 0 || left >= m.headroomLeftBy(Data, size) {
-		return true
+		return true // the space is unknown, or the whole headroom stays free
 	}
+	// The allocation reaches into the headroom.
 	if p != Data {
 		h.inUse.Store(true)
 	}
+	// Priority Broker may take all of the headroom, so only the file system can refuse it.
 	if p != Broker && left < m.headroomLeftBy(p, size) {
 		m.endAllocation(n)
 		return false

@@ -42,7 +42,7 @@ func (p Priority) UsesReserve() bool { return p >= Marker }
 // mustLeave is how many bytes of the released reserve each priority leaves for higher ones and for checkpoints.
 var mustLeave = [...]int64{Marker: reserveBytes / 2, Internal: reserveBytes / 4, Metadata: 0}
 
-// Manager owns the reserve of one log dir.
+// Manager owns the reserves of one log dir, and decides by Priority which of its allocations get disk space.
 type Manager struct {
 	fs     vfs.FS
 	dir    string
@@ -50,16 +50,17 @@ type Manager struct {
 	shared *FileSystem
 
 	released     atomic.Bool   // this log dir's reserve does not exist; written by setReleased
-	releasedAt   time.Time     // guarded by shared.mu
-	seesRoom     atomic.Bool   // at the last Restore, there was room for all released reserves
+	releasedAt   time.Time     // when Release last removed the reserve; guarded by shared.mu
+	seesRoom     atomic.Bool   // the last Restore found ample space, although another log dir's reserve was released
 	seenFailures atomic.Uint64 // shared.failures at the last ClearFull
 	paused       atomic.Bool   // see Pause
 
 	headroom headroom
 
+	// The emergency reserve; see emergency.go.
 	emergencyScale int64 // the full size of the emergency reserve, in multiples of the reserve
 	emergencyMu    sync.Mutex
-	emergencyBytes int64        // the size of the emergency reserve
+	emergencyBytes int64        // its present size; guarded by emergencyMu
 	missing        atomic.Int64 // what it lacks of its full size; written under emergencyMu
 }
 
@@ -68,6 +69,7 @@ func NewManager(fs vfs.FS, dir string, shared *FileSystem, log *slog.Logger) *Ma
 	return &Manager{fs: fs, dir: dir, shared: shared, log: log, emergencyScale: 1}
 }
 
+// setReleased records whether the reserve is released, and keeps the file system's count of released reserves in step.
 func (m *Manager) setReleased(released bool) {
 	switch changed := m.released.Swap(released) != released; {
 	case changed && released:
@@ -85,6 +87,7 @@ func (m *Manager) CreateReserve() {
 	}
 }
 
+// create allocates the reserve file, unless it exists with its full size.
 func (m *Manager) create() error {
 	path := filepath.Join(m.dir, ReserveFile)
 	if fi, err := os.Stat(path); err == nil && fi.Size() >= reserveBytes {
@@ -102,12 +105,14 @@ func (m *Manager) create() error {
 	return nil
 }
 
-// Release removes the reserve. It reports whether that freed space, in this call or in another one a moment ago, so
-// that a failed allocation is worth retrying.
+// Release removes the reserve. It reports whether a failed allocation is worth retrying: either this call has freed
+// space, or another call has done so a moment ago.
 func (m *Manager) Release() bool {
 	m.shared.mu.Lock()
 	defer m.shared.mu.Unlock()
 	if m.fs.Remove(filepath.Join(m.dir, ReserveFile)) != nil {
+		// Usually the file is gone already. Another goroutine may have met the full disk at the same time and removed
+		// it.
 		return time.Since(m.releasedAt) < time.Second
 	}
 	m.releasedAt = time.Now()
@@ -116,13 +121,16 @@ func (m *Manager) Release() bool {
 	return true
 }
 
-// Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume.
+// Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume. Restore is
+// called periodically, and also refills the emergency reserve and updates the results of Released and HeadroomInUse.
 func (m *Manager) Restore() {
 	defer m.refill()
 	defer m.checkHeadroom()
 	m.seesRoom.Store(m.shared.released.Load() > 0 && !m.onlyReserveIsFree())
 	if !m.released.Load() {
-		return // even waiting for the lock would block all allocations behind the slowest one
+		// Return without the lock. A goroutine that waits for it blocks all new allocations until the slowest allocation in
+		// flight has finished.
+		return
 	}
 	m.shared.mu.Lock()
 	defer m.shared.mu.Unlock()
@@ -138,8 +146,10 @@ func (m *Manager) Restore() {
 	}
 }
 
-// onlyReserveIsFree reports whether the free space is that of a released reserve. Another log dir's reserve counts only while this log dir
-// sees little space too, because the other one may have failed, or may have a quota of its own.
+// onlyReserveIsFree reports whether the disk is full except for the space of a released reserve. That is so if this log
+// dir has released its reserve. If only other log dirs have, it is so only while this log dir measures little free space
+// too: less than the released reserves plus one more. Another log dir's state alone proves nothing, because that log dir
+// may have failed, or may have a quota of its own.
 func (m *Manager) onlyReserveIsFree() bool {
 	released := m.shared.released.Load()
 	if m.released.Load() {
@@ -148,8 +158,8 @@ func (m *Manager) onlyReserveIsFree() bool {
 	return released > 0 && !m.leaves(released*reserveBytes, reserveBytes)
 }
 
-// Released reports whether the only free space is that of a released reserve, so that priority Data gets none. Unlike
-// onlyReserveIsFree it does not block, because it relies on the free space that Restore has last seen.
+// Released reports whether the disk is full except for the space of a released reserve, so that priority Data gets none.
+// Unlike onlyReserveIsFree it does not block, because it relies on the free space that Restore has last seen.
 func (m *Manager) Released() bool {
 	if m.released.Load() {
 		return true
@@ -158,7 +168,7 @@ func (m *Manager) Released() bool {
 	return anotherDirReleased && !m.seesRoom.Load()
 }
 
-// Pause sets whether Allocate refuses all priorities below Metadata.
+// Pause sets whether Allocate refuses all priorities below Metadata, as if the disk were full.
 func (m *Manager) Pause(paused bool) { m.paused.Store(paused) }
 
 // NoteFull records that something failed for lack of space. All log dirs on the file system are then Full, because any of them may have
@@ -176,15 +186,16 @@ func (m *Manager) ClearFull() bool {
 	return m.seenFailures.Swap(failures) != failures || m.Released()
 }
 
-// HasRoom reports whether allocating n more bytes would leave at least as much free as the reserve holds, besides the
-// headroom. Ask before a large allocation: a file system that refuses one may leave all of its remaining space attached
-// to the file.
+// HasRoom reports whether allocating n more bytes would leave the headroom free, plus the size of the reserve. It
+// assumes so if the free space is unknown. Ask before a large allocation: a file system that refuses the allocation may
+// leave all of its remaining space attached to the file.
 func (m *Manager) HasRoom(n int64) bool {
 	free, size, ok := m.measure()
 	return !ok || free >= n+reserveBytes+m.headroomLeftBy(Data, size)
 }
 
 // CanSpare reports whether n bytes may be used for a file that the broker can do without, such as a rebuilt index.
+// On a full disk, such files may take only the first optionalBytes of the released reserve.
 func (m *Manager) CanSpare(n int64) bool {
 	return !m.Released() || m.leaves(reserveBytes-optionalBytes, n)
 }
@@ -202,13 +213,14 @@ func (m *Manager) Ample() bool {
 	if m.Low() || !m.HasRoom(0) || m.paused.Load() || m.fs.Statfs(m.dir, &st) != nil {
 		return false
 	}
-	return st.Files == 0 || st.Ffree >= ampleInodes // some file systems have no limit
+	return st.Files == 0 || st.Ffree >= ampleInodes // Files is 0 if the file system has no limit on inodes
 }
 
-// leaves reports whether allocating n bytes would leave rest bytes free. It assumes so if the free space is unknown.
-func (m *Manager) leaves(rest, n int64) bool {
+// leaves reports whether at least keepFree bytes would stay free after allocating n bytes. It assumes so if the free
+// space is unknown.
+func (m *Manager) leaves(keepFree, n int64) bool {
 	free, _, ok := m.measure()
-	return !ok || free >= n+rest
+	return !ok || free >= n+keepFree
 }
 
 // measure returns how many bytes of the file system this process may still use, and the size of the file system.
@@ -224,18 +236,22 @@ func (m *Manager) measure() (free, size int64, ok bool) {
 	return int64(blocks) * st.Bsize, int64(st.Blocks) * st.Bsize, true
 }
 
-// Allocate preallocates bytes [from, to) of a file, and returns the end of the allocated range. If space is short, or
-// comes from the reserve, it allocates only [from, least). It returns ENOSPC if priority p gets no space now.
-func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64, err error) {
+// Allocate preallocates bytes [from, to) of a file, and returns the end of the allocated range. minTo is the end that
+// the caller needs at least: if space is short, or comes from the reserve, Allocate allocates only [from, minTo). It
+// returns ENOSPC if priority p gets no space now.
+func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64, err error) {
 	defer func() {
 		if p == Broker && vfs.IsNoSpace(err) {
-			m.headroom.refused.Mark()
+			m.headroom.refused.Mark() // priority Data now pauses, so that the retry gets any space that is freed
 		}
 	}()
 	if p < Metadata && m.paused.Load() {
 		return 0, unix.ENOSPC
 	}
+
+	// Apply the rules of the reserve.
 	if !p.UsesReserve() {
+		// The lock keeps any reserve from being released until this allocation has finished.
 		m.shared.mu.RLock()
 		defer m.shared.mu.RUnlock()
 		if m.onlyReserveIsFree() {
@@ -243,17 +259,21 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 			return 0, unix.ENOSPC
 		}
 	} else if m.onlyReserveIsFree() {
-		to = least
+		to = minTo
 		if !m.released.Load() && !m.leaves(mustLeave[p], to-from) {
 			m.Release() // so far, only another log dir has released its reserve
 		}
+		// Refuse if p has used up its share of the reserve and cannot take the bytes from the emergency reserve either.
+		// Priority Metadata has to leave nothing, and always goes on to try.
 		if mustLeave[p] > 0 && !m.leaves(mustLeave[p], to-from) && !m.drawAll(p, to-from) {
 			m.NoteFull()
 			return 0, unix.ENOSPC
 		}
 	}
-	if to > least && !m.HasRoom(to-from) {
-		to = least
+
+	// Apply the rules of the headroom.
+	if to > minTo && !m.HasRoom(to-from) {
+		to = minTo
 	}
 	granted := to - from
 	if !m.beginAllocation(p, granted) {
@@ -261,9 +281,11 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 		return 0, unix.ENOSPC
 	}
 	defer m.endAllocation(granted)
+
+	// Allocate. If the disk is full, try the smaller range, and then the reserves that p may use.
 	err = m.fs.Fallocate(fd, from, to-from)
-	if vfs.IsNoSpace(err) && to > least {
-		to = least
+	if vfs.IsNoSpace(err) && to > minTo {
+		to = minTo
 		err = m.fs.Fallocate(fd, from, to-from)
 	}
 	if vfs.IsNoSpace(err) {
@@ -272,8 +294,9 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 	return to, err
 }
 
-// Admit calls f, which uses a little space for a log. While the reserve is released it returns ENOSPC for priority
-// Data instead, because thousands of logs that take a few KiB each would use up the reserve. f must not call m.
+// Admit calls f, which uses a little space for a log. While the reserve is released, a priority that may not use the
+// reserve gets ENOSPC instead, because thousands of logs that take a few KiB each would use up the released space. f
+// must not call m, because Admit may hold the file system's lock.
 func (m *Manager) Admit(p Priority, f func() error) error {
 	if !p.UsesReserve() {
 		m.shared.mu.RLock()
@@ -287,11 +310,13 @@ func (m *Manager) Admit(p Priority, f func() error) error {
 }
 
 // RetryWithReserve calls f, which writes something small other than records, and passes its result to Retry. Thousands
-// of logs may do so, and therefore have the lowest priority that uses the reserves.
+// of logs may make such writes, so they get Marker, the lowest priority that may use the reserves.
 func (m *Manager) RetryWithReserve(f func() error) error { return m.Retry(Marker, f(), f) }
 
-// Retry returns err, the result of a call of f, unless that means that the disk is full. It then frees the space that
-// priority p may use, first the reserve and then the emergency reserve in steps, and calls f again.
+// Retry repeats an operation that has failed on a full disk. err is the result of the caller's own call of f, and is
+// returned as it is unless it means that the disk is full. In that case Retry frees the space that priority p may use,
+// first the reserve and then the emergency reserve in growing steps, and calls f after each step. It returns the last
+// result of f.
 func (m *Manager) Retry(p Priority, err error, f func() error) error {
 	if !vfs.IsNoSpace(err) {
 		return err

@@ -9,8 +9,9 @@ func Usage(st *unix.Statfs_t) (totalBytes, usableBytes int64) {
 	return int64(used+st.Bavail) * st.Bsize, int64(st.Bavail) * st.Bsize
 }
 
-// LimitsInodes reports whether the count of free inodes is a limit of its own. XFS makes inodes from free blocks, so when it is
-// nearly full, the count only says that space is short.
+// LimitsInodes reports whether the count of free inodes is a limit of its own, apart from the free space. It is not on a
+// file system that reports no inodes at all. Nor is it on a nearly full XFS, which makes inodes from free blocks: a low
+// count there only says that space is short.
 func LimitsInodes(st *unix.Statfs_t) bool {
 	followsSpace := st.Type == unix.XFS_SUPER_MAGIC && st.Ffree >= st.Bfree
 	return st.Files != 0 && !followsSpace

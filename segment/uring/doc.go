@@ -4,7 +4,8 @@
 // There are two implementations of Engine. The io_uring engine (build tag uring, ring_linux.go) submits all queued
 // operations with one io_uring_enter call. The fallback (pwrite.go) calls pwritev2 from a pool of goroutines. It is
 // used where io_uring is forbidden or not built in, and as the reference in tests. [New] chooses at startup. The
-// library needs the linker flag -checklinkname=0, hence the build tag: a plain go build gives a program that works.
+// io_uring engine uses the library giouring, which needs the linker flag -checklinkname=0. The build tag exists so that a
+// plain go build, without that flag, still gives a program that works.
 //
 // One goroutine calls Start, Queue, Wait and Close. The io_uring engine locks that goroutine to its OS thread while
 // operations are in flight. Any goroutine may call Wake. An Op belongs to the engine from Queue until Wait returns it. The engine

@@ -12,7 +12,7 @@ const MaxIovecs = 1024
 // Op is one write to a file.
 type Op struct {
 	Fd  int
-	Off int64 // byte position in the file
+	Off int64 // byte position in the file; the engine advances it when it continues a short write
 	// Iov is the data to write. The engine may modify it when it continues a short write.
 	Iov []unix.Iovec
 	// Bytes is the sum of the lengths in Iov.
@@ -39,7 +39,8 @@ type Engine interface {
 	Queue(op *Op)
 	// Depth returns the maximum number of operations in flight.
 	Depth() int
-	// Submit hands the queued operations to the kernel, which takes CPU time. Wait does so too, and reports any error.
+	// Submit hands the queued operations to the kernel without waiting for them, which takes CPU time. Calling it is
+	// optional, because Wait submits too. If Submit fails, the next Wait reports the error.
 	Submit()
 	// Wait submits the queued operations and blocks until one completes or Wake is called. It appends the completed
 	// operations to done. After an error the engine is unusable, and the outcome of the operations in flight is
@@ -63,10 +64,11 @@ func UsesRing(kind string) bool {
 }
 
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
-// io_uring and falls back to pwritev2. The engine is not started.
+// io_uring and falls back to pwritev2. depth is the most operations that may be in flight. The engine is not started.
 //
-// io_uring operations continue after the process is killed. lock is a file descriptor that the kernel keeps open until
-// they have all completed, or 0 for none.
+// lock is the descriptor of the log dir's lock file, or 0 for none. io_uring operations continue after the process is
+// killed, so the io_uring engine has the kernel keep that file open until they have all completed. A new process thus
+// cannot lock the log dir while writes of the old process are in flight.
 func New(kind string, depth, lock int) (e Engine, why string, err error) {
 	switch kind {
 	case "pwritev2":
@@ -98,6 +100,7 @@ func (op *Op) advance(n int) (finished bool) {
 		op.done = op.Bytes
 		return true
 	}
+	// The write was short. Count only the bytes up to the last aligned position; the bytes after it are written again.
 	aligned := (op.Off + int64(n)) &^ (shortWriteAlign - 1)
 	n = int(aligned - op.Off)
 	if n <= 0 {
@@ -106,6 +109,7 @@ func (op *Op) advance(n int) (finished bool) {
 	}
 	op.done += n
 	op.Off += int64(n)
+	// Remove the first n bytes from the iovecs.
 	for n > 0 {
 		v := &op.Iov[0]
 		if uint64(n) < v.Len {

@@ -10,11 +10,12 @@ import (
 	"millrace/net/wait"
 )
 
-// pwrite is the engine that calls pwritev2. It has one goroutine for each operation that may be in flight.
+// pwrite is the Engine that calls pwritev2. It has one goroutine for each operation that may be in flight. work and done
+// have room for all of those operations, so sending to them never blocks.
 type pwrite struct {
 	depth int
-	work  chan *Op
-	done  chan *Op
+	work  chan *Op      // queued operations
+	done  chan *Op      // completed operations, until Wait collects them
 	wake  chan struct{} // capacity 1; holds a pending wakeup
 }
 
@@ -47,9 +48,11 @@ func (p *pwrite) Queue(op *Op) {
 	p.work <- op
 }
 
+// Submit does nothing, because Queue has already handed the operation to a goroutine.
 func (p *pwrite) Submit() {}
 
 func (p *pwrite) Wait(done []*Op) ([]*Op, error) {
+	// Block until the first completion or a wakeup, and then collect whatever else has completed.
 	select {
 	case op := <-p.done:
 		done = append(done, op)
@@ -69,7 +72,8 @@ func (p *pwrite) Wake() { wait.Wake(p.wake) }
 
 func (p *pwrite) Close() { close(p.work) }
 
-// run executes the operation on the calling goroutine.
+// run executes the operation on the calling goroutine. It continues short writes until all bytes are written or op.Err
+// is set.
 func (op *Op) run() {
 	for {
 		n, err := op.pwritev2()

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each of these rules avoids a giouring bug that was reproduced:
+// An SQE is an entry of io_uring's submission queue, and a CQE an entry of its completion queue. Each of these rules avoids a
+// bug of the library giouring that was reproduced:
 //
 //   - Submission entries are zeroed after GetSQE. The library keeps the flags of the slot's previous operation, which
 //     corrupts writes once the ring has wrapped.
@@ -23,9 +24,11 @@ import (
 //     has been read.
 //   - A CQE is copied before CQESeen, and its result is checked against the request.
 
+// ring is the Engine that uses io_uring. Its owner waits in poll(2) on two descriptors: the ring, for completions, and
+// an eventfd, for Wake.
 type ring struct {
 	depth int
-	lock  int        // see New
+	lock  int        // the lock file that must stay open while operations are in flight, or 0; see New
 	mu    sync.Mutex // guards efd against being closed while it is written
 	efd   int        // the eventfd that Wake writes to; -1 after Close
 	// wakePending is set if the eventfd was written since it was last read. Further writes are then unnecessary.
@@ -33,8 +36,8 @@ type ring struct {
 
 	// Used by the owning goroutine only.
 	r        *giouring.Ring
-	inFlight []*Op
-	free     []int32
+	inFlight []*Op          // indexed by Op.slot, which an SQE and its CQE carry as user data
+	free     []int32        // the unused slots of inFlight
 	locked   bool           // the goroutine is locked to its thread
 	poll     [2]unix.PollFd // the eventfd and the ring
 }
@@ -48,11 +51,12 @@ func newRing(depth, lock int) (Engine, error) {
 	return &ring{depth: depth, lock: lock, efd: fd}, nil
 }
 
-// Probe returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1. The engine does not
-// use the probe's flags, but they came with that version, and it has not been tested on earlier ones.
+// Probe returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1, where the engine
+// has not been tested. The setup flags in Probe serve only as the version test: Linux 6.1 is the first to accept them
+// together.
 func Probe() error {
 	result := make(chan error, 1)
-	// The probe locks its thread and ends with it, so it needs its own goroutine.
+	// The probe has its own goroutine, which never unlocks its thread, so the thread ends with the probe.
 	go func() {
 		runtime.LockOSThread()
 		result <- func() error {
@@ -78,6 +82,7 @@ func (g *ring) Depth() int   { return g.depth }
 
 func (g *ring) Start() error {
 	g.r = giouring.NewRing()
+	// The size of the ring is a power of two that is greater than depth.
 	entries := uint32(8)
 	for int(entries) <= g.depth {
 		entries *= 2
@@ -86,8 +91,9 @@ func (g *ring) Start() error {
 		return fmt.Errorf("io_uring_setup: %w", err)
 	}
 	if g.lock > 0 {
-		// A ring releases its registered files only when no operation is in flight. The library passes ints where the
-		// kernel expects 32 bits, which works for a single file, and it does not report errors.
+		// Registering the lock file keeps it open after the process is killed, because a ring releases its registered
+		// files only when no operation is in flight. The library passes ints where the kernel expects 32 bits, which
+		// works for a single file, and it does not report errors.
 		if _, err := g.r.RegisterFiles([]int{g.lock}); err != nil {
 			return fmt.Errorf("io_uring_register: %w", err)
 		}
@@ -118,6 +124,7 @@ func (g *ring) Queue(op *Op) {
 	g.prepare(op)
 }
 
+// prepare fills a submission entry for the unwritten part of op. The next submit hands it to the kernel.
 func (g *ring) prepare(op *Op) {
 	sqe := g.entry()
 	sqe.PrepareWritev(op.Fd, uintptr(unsafe.Pointer(&op.Iov[0])), uint32(len(op.Iov)), uint64(op.Off))
@@ -139,6 +146,8 @@ func (g *ring) submit() error {
 	return nil
 }
 
+// Wait loops until an operation has finished or Wake was called. A completion alone is not enough, because it may only
+// report a short write, which has to be continued.
 func (g *ring) Wait(done []*Op) ([]*Op, error) {
 	for before := len(done); ; {
 		if err := g.submit(); err != nil {
@@ -157,15 +166,16 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 			_, _ = unix.Read(g.efd, count[:]) // after a failure the next poll reports the eventfd again
 			g.wakePending.Store(false)
 		}
-		// The next Wait submits the operations that reap has queued again.
+		// reap may queue operations again. The next round of this loop, or the next Wait, submits them.
 		if done, err = g.reap(done); err != nil || woken || len(done) > before {
 			return done, err
 		}
 	}
 }
 
-// lockThreadWhileInFlight keeps the goroutine on the thread that has submitted the operations in flight. The kernel completes
-// them on that thread, so another goroutine could otherwise hold them up by using it to wait for a different, hung disk.
+// lockThreadWhileInFlight locks the goroutine to its thread while operations are in flight, and unlocks it otherwise.
+// The kernel completes an operation on the thread that has submitted it. Without the lock, another goroutine could block
+// that thread on a different, hung disk, and so delay the completions.
 func (g *ring) lockThreadWhileInFlight() {
 	switch inFlight := len(g.free) < g.depth; {
 	case inFlight && !g.locked:
@@ -195,7 +205,8 @@ func (g *ring) reap(done []*Op) ([]*Op, error) {
 	return done, nil
 }
 
-// finish handles a completion. It returns false if the operation was queued again, to retry or continue it.
+// finish handles a completion whose result res is the number of bytes written, or a negated errno. It returns false if
+// the operation was queued again, to retry or continue it.
 func (g *ring) finish(op *Op, res int32) bool {
 	if res < 0 {
 		errno := unix.Errno(-res)
@@ -213,6 +224,7 @@ func (g *ring) finish(op *Op, res int32) bool {
 	return false
 }
 
+// one is what Wake adds to the counter of the eventfd: the number 1 as a little-endian uint64.
 var one = []byte{1, 0, 0, 0, 0, 0, 0, 0}
 
 func (g *ring) Wake() {
@@ -231,7 +243,8 @@ func (g *ring) Wake() {
 
 func (g *ring) Close() {
 	if g.lock > 0 {
-		// Otherwise the kernel releases the file shortly after the process exits, and an unmount until then fails.
+		// Release the lock file now. The kernel would do so only shortly after the process exits, and until then an unmount
+		// would fail.
 		_, _ = g.r.UnregisterFiles()
 	}
 	g.r.QueueExit()
@@ -239,5 +252,5 @@ func (g *ring) Close() {
 	unix.Close(g.efd)
 	g.efd = -1
 	g.mu.Unlock()
-	g.lockThreadWhileInFlight()
+	g.lockThreadWhileInFlight() // nothing is in flight, so this unlocks the thread
 }

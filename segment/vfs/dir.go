@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Dir is a directory whose files are known by their names.
+// Dir gives access to the files of one directory by name. Each method first asks Path, so that a Dir stops working when
+// its directory has passed to another owner.
 type Dir struct {
 	FS FS // makes all changes
 	// Path returns the path of a file. It fails once the directory may belong to another owner, such as the log of a
@@ -17,7 +18,7 @@ type Dir struct {
 
 // DirAt returns the Dir at a path that never changes its owner.
 func DirAt(fs FS, path string) Dir {
-	return Dir{fs, func(name string) (string, error) { return filepath.Join(path, name), nil }}
+	return Dir{FS: fs, Path: func(name string) (string, error) { return filepath.Join(path, name), nil }}
 }
 
 // List returns the names that match a pattern of filepath.Match, sorted.
@@ -53,7 +54,8 @@ func (d Dir) ReadFile(name string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// Replace is like the function Replace.
+// Replace creates or replaces a file by writing a temporary file and renaming it. If sync is set, it syncs the content
+// before the rename. It does not sync the directory.
 func (d Dir) Replace(name string, content []byte, sync bool) error {
 	path, err := d.Path(name)
 	if err != nil {

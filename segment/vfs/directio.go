@@ -19,12 +19,13 @@ type IOMode struct {
 	Name  string // "direct" or "buffered", with the reason if direct I/O was tried and failed
 }
 
-// ProbeIO chooses between direct and buffered I/O by writing a block in dir. mode is "auto" (or empty), "direct" or
-// "buffered". If the disk is too full for a new file, the probe overwrites the start of the file at scratchPath.
+// ProbeIO chooses between direct and buffered I/O by writing a block in dir. mode is the setting log.io: "direct",
+// "buffered", or "auto" (or empty), which prefers direct I/O. If the disk is too full for a new file, the probe
+// overwrites the start of the file at scratchPath, which must exist and whose content must not matter.
 func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
 	buffered := IOMode{Align: 1, Name: "buffered"}
 	switch mode {
-	case "buffered":
+	case "buffered": // checked below
 	case "direct", "auto", "":
 		err := probe(dir, scratchPath, unix.O_DIRECT)
 		if err == nil {
@@ -37,7 +38,8 @@ func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
 	default:
 		return IOMode{}, fmt.Errorf("unknown I/O mode %q (want auto, direct or buffered)", mode)
 	}
-	// Refuse a file system on which the first commit would fail, as it does in some sandboxes.
+	// The mode is buffered. Refuse a file system that does not support the durable writes of a commit, as in some
+	// sandboxes. Any other error of this probe is ignored.
 	if err := probe(dir, scratchPath, 0); errors.Is(err, unix.EOPNOTSUPP) {
 		return IOMode{}, fmt.Errorf("the file system does not support durable writes (pwritev2, RWF_DSYNC): %w", err)
 	}
@@ -57,6 +59,7 @@ func probe(dir, scratchPath string, flag int) error {
 		return err
 	}
 	defer unix.Close(fd)
+	// Mapped memory has the alignment that O_DIRECT requires.
 	mem, err := unix.Mmap(-1, 0, BlockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return err

@@ -9,13 +9,17 @@ import (
 	"millrace/segment/uring"
 )
 
-// FS covers every way in which the files of a log dir are changed or made durable. Reads go to the file system
-// directly. So do the lock file and the direct I/O probe, which leave no state behind, and writes to indexes, which
-// package index maps into memory. Index files are still synced, renamed and removed through FS.
+// FS covers every way in which the files of a log dir are changed or made durable. The following bypass it:
+//
+//   - Reads.
+//   - The lock file and the direct I/O probe, which leave no state behind.
+//   - Writes to indexes, which package index maps into memory. Index files are still synced, renamed and removed
+//     through FS.
 //
 // Methods may be called from any goroutine. They return the errors of the operating system.
 type FS interface {
-	// Engine wraps the I/O engine that writes and flushes segment and journal files.
+	// Engine returns the I/O engine to use in place of e for writing and flushing segment and journal files. A test's FS
+	// wraps e, so that it sees those writes too.
 	Engine(e uring.Engine) uring.Engine
 	// Open opens a file that may be changed, with the flags of open(2). The descriptor is never 0, and the caller
 	// closes it.
@@ -67,8 +71,9 @@ func (OS) WriteAt(fd int, b []byte, off int64) error {
 func (OS) Fallocate(fd int, off, size int64) error {
 	err := ignoringEINTR(func() error { return unix.Fallocate(fd, 0, off, size) })
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		// A full disk then fails a later write, which takes the log dir offline. Setting the size is no substitute: it
-		// could truncate what another goroutine has written beyond that size in the meantime.
+		// The file system cannot preallocate, so go on without. A full disk then fails a later write, which takes the
+		// log dir offline. Extending the file with ftruncate is no substitute: it could cut off what another goroutine
+		// has written beyond the new size in the meantime.
 		return nil
 	}
 	return err
@@ -89,13 +94,15 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 func (OS) Remove(path string) error     { return os.Remove(path) }
 func (OS) RemoveAll(path string) error  { return os.RemoveAll(path) }
 
-// Open opens a file directly, for callers that only read it. The descriptor is never 0, so that 0 can mean "no file".
+// Open opens a file without going through an FS, for callers that only read it. The descriptor is never 0, so that 0 can
+// mean "no file".
 func Open(path string, flags int) (fd int, err error) {
 	err = ignoringEINTR(func() (err error) {
 		fd, err = unix.Open(path, flags|unix.O_CLOEXEC, 0o644)
 		return err
 	})
 	if err == nil && fd == 0 {
+		// Standard input was closed. Move the descriptor to 3 or higher, above the standard streams.
 		fd, err = unix.FcntlInt(0, unix.F_DUPFD_CLOEXEC, 3)
 		unix.Close(0)
 	}

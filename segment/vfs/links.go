@@ -36,10 +36,12 @@ func LinkedDir(path string) (target string, ok bool) {
 	return target, err == nil && info.IsDir()
 }
 
-// FileSystems holds one open directory on each of several file systems.
+// FileSystems holds the descriptor of one open directory on each of several file systems. A sync of a log dir's own file
+// system misses the partitions that are linked to other disks, so their file systems must be synced too.
 type FileSystems []int
 
-// OpenLinkedFileSystems opens the file systems, other than its own, that the symbolic links in dir lead to.
+// OpenLinkedFileSystems opens the file systems that the symbolic links in dir lead to, except the file system of dir
+// itself. The caller must Close the result.
 func OpenLinkedFileSystems(dir string) (FileSystems, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -56,6 +58,7 @@ func OpenLinkedFileSystems(dir string) (FileSystems, error) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
+		// Skip a link that cannot be followed, that leads to no directory, or whose file system has been seen already.
 		if unix.Stat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFDIR || slices.Contains(devices, st.Dev) {
 			continue
 		}

@@ -32,7 +32,8 @@ func Parallel(n int, f func(i int) error) error {
 	return errors.Join(errs...)
 }
 
-// PreferSyncfs reports whether n files should be made durable by one sync of their file system.
+// PreferSyncfs reports whether n files should be made durable by one sync of their file system. That is safe only if the
+// kernel reports the errors of such a sync.
 func PreferSyncfs(fs FS, n int) bool { return n > MaxSingleSyncs && fs.SyncfsReportsErrors() }
 
 // kernelReportsSyncfsErrors reports whether syncfs(2) returns all errors. It has returned write-back errors since

@@ -41,7 +41,8 @@ func WriteAtomic(fs FS, path string, content []byte) error {
 	return SyncDir(fs, filepath.Dir(path))
 }
 
-// Replace writes a temporary file, syncs it if sync is set, and renames it to path. It does not sync the directory.
+// Replace writes a temporary file, syncs it if sync is set, and renames it to path. It does not sync the directory, so a
+// crash may undo the rename.
 func Replace(fs FS, path string, content []byte, sync bool) error {
 	tmp := path + ".tmp"
 	if err := Create(fs, tmp, content, sync); err != nil {
@@ -54,8 +55,9 @@ func Replace(fs FS, path string, content []byte, sync bool) error {
 	return err
 }
 
-// Create writes a small new file, and syncs it if sync is set. Without the sync a crash may leave the file empty, so
-// its reader must treat an empty file as a missing one. After an error the file does not exist.
+// Create writes a small file, overwriting any file at path, and syncs it if sync is set. Without the sync a crash may
+// leave the file empty, so its reader must treat an empty file as a missing file. If the file was opened but could not
+// be written, Create removes it.
 func Create(fs FS, path string, content []byte, sync bool) error {
 	fd, err := fs.Open(path, unix.O_WRONLY|unix.O_CREAT|unix.O_TRUNC)
 	if err != nil {
