@@ -304,7 +304,7 @@ func (c *Cleaned) Discard() {
 	l := c.log
 	// Once a swap has begun to rename, recovery needs all remaining files to tell how far it got. The path of a closed log
 	// may belong to a re-created partition, so its files are left for the next start to remove.
-	if c.committed || l.isClosed() {
+	if c.renaming || l.isClosed() {
 		return
 	}
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {

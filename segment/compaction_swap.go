@@ -36,15 +36,15 @@ var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffi
 
 // swap is the replacement of one group of segments. One goroutine uses it.
 type swap struct {
-	log       *Log
-	group     []Sealed
-	seg       *segment // takes the place of the group
-	committed bool     // its files have the suffix .swap
+	log      *Log
+	group    []Sealed
+	seg      *segment // takes the place of the group
+	renaming bool     // step 1 has renamed a file, so only this swap or recovery may touch the files of seg
 }
 
 // Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed, or if the
 // log may not be compacted any more. After that error and after ErrNoSpace the log is unchanged. Other errors may take
-// the log dir offline. If the disk fills up after the commit point, Replace waits for space until ctx is done.
+// the log dir offline. If the disk fills up after the first rename, Replace waits for space until ctx is done.
 func (c *Cleaned) Replace(ctx context.Context) error {
 	defer c.Discard()
 	if err := c.finish(); err != nil {
@@ -62,11 +62,17 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 		return fmt.Errorf("replace %s: %w", c.seg.path, ErrSegmentGone)
 	}
 	defer l.endSwap()
-	if err := c.commit(); err != nil {
+	err := c.commit(ctx)
+	if err != nil && !c.renaming {
 		return c.wrapError(err)
 	}
-	if err := c.install(ctx); vfs.IsNoSpace(err) && l.isClosed() {
-		// The log was deleted while install waited for space, so the unfinished swap does not matter. In a shutdown the log
+	if err == nil {
+		err = c.install(ctx)
+	}
+	// A swap that fails after its first rename is left to recovery. An attempt to undo it here could be interrupted too,
+	// and recovery would then take the remaining .swap indexes for those of the old .log file.
+	if vfs.IsNoSpace(err) && l.isClosed() {
+		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. In a shutdown the log
 		// is only closing. That case takes the next branch, whose failure prevents the shutdown from counting as clean.
 		return ErrClosed
 	} else if err != nil {
@@ -133,32 +139,27 @@ func (w *swap) position() int {
 	return i
 }
 
-// commit performs step 1. After an error the log is unchanged.
-func (w *swap) commit() error {
+// commit performs step 1. If the first rename fails, nothing has changed, and w.renaming is false. After the first rename,
+// commit retries when it lacks disk space or file descriptors.
+func (w *swap) commit(ctx context.Context) error {
 	disk, path := w.log.dir.disk, w.seg.path
-	var done []string
-	err := func() error {
-		for _, suffix := range commitOrder {
-			err := disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix)
-			if isTxnFile(suffix) && errors.Is(err, fs.ErrNotExist) {
-				continue // a segment without aborted transactions has no transaction index
-			}
-			if err != nil {
-				return err
-			}
-			done = append(done, suffix)
+	for _, suffix := range commitOrder {
+		rename := func() error { return disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix) }
+		var err error
+		if w.renaming {
+			err = w.retryUntilSpace(ctx, rename)
+		} else {
+			err = rename()
 		}
-		return vfs.SyncDir(disk, w.log.path)
-	}()
-	if err == nil {
-		w.committed = true
-		return nil
+		if isTxnFile(suffix) && errors.Is(err, fs.ErrNotExist) {
+			continue // a segment without aborted transactions has no transaction index
+		}
+		if err != nil {
+			return err
+		}
+		w.renaming = true
 	}
-	// Remove the renamed files in reverse order, so that the .log.swap file, which commits the swap, goes first.
-	for i := len(done) - 1; i >= 0; i-- {
-		_ = disk.Remove(path + done[i] + swapSuffix)
-	}
-	return err
+	return w.retryUntilSpace(ctx, func() error { return vfs.SyncDir(disk, w.log.path) })
 }
 
 // install updates the log in memory and performs steps 2 and 3. The swap cannot be undone any more, so Replace takes the
@@ -261,8 +262,8 @@ func (w *swap) removeSnapshots(keep string) {
 	}
 }
 
-// retryUntilSpace retries f, a step of a committed swap, while it lacks disk space or descriptors. It gives up when the
-// log is closing or ctx is done, and the next start then finishes the swap.
+// retryUntilSpace retries f, a step of a swap that has begun to rename files, while it lacks disk space or descriptors. It gives up when the
+// log is closing or ctx is done, and the next start then finishes or undoes the swap.
 func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 	for l := w.log; ; {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })

@@ -265,6 +265,56 @@ func TestFailuresLeaveTheLogAsItIs(t *testing.T) {
 	}
 }
 
+// If one step of a swap fails, and the process is killed at any later step, the log must not end up with the old records
+// and the new segment's indexes.
+func TestKilledAfterAStepOfASwapHasFailed(t *testing.T) {
+	runtest.SkipIfShort(t)
+	for failAt := 1; failAt <= 4; failAt++ { // counted from the first rename; the flush of the directory is among them
+		root := runtest.MemoryDir(t)
+		h := newHarness(t, "direct", filepath.Join(root, "log"))
+		disk := &tracingDisk{}
+		h.opts.Disk = disk
+		h.open()
+		h.say("a=1", "a=2", "b=1")
+		h.roll(h.parse("z=1"))
+		want := survivors(t, h)
+		var images []string
+		steps := 0
+		disk.mu.Lock()
+		disk.err = func(op, path string) error {
+			if steps > 0 || op == "rename" && strings.HasSuffix(path, "index"+cleaned) && len(h.files(swapped)) > 0 {
+				steps++
+			}
+			if steps >= failAt {
+				images = append(images, filepath.Join(root, fmt.Sprint(len(images))))
+				image(t, h.opts.Path, images[len(images)-1])
+			}
+			if steps == failAt {
+				return unix.EIO
+			}
+			return nil
+		}
+		disk.mu.Unlock()
+		_, err := h.pass()
+		disk.mu.Lock()
+		disk.err = nil
+		disk.mu.Unlock()
+		if !errors.Is(err, unix.EIO) {
+			t.Fatalf("step %d: the pass returned %v", failAt, err)
+		}
+		for _, path := range images {
+			has := func(pattern string) bool {
+				found, _ := filepath.Glob(filepath.Join(path, "t-0", pattern))
+				return len(found) > 0
+			}
+			if has("*"+swapped) && !has("*.log"+swapped) && !has("*.log"+cleaned) {
+				t.Fatalf("step %d: %s has only the new indexes, which recovery would give to the old segment", failAt, path)
+			}
+			reopenAtEachStep(t, path, want, func() bool { return false })
+		}
+	}
+}
+
 // A committed swap cannot be undone. Its renames may need a block on a full disk, so the swap waits for space.
 func TestASwapWaitsForSpace(t *testing.T) {
 	runtest.SkipIfShort(t)
