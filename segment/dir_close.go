@@ -68,13 +68,16 @@ func (d *Dir) Close() error {
 	}
 	// Advance the recovery points, unless anything has failed. A log is abandoned if it was closed while batches waited for
 	// disk space. Such a log keeps its recovery point, and the next start recovers it as after a crash.
-	abandoned := false
+	var abandoned []string
 	for _, l := range logs {
 		if l.lifecycle == logAbandoned {
-			abandoned = true
+			abandoned = append(abandoned, l.name)
 		} else if errors.Join(errs...) == nil && d.Err() == nil {
 			l.markClosedCleanly()
 		}
+	}
+	if len(abandoned) > 0 { // the error also keeps the journal, and prevents the clean-shutdown marker
+		errs = append(errs, fmt.Errorf("%w: the last records of %d logs, such as %s, could not be written", ErrNoSpace, len(abandoned), abandoned[0]))
 	}
 	d.locator.Close()
 	d.fileWorker.Close() // also saves the recovery points
@@ -95,7 +98,7 @@ func (d *Dir) Close() error {
 
 	// Remove the journal, unless the next start must replay it. The file of end offsets lists the journal's files, so they
 	// are taken off that list first. Otherwise the next start would report them as lost.
-	keepJournal := func() bool { return abandoned || errors.Join(errs...) != nil || d.Err() != nil }
+	keepJournal := func() bool { return errors.Join(errs...) != nil || d.Err() != nil }
 	if !keepJournal() {
 		errs = append(errs, d.unlistJournal())
 	}

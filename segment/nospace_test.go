@@ -274,15 +274,21 @@ func TestADirOnAFullDiskClosesWhileASegmentLacksItsDirectoryEntry(t *testing.T) 
 	disk.lazy.Store(true)
 	l.append(build(t, 1, 100, h.nowMs()))
 	waitFor(t, func() bool { return disk.refused.Load() > 0 })
-	done := make(chan struct{})
-	go func() { _ = d.Close(); close(done) }()
+	done := make(chan error)
+	go func() { done <- d.Close() }()
 	select {
-	case <-done:
+	case err := <-done:
+		if !errors.Is(err, segment.ErrNoSpace) {
+			t.Errorf("a record was not written, but Close returned %v", err)
+		}
 	case <-time.After(10 * time.Second):
 		t.Fatal("it does not close")
 	}
 	disk.lazy.Store(false)
 	d = h.open()
+	if d.WasClean() {
+		t.Error("a record was not written, but the shutdown counts as clean")
+	}
 	if n := len(h.log(d, "kept").contents()); n != 1 {
 		t.Errorf("%d batches of a log that was written", n)
 	}
