@@ -302,6 +302,26 @@ func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 
 // Of two groups in flight a crash may leave the second alone. It may have been acknowledged, and nothing is corrupt. Once another group was
 // placed both were written.
+func TestCorruptionOfTheOldestFilesOnlyGroupIsReported(t *testing.T) {
+	x := newTester(t, t.TempDir(), 64<<10)
+	var places []journal.Place
+	var last journal.Entry
+	for range 2 {
+		x.j.Rotate(true)
+		if err := x.j.Prepare(anySize); err != nil {
+			t.Fatal(err)
+		}
+		last = x.add("topic-0", 5000)
+		places = append(places, x.write(t))
+	}
+	if _, err := unix.Pwrite(places[0].Fd, []byte("damage"), places[0].Offset+2000); err != nil {
+		t.Fatal(err)
+	}
+	if s := x.scan(t); !equal(s.Entries, []journal.Entry{last}) || s.Missing != 1 || !s.Unattributed {
+		t.Errorf("%d entries, %d groups missing, unattributed: %v", len(s.Entries), s.Missing, s.Unattributed)
+	}
+}
+
 func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize); err != nil {

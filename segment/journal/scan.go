@@ -94,9 +94,9 @@ func Read(paths ...string) (s Scanned, err error) {
 	}
 	wg.Wait()
 
-	// Classify them. A file that fits no case is unused, or a torn write can explain its only group.
+	// Classify them. An unused file has no content, and fits no case.
 	var files []scannedFile        // those with a valid group
-	var corruptFiles []scannedFile // those whose only group is corrupt
+	var invalidFiles []scannedFile // those whose only group has a valid header and an invalid body
 	for _, f := range read {
 		if f.content != nil {
 			s.files = append(s.files, f.content)
@@ -107,8 +107,8 @@ func Read(paths ...string) (s Scanned, err error) {
 			// The file was in use, but even its first header is corrupt. Its groups cannot be told from stale ones.
 			s.Missing++ // the real number may be higher
 			s.Unattributed = true
-		} else if u, _ := incarnationOf(f.content); cannotBeTorn(f.content, u) {
-			corruptFiles = append(corruptFiles, f)
+		} else if f.content != nil {
+			invalidFiles = append(invalidFiles, f)
 		}
 		// A truncated file has lost an unknown number of groups, which count as one.
 		if f.truncated {
@@ -125,11 +125,16 @@ func Read(paths ...string) (s Scanned, err error) {
 	if err = s.join(files); err != nil {
 		return s, err
 	}
-	// A file without a valid group is salvaged only if it is newer than all files that have one.
-	for _, f := range corruptFiles {
+	// If a file without a valid group lies between two other files, join has seen the gap in the sequence numbers.
+	for _, f := range invalidFiles {
 		u, _ := incarnationOf(f.content)
-		if n := len(files); n == 0 || u.generation > files[n-1].groups[0].generation {
+		switch n := len(files); {
+		case n == 0 || u.generation > files[n-1].groups[0].generation: // the newest file, whose group may be torn
 			s.salvageLast(f.content, u)
+		case u.generation < files[0].groups[0].generation:
+			// The oldest file. Its group is not torn, because no group is written while the first of a file is in flight.
+			s.Missing++
+			s.Unattributed = true
 		}
 	}
 	for i := range s.Entries {
