@@ -25,6 +25,7 @@ import (
 //   - Async: like Sync, but the handler passes the response to a callback, possibly later.
 //   - OnConnection: like Async, for a handler that needs the client's connection.
 //   - forwardedAPI: the request is forwarded to the active controller.
+//   - shareFetchAPI: an OnConnection row for ShareFetch.
 //
 // The methods that follow a constructor add properties to the row:
 //   - ReadOnly: the request changes nothing, so it is skipped if its connection has closed.
@@ -144,6 +145,7 @@ func APIBounds() map[int16]cost.Bound {
 
 // ControllerAPIs returns the keys of the APIs that the controller listener serves. Tests use it to cover them all.
 func ControllerAPIs() (keys []int16) {
+	// IsBroker makes controllerTable skip the only step that needs the dispatcher and the node's components.
 	b := &Broker{config: &config.Broker{Cluster: config.Cluster{IsBroker: true}}}
 	for _, a := range b.controllerTable(nil) {
 		keys = append(keys, a.Key)

@@ -211,16 +211,17 @@ const failedStartDrainTimeout = time.Second
 
 // start takes the steps that the package documentation lists. After an error the caller must close b.
 func (b *Broker) start(ctx context.Context, o Options) error {
-	b.watchers.Go(func() { b.memoryWatch.Run(b.running, o.Memory > 0, b.log) })
+	hasMemoryLimit := o.Memory > 0
+	b.watchers.Go(func() { b.memoryWatch.Run(b.running, hasMemoryLimit, b.log) })
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
-	// Before anything is written, refuse log dirs whose metadata is too old for this version, and a node that an earlier
-	// run has found not to belong to its cluster.
+	// Before anything is written, refuse to start if the metadata in the log dirs is too old for this version, or if an
+	// earlier run has recorded there that the node does not belong to its cluster.
 	if err := meta.CheckLevelOfDirs(b.config.LogDirs); err != nil {
 		return err
 	}
-	if err := b.member.CheckFiles(false); err != nil { // false: not read only
+	if err := b.member.CheckFiles(false /* readOnly */); err != nil {
 		return err
 	}
 
@@ -234,7 +235,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	}
 	defer b.startup.Finish()
 
-	// Steps 2 and 3: find the cluster and open the log dirs, in each of which the clock saves its state from now on.
+	// Steps 2 and 3: find the cluster and open the log dirs.
 	b.startup.Step("looking for its cluster")
 	if err := b.member.CheckAdvertisedHost(ctx); err != nil {
 		return err
@@ -245,12 +246,14 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
+	// The clock keeps the time on which the cluster agrees. From now on it saves its state in each log dir that is online.
 	for _, d := range b.dirs.Opened {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
 
 	// Step 4: catch up with the metadata, and compare the node's files with it. CheckRecord fails if the metadata says that
-	// the node is alone although the node has recorded other members. CountStart refuses a log dir that is an old copy.
+	// the node is alone although the node has recorded other members. CountStart gives this start a number and writes it
+	// to the log dirs. It refuses a dir whose last number shows that the dir is an old copy.
 	b.startup.Step("catching up with the cluster's metadata")
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
@@ -278,7 +281,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	}
 
 	// In the background, keep the node's record of the members and its settings in the metadata up to date. A node without
-	// configured voters may also still have to ask to become a voter.
+	// configured voters may still have to ask to become a voter; the audit log records those requests.
 	b.member.KeepMembers(b.running)
 	b.client.PublishSettings(ctx, b.settings())
 	b.member.SettleVoters(b.running, b.audit.Answered)
@@ -304,10 +307,12 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		return err
 	}
 	newCluster := false
-	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
+	b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting)
+	if err != nil {
 		return err
 	}
-	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil { // the text is for the error message
+	// If the config sets cluster.id, it must match. The text becomes part of the error message.
+	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil {
 		return err
 	}
 	// Refuse to found a new cluster in empty log dirs on a machine that has served a cluster before; see Options.Storage.
@@ -340,7 +345,7 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 // It continues after an error, so that Check finds all problems.
 func (b *Broker) startSecurity(ctx context.Context) (err error) {
 	earlierErrs := errors.Join(b.tls.AddListeners(b.config), b.startAuthorization(ctx))
-	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log)
+	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log) // not nil, even with an error
 	earlierErrs = errors.Join(earlierErrs, err)
 	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
 		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator,
@@ -385,6 +390,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // close stops the components from the top down. Components that were never started are nil.
 func (b *Broker) close(ctx context.Context) error {
 	// Let the HTTP requests in flight finish first, because the caller of an interrupted write would not know its outcome.
+	// The HTTP port keeps serving health checks and metrics until its Shutdown below.
 	if b.http != nil {
 		b.http.Drain(ctx)
 	}
@@ -394,7 +400,7 @@ func (b *Broker) close(ctx context.Context) error {
 	b.gateway.Close()
 
 	// Answer the Kafka requests in flight. In a cluster, a forwarded request might wait for a controller that has stopped
-	// too, so such waits are ended first. A standalone node is its own controller, and lets those requests finish.
+	// too, so b.stop ends such waits first. A standalone node is its own controller, and lets those requests finish.
 	if b.meta == nil || !b.meta.Alone() {
 		b.stop()
 	}
@@ -403,7 +409,7 @@ func (b *Broker) close(ctx context.Context) error {
 	b.closeAudit()
 
 	// Stop the background work and the delivery of new images, and then the components that they use.
-	b.stop()
+	b.stop() // for a standalone node; a second call does nothing
 	b.watchers.Wait()
 	if b.meta != nil {
 		b.meta.StopPublishing()

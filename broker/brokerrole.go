@@ -82,7 +82,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 		return err
 	}
 	// The listeners are bound before the broker registers, because the registration states their ports, and the controller
-	// takes a closed port for a dead broker. Clients' requests wait until d.Open, when the broker leads its partitions.
+	// treats a broker with a closed port as dead. Clients' requests wait until d.Open, when the broker leads its partitions.
 	d, err := b.listen(image, o)
 	if err != nil {
 		return err
@@ -94,10 +94,10 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 		// context, Shutdown closes their connections before the deferred d.Open lets their requests run.
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
-		_ = b.server.Shutdown(ended)
+		_ = b.server.Shutdown(ended) // its error only says that connections were closed early
 		return err
 	}
-	b.serveControllerClients()
+	b.serveControllerClients() // admin clients on the controller listener, if the node has one
 	if err := b.register(ctx, image, start, doubt.Emptied(image)); err != nil {
 		return err
 	}
@@ -235,7 +235,8 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	})
 	early := b.early.take()
 	options.Listeners[interBroker].Bound = early
-	if b.server, err = server.Start(options); err != nil {
+	b.server, err = server.Start(options)
+	if err != nil {
 		if early != nil {
 			early.Close()
 		}
@@ -270,6 +271,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	if err != nil {
 		return fmt.Errorf("register with the controller: %w", err)
 	}
+	// The controller now knows of the restored log dirs, so they may record this start, after which they count as current.
 	b.dirs.CountRestored(start)
 	// The current image has the registration. Wait until every subscriber has seen it, so that the partitions have their
 	// roles before the broker asks to be unfenced.
@@ -331,11 +333,11 @@ func (b *Broker) stopServing(ctx context.Context) {
 		b.shares.Close()
 	}
 	if b.shareCoordinator != nil {
-		b.shareState.Close()
+		b.shareState.Close() // the client of the share coordinators; ends its retries
 		b.shareCoordinator.Close()
 	}
 	if b.data != nil {
-		b.data.EndWaits() // likewise for waiting fetches
+		b.data.EndWaits() // answers waiting fetches, so that connections can drain
 	}
 	if l := b.httpRouter.Listener.Load(); l != nil {
 		if err := l.Shutdown(ctx); err != nil {

@@ -21,7 +21,8 @@ func (b *Broker) readinessConditions() (l condition.List) {
 	}
 	b.dirs.CheckDirs(&l)
 	b.dirs.CheckMetadataLog(&l, b.meta.Quorum())
-	b.member.Check(&l, b.controller != nil && b.controller.Stalled())
+	controllerStalled := b.controller != nil && b.controller.Stalled()
+	b.member.Check(&l, controllerStalled)
 	b.memoryWatch.Check(&l)
 	return l
 }
@@ -49,7 +50,8 @@ func (b *Broker) conditions() condition.List {
 		b.lifecycle.CheckLinks(&l)
 		// A transaction counts as hanging if it has been idle for longer than the largest transaction timeout, plus the
 		// time that its coordinator gets to abort it.
-		b.replicas.Check(&l, b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs))
+		hangingBeforeMs := b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli() - int64(b.config.Transactions.MaxTimeoutMs)
+		b.replicas.Check(&l, hangingBeforeMs)
 		b.groups.CheckOutages(&l, "groups")
 		b.transactions.CheckOutages(&l, "transactions")
 		b.shareCoordinator.CheckOutages(&l, "share groups")

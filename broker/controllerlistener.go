@@ -48,7 +48,7 @@ func (b *Broker) controllerAcceptor(name string) peer.Acceptor {
 	a.TLSRefused = func(from net.Addr, err error) {
 		c := server.Client{Listener: &server.Listener{Name: name}}
 		c.Host, _, _ = net.SplitHostPort(from.String())
-		b.audit.AuthenticationFailed(c, server.MutualTLS, "", err.Error())
+		b.audit.AuthenticationFailed(c, server.MutualTLS, "" /* user */, err.Error())
 	}
 	a.ServeClient = func(nc net.Conn, handshakeBytes int, firstInput []byte) error {
 		clients := b.controllerClients.Load()
@@ -69,12 +69,14 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// The dispatcher is told that nodes use the listener, so that it applies the connection rate quota to a connection's
-	// first request instead of delaying the new connection. A delayed connection would count against the Transport's limit
-	// on handshakes in progress, which nodes need.
-	d := b.newDispatcher(image, func(*server.Listener) bool { return true })
-	// The callback gets the handshake requests of nodes. Here one can only arrive on a connection that began as a client's.
-	d.Serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
+	// Nodes never reach this server, but they share its listener. For such a listener the dispatcher applies the connection
+	// rate quota to a connection's first request, instead of delaying the new connection. A delayed connection would count
+	// against the Transport's limit on handshakes in progress, which nodes need.
+	servesNodes := func(*server.Listener) bool { return true }
+	d := b.newDispatcher(image, servesNodes)
+	// A node's handshake can arrive here only on a connection that began as a client's, which is an error.
+	refuseHandshake := func(r *server.Request) { r.Fail("a node's hello follows a client's request") }
+	d.Serve(b.controllerTable(d), refuseHandshake)
 	d.Open()
 
 	// Admin requests are few, so this server gets one event loop and a small part of the limits of a broker's server.
@@ -102,7 +104,7 @@ func (b *Broker) serveControllerClients() {
 // controllerTable lists the APIs of the controller listener.
 func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 	describeCluster := func(_ server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
-		leadership, _ := b.meta.Leadership()
+		leadership, _ := b.meta.Leadership() // the second result is a channel for changes
 		return admin.DescribeControllers(req, b.meta.Image(), b.meta.Members().Voters, leadership.Leader)
 	}
 	var table []*dispatch.API

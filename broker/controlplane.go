@@ -48,18 +48,18 @@ type controlPlane struct {
 // joined, or the ID in the log dirs, or else the one that the voters agree on. isNew reports that the cluster is being
 // founded now. findClusterID waits for other nodes until ctx ends, and calls waiting periodically meanwhile.
 func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
-	id, stored, err := logdirs.StoredClusterID(dirs)
+	id, known, err := logdirs.StoredClusterID(dirs)
 	if err != nil {
 		return "", false, err
 	}
-	if stored {
+	if known {
 		if err := b.config.CheckClusterID(id, "the log dirs belong to"); err != nil {
 			return "", false, err
 		}
 	}
-	b.logins.SetRestarted(stored)
-	if b.clusterID != "" { // set by resolveMembership for a node that has joined a cluster
-		id, stored = b.clusterID, true
+	b.logins.SetRestarted(known) // an ID in the log dirs means that the node has run before
+	if b.clusterID != "" {       // set by resolveMembership for a node that has joined a cluster
+		id, known = b.clusterID, true
 	}
 	options := b.member.TransportOptions(id, waiting)
 	// A node that founds a quorum together with other voters must describe itself to them before its metadata log is open.
@@ -73,7 +73,7 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 		}
 	}
 	b.transport, err = transport.Listen(options)
-	if err != nil || stored { // with a known ID there is no need to ask the voters
+	if err != nil || known { // with a known ID there is no need to ask the voters
 		return id, false, err
 	}
 	return b.transport.FindClusterID(ctx)
@@ -88,7 +88,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 
 	// Open the metadata log. That may replace the file in which Kafka's format step has left users, so they are read first.
 	formattedUsers := b.formattedUsers()
-	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
+	b.meta, err = meta.Open(b.metaOptions(o))
+	if err != nil {
 		return err
 	}
 	b.logins.UseMetadata(b.meta)
@@ -98,12 +99,13 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if !b.meta.Alone() {
 		o.InCluster()
 	}
+	// A voter without a controller listener gets the quorum's connections on the inter-broker listener, so bind that now.
 	if err := b.listenEarly(); err != nil {
 		return err
 	}
 
 	// Create the controller, if the node has that role, and the client through which the node reaches the active controller.
-	link := cluster.Options{
+	clientOptions := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(condition.Node).Encode() },
@@ -123,16 +125,17 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		options.StallTimeout = o.Timeouts.Decision
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
-		link.Controller, link.Changes = b.controller, declared.changes
+		clientOptions.Controller, clientOptions.Changes = b.controller, declared.changes
 	}
-	b.client = b.member.Connect(link)
+	b.client = b.member.Connect(clientOptions)
 	if b.controller != nil {
 		b.controller.SetAskLevel(b.client.AskLevel)
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
 
-	// Wait until the image is up to date, or until the node fails. The node fails if an existing cluster claims it as a
-	// member. If that cluster has claimed the other voters too, no controller is ever elected and CatchUp would not return.
+	// Wait until the image is up to date, or until the node fails. A node that is founding a cluster fails if an existing
+	// cluster reports that the node is one of its members. If the same happens to the other voters, no controller is ever
+	// elected, and CatchUp alone would not return.
 	caughtUp := make(chan error, 1)
 	go func() { caughtUp <- b.client.CatchUp(ctx) }()
 	select {
@@ -208,7 +211,7 @@ func (b *Broker) watchMembership() {
 	}
 	for {
 		select {
-		case <-b.running.Done():
+		case <-b.running.Done(): // shutdown; nothing to report
 		case <-quorumStopped:
 			if b.running.Err() != nil || b.servesWithoutMetadataLog() {
 				quorumStopped = nil // not a failure; keep waiting for the other two events
@@ -270,7 +273,7 @@ func (c *controlPlane) close(ctx context.Context) {
 	if l := c.early.take(); l != nil {
 		l.Close()
 	}
-	c.member.Wait()
+	c.member.Wait() // for its background goroutines, which Broker.stop has canceled
 	if c.client != nil {
 		c.client.Close()
 	}

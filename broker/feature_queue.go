@@ -64,8 +64,8 @@ func (f *queueFeature) open(Options) error {
 	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
 	b.seams.renamedInDeadLetter = header.RenamedInDeadLetter
 
-	// Deletion must respect the holds of a queue. A hold is an offset from which on records may not be deleted, for example
-	// because delayed messages still wait there. raiseHold moves that hold forward for DeleteRecords, as far as is safe.
+	// Deletion must respect the holds of a queue. A hold is the first offset that may not be deleted, for example because
+	// a delayed message still waits there. raiseHold moves that hold forward for DeleteRecords, as far as is safe.
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
 		return f.delay.RaiseHold(ctx, p, offset)
@@ -104,12 +104,15 @@ func (f *queueFeature) connect(o Options) {
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
 		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.offers.remoteTimeMs,
 	})
+	// Expired records are deleted by the earlier of two times: the cluster's time, and the more careful time that the log
+	// dirs use for deletion, which is 0 while nothing may be deleted.
+	expiryMs := func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) }
+	// Looking up the coordinator of any group, here the one named "", creates the offsets topic if it is missing.
+	createOffsetsTopic := func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) }
 	f.consumed = consumed.New(consumed.Options{
 		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Call: b.calls.Call, Logger: b.log,
-		ExpiryMs:           func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) },
-		Held:               b.offers.acknowledgedHeld,
-		CreateOffsetsTopic: func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) }, // any lookup creates it
-		Shares:             b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.filter.Schemas,
+		ExpiryMs: expiryMs, Held: b.offers.acknowledgedHeld, CreateOffsetsTopic: createOffsetsTopic,
+		Shares: b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.filter.Schemas,
 	})
 	f.indexes = keyindex.New(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
 	f.lookups = lookup.New(lookup.Options{

@@ -26,9 +26,9 @@ import (
 	"millrace/segment/batch"
 )
 
-// A feature is an optional part of the server, such as queues or tiered storage, in a folder of feature/. The core does not
-// import those folders. Only the wiring files feature_NAME.go do, and each implements the interface feature. There are
-// three ways in which a feature connects to the rest of the node:
+// Features are the optional parts of the server, such as queues or tiered storage, each in a folder of feature/. The core
+// does not import those folders. Only the wiring files feature_NAME.go do, and each implements the interface feature. There
+// are three ways in which a feature connects to the rest of the node:
 //   - declarations: the rules that the controller, the authorizer and the log dirs need early in the start.
 //   - seams: hooks that the core calls, for example to check an append or to filter a read.
 //   - offers: functions that one feature provides to another.
@@ -112,12 +112,12 @@ type declarations struct {
 	rules            controller.Rules                // what the controller applies to changes of the metadata
 	changes          map[uint8]cluster.ChangeHandler // by operation; they commit the features' own changes
 	configRights     []access.ConfigRule             // further rights that a client needs to set a feature's configs
-	sideFilePrefixes []string                        // of the names of the files that features keep beside a log
+	sideFilePrefixes []string                        // name prefixes of the files that features keep beside a log
 
-	// discardRemote returns the metadata changes that discard a partition's records in the remote store, for a log that is
-	// truncated at the offset from. served reports that the local log may lack some of the discarded records. Tiered
-	// storage sets the field, and the change handler of mirrors calls it.
-	discardRemote func(im *meta.Image, topic meta.ID, index int32, from int64) (changes []meta.Change, served bool)
+	// discardRemote returns the metadata changes that discard a partition's records in the remote store, if the store has
+	// any at or above truncateAt. served reports that consumers were reading them from the store, so the local log may lack
+	// some. Tiered storage sets the field, and the change handler of mirrors calls it when it truncates a log.
+	discardRemote func(im *meta.Image, topic meta.ID, index int32, truncateAt int64) (changes []meta.Change, served bool)
 }
 
 // declared collects the declarations. The Broker does not keep them, so that no later step can add one that would be ignored.

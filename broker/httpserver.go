@@ -52,7 +52,8 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 	if !b.servesHTTP() {
 		return nil, nil
 	}
-	if secure, err = b.tls.AddHTTP(b.config); err != nil || b.config.HTTPAddr == "" {
+	secure, err = b.tls.AddHTTP(b.config)
+	if err != nil || b.config.HTTPAddr == "" { // without an address, only the features have ports
 		return secure, err
 	}
 	b.http, err = http.Start(http.Options{
@@ -61,8 +62,8 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 		Logins: login.Options{Report: b.logins.ReportHTTP},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		// serveHTTP tries again. If the cause is that this node is already running, a step before serveHTTP fails with a
-		// clearer message.
+		// b.http stays nil, and serveHTTP tries again. If the cause is that this node is already running, a step before
+		// serveHTTP fails with a clearer message.
 		return secure, nil
 	}
 	return secure, err
@@ -86,7 +87,7 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
 	}
-	if err := b.servePorts(o); err != nil || b.config.HTTPAddr == "" {
+	if err := b.servePorts(o); err != nil || b.config.HTTPAddr == "" { // without an address, only the features have ports
 		return err
 	}
 
@@ -159,7 +160,7 @@ func (b *Broker) loginProvider() (*oidc.Provider, error) {
 		return nil, nil
 	}
 	c := b.config.OIDC()
-	c.Token.CheckUser = b.logins.RefuseNode
+	c.Token.CheckUser = b.logins.RefuseNode // no user may log in under a name that nodes have
 	return oidc.New(oidc.Options{
 		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: b.log,
 		RedirectURL: b.config.HTTPPublicURL().String() + http.CallbackPath, Report: b.logins.ReportHTTP,

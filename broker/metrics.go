@@ -42,8 +42,12 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 	if !b.config.Cluster.IsBroker {
 		return rows
 	}
-	rows = append(rows, metrics.QueueFull(b.dirs.Opened), metrics.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
-		metrics.Gauge, func() int64 { return max(int64(b.meta.Image().HostedCount)-b.replicas.OnlinePartitions(), 0) }))
+	offlinePartitions := func() int64 { return max(int64(b.meta.Image().HostedCount)-b.replicas.OnlinePartitions(), 0) }
+	rows = append(rows,
+		metrics.QueueFull(b.dirs.Opened),
+		metrics.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
+			metrics.Gauge, offlinePartitions),
+	)
 	for _, f := range b.features {
 		rows = append(rows, f.metrics()...)
 	}
@@ -75,7 +79,9 @@ func (b *Broker) partitionMetrics() []metrics.Metric {
 
 // Metrics describes the metrics of /metrics and /metrics/partitions, including those that have no series yet. It leaves out
 // the metrics that the HTTP server adds.
-func (b *Broker) Metrics() []metrics.Metric { return append(b.metrics(""), b.partitionMetrics()...) }
+func (b *Broker) Metrics() []metrics.Metric {
+	return append(b.metrics("" /* version */), b.partitionMetrics()...)
+}
 
 // startStatus starts the recorder that keeps the broker's recent history for status requests. The status includes the URL
 // of the HTTP port, so the HTTP server must have been started.
@@ -116,6 +122,7 @@ func (b statusSource) HasTopic(name string) bool { return b.meta.Image().Topic(n
 
 func (b statusSource) Lag() (groups []status.Group) {
 	for _, g := range b.lag.Groups() {
+		// Identifier shortens a name that is very long or is not valid UTF-8.
 		groups = append(groups, status.Group{Name: wire.Identifier(g.Name), Lag: g.Lag})
 	}
 	return groups

@@ -44,19 +44,20 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 	endHandshake := handshakes.Begin(nc)
 	go func() {
 		acceptor := b.nodes.Acceptor(client.Listener.Name)
-		// The purposes of a controller listener are refused here, unless this node is a controller without such a listener.
+		// BrokerOnly refuses the purposes Identify and Control, which belong on the controller listener. A controller that
+		// has no such listener must accept them here.
 		acceptor.BrokerOnly = !b.config.Cluster.SharesListener()
 		self := peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}
 		c, err := acceptor.Answer(nc, self, version, hello)
 		// A node that cannot reach this one directly may connect through a third node, the relay. The first handshake is
-		// then the relay's, and the caller's own follows.
+		// then the relay's, and that of the original node follows.
 		relayed := err == nil && c.Purpose == peer.Relayed
 		if relayed {
 			c, err = acceptor.AcceptRelayed(c, self)
 		}
 		endHandshake()
 		switch {
-		case relayed && errors.Is(err, io.EOF): // the caller has chosen another relay
+		case relayed && errors.Is(err, io.EOF): // the original node has chosen another relay
 		case err != nil:
 			b.badRequests.RefusedPeer(client, err)
 		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry, c.Purpose == peer.Relay:
@@ -93,7 +94,8 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 // has exited. A new connection replaces the previous one, because there is only one active controller.
 func (b *Broker) serveControllerWatch(c *peer.Conn) {
 	defer c.Close()
-	defer context.AfterFunc(b.running, func() { c.Close() })()
+	stop := context.AfterFunc(b.running, func() { c.Close() }) // ends the Read below at shutdown
+	defer stop()
 	if old := b.controllerWatch.Swap(c); old != nil {
 		old.Close()
 	}
@@ -102,7 +104,7 @@ func (b *Broker) serveControllerWatch(c *peer.Conn) {
 
 // memberAddresses returns the addresses of the voters and of the registered brokers.
 func (b *Broker) memberAddresses() (addresses []string) {
-	members, _ := b.meta.Quorum().Members()
+	members, _ := b.meta.Quorum().Members() // the second result is a channel for changes
 	for _, v := range members.Contacts {
 		addresses = append(addresses, v.Address)
 	}
@@ -117,9 +119,9 @@ func (b *Broker) memberAddresses() (addresses []string) {
 // mayForwardUnsecured reports whether a node at the address from, which has used neither TLS nor a login, may forward its
 // clients' requests. A forwarded request names its client's principal, so such a node could claim any principal.
 //
-// Outside node.security.migration, such a node only gets here through a listener without authentication, and the right
-// ClusterAction is enough, as in Kafka. During a migration it may forward only if an anonymous client at its address may
-// change the ACLs, and could therefore give itself any rights anyway.
+// Normally such a node can only come through a listener without authentication, and the permission ClusterAction is
+// enough, as in Kafka. While node.security.migration is set, the node may forward only if an anonymous client at its
+// address may change the ACLs (BelievesAnonymous), and could therefore give itself any rights anyway.
 func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
 	return !b.config.Cluster.SecurityMigration || b.authorizer.BelievesAnonymous(from)
 }
@@ -150,7 +152,7 @@ func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.
 	dial := func(ctx context.Context, broker int32) (net.Conn, error) {
 		c, err := b.client.ReachBroker(ctx, broker, purpose)
 		if err != nil {
-			return nil, err
+			return nil, err // not c, because a nil pointer would become a non-nil net.Conn
 		}
 		return c, nil
 	}

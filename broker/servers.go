@@ -39,6 +39,7 @@ func httpConnections() int {
 // leaves an eighth of filesForClients for the logs, and four descriptors for each of the httpConnections.
 func clientConnections() int {
 	files := filesForClients()
+	// Without a known limit, files is 0 but httpConnections is not. min keeps the result at 0 then.
 	return files - files/8 - 4*min(httpConnections(), files/12)
 }
 
@@ -48,7 +49,7 @@ func maxIdle(ms int64) time.Duration {
 	if ms < 0 || ms > forever/int64(time.Millisecond) {
 		return forever
 	}
-	return max(time.Duration(ms)*time.Millisecond, 1) // 0 would select the server's default
+	return max(time.Duration(ms)*time.Millisecond, time.Nanosecond) // 0 would select the server's default
 }
 
 // serverOptions returns the settings of the network server. The server gets one event loop for each of the cores, unless
@@ -58,8 +59,8 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		Handler:         h,
 		Logger:          b.log,
 		Loops:           cmp.Or(c.EventLoops, cores),
-		MaxFrameBytes:   int(c.SocketRequestMaxBytes),
-		MaxProduceBytes: int(c.Configured(config.RequestMaxBytes)),
+		MaxFrameBytes:   int(c.SocketRequestMaxBytes),              // socket.request.max.bytes, lowered to what the memory allows
+		MaxProduceBytes: int(c.Configured(config.RequestMaxBytes)), // the same config as the operator has set it
 		MaxControlBytes: int(min(b.memory.Decode, b.memory.Frame)),
 		Limits:          func(from netip.Addr) (all, perIP int) { return b.meta.Image().Config.ConnectionLimits(from) },
 		MaxLoginBytes:   c.MaxLoginBytes(),
@@ -69,14 +70,16 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		MaxSocketBytes:  b.memory.Sockets,
 		ListenerLimit:   func(l *server.Listener) int { return b.meta.Image().Config.ListenerConnectionLimit(l.Name) },
 		NodeAPIKey:      peer.APIKey,
-		MaxReserve:      peer.HandshakeLimit(),
+		MaxReserve:      peer.HandshakeLimit(), // connections over a limit that are kept in case they come from a node
 		MaxIdle:         maxIdle(c.ConnectionsMaxIdleMs),
 		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs.Opened, (*segment.Dir).UnderPressure) },
 		MaxInputBytes:   b.memory.Input,
 		MaxConnRequests: b.memory.Queue,
 		MaxOutputBytes:  b.memory.Output,
 
-		HandshakeRefused: func(c server.Client, err error) { b.audit.AuthenticationFailed(c, server.MutualTLS, "", err.Error()) },
+		HandshakeRefused: func(c server.Client, err error) {
+			b.audit.AuthenticationFailed(c, server.MutualTLS, "" /* user */, err.Error())
+		},
 	}
 	for _, l := range c.Listeners {
 		o.Listeners = append(o.Listeners, server.ListenerConfig{

@@ -40,7 +40,7 @@ func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32)
 	if op.current.denied != nil {
 		return nil, nil, op.current.denied
 	}
-	return op.lookup(index)
+	return op.lookup(index) // in the topic of op.current
 }
 
 // authorize checks for Write on a topic. ACLs apply to names, so a topic ID is resolved first.
@@ -106,7 +106,8 @@ func (op *fetchOp) authorize(k partitionKey) error {
 
 // decide asks the Guard about the topic of k, without using the remembered verdict.
 func (op *fetchOp) decide(k partitionKey) error {
-	if op.req.ReplicaID >= 0 { // the client claims to be a follower
+	// The client claims to be a follower. Such a fetch always fails later, in lookup, so this only decides which error it gets.
+	if op.req.ReplicaID >= 0 {
 		if op.s.opts.Guard.MayReplicate(op.r.Client()) {
 			return nil
 		}
@@ -114,7 +115,8 @@ func (op *fetchOp) decide(k partitionKey) error {
 	}
 	if op.byID() {
 		var ok bool
-		if k.name, ok = op.s.topicName(true, nil, k.id); !ok {
+		k.name, ok = op.s.topicName(true /* byID */, nil /* name */, k.id)
+		if !ok {
 			return kerr.UnknownTopicID
 		}
 	}

@@ -15,6 +15,9 @@ import (
 // share. That state includes the request's decompression slot. A node has a fixed number of slots, which bounds the memory
 // and the processors that decompression takes.
 //
+// Features add checks of their own. For each batch, each such AppendCheck returns Rules: a refusal, or optional callbacks
+// that examine the records. A callback returns ErrPending if it lacks information, and Rules.Await waits for that.
+//
 // For a client's request, call ChargeTo, then Begin, FromClient and Release for each batch, and Reset at the end. A
 // checkSession belongs to one goroutine at a time.
 type checkSession struct {
@@ -42,7 +45,8 @@ func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 func (s *checkSession) Begin(a Append) error {
 	s.current = a
 	for i, check := range s.checker.Checks {
-		if s.rules[i] = check(a); s.rules[i].Refusal != nil {
+		s.rules[i] = check(a)
+		if s.rules[i].Refusal != nil {
 			return s.rules[i].Refusal
 		}
 	}
@@ -82,9 +86,9 @@ func (s *checkSession) await() error {
 			s.unavailable = r.Await(s.ctx)
 		}
 		if s.unavailable != nil {
-			return retriable{s.unavailable}
+			return retriable{s.unavailable} // gets an error code that makes the producer retry
 		}
-		if err := s.rules[i].Refusal; err != nil {
+		if err := s.rules[i].Refusal; err != nil { // rules that were created anew may refuse the batch now
 			return err
 		}
 	}
@@ -101,7 +105,7 @@ func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch
 	}
 	s.slot = s.checker.Slots.ForNode(context.Background())
 	defer s.slot.Release()
-	b, _, err := s.checker.Conform(&s.slot, cfg, records, nil)
+	b, _, err := s.checker.Conform(&s.slot, cfg, records, nil /* rules */)
 	return b, err
 }
 

@@ -28,8 +28,9 @@ type BatchChecker struct {
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
 	MaxDecompressedBytes int
-	Checks               []AppendCheck
-	Now                  func() time.Time
+	// Checks are the features' own checks. Each returns the Rules for a batch, which are optional callbacks.
+	Checks []AppendCheck
+	Now    func() time.Time
 	// Doubt, if not nil, returns the uncertainty of the clock: how far the true time may be behind Now, and how far ahead.
 	// A record's timestamp is refused only if it is out of bounds for every time in that range.
 	Doubt func() (behindMs, aheadMs int64)
@@ -53,7 +54,7 @@ func (c *BatchChecker) fromClient(
 	}
 	b := batch.Batch(records)
 	switch {
-	case b.Codec() >= batch.Zstd && r.Header.APIVersion < zstdSince:
+	case b.Codec() >= batch.Zstd && r.Header.APIVersion < zstdSince: // zstd, or an unknown codec
 		return nil, nil, kerr.UnsupportedCompressionType
 	case err != nil:
 		return nil, nil, err
@@ -64,7 +65,7 @@ func (c *BatchChecker) fromClient(
 }
 
 // maxBytes returns the topic's max.message.bytes, but at least 1. In Kafka a limit of 0 admits no batch, whereas batch.Limits
-// would take it for no limit.
+// would treat 0 as no limit.
 func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // Conform validates the records of a batch that has passed batch.Validate, applies the rules, and returns the batch with
@@ -80,7 +81,7 @@ func (c *BatchChecker) Conform(
 	err = slot.Convert(b, func(limit int) (err error) {
 		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, rules)
 		if len(out) > len(b)+maxUncountedBytes {
-			slot.Keep()
+			slot.Keep() // Convert does not release the slot; the caller of Conform does
 		}
 		return err
 	})
@@ -170,8 +171,8 @@ func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
 		AfterMaxMs:           cfg.TimestampAfterMaxMs,
 		LogAppendTime:        cfg.LogAppendTime,
 		Compacted:            cfg.Compact,
-		MaxRecordBytes:       int(cfg.MaxDecompressedBytes),
-		MaxDecompressedBytes: limit,
+		MaxRecordBytes:       int(cfg.MaxDecompressedBytes), // the topic's config limits each record
+		MaxDecompressedBytes: limit,                         // for the whole batch
 	}
 }
 

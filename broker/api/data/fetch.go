@@ -40,7 +40,7 @@ type fetchOp struct {
 	r        *server.Request
 	req      wire.FetchRequest
 	maxBytes int       // the limit on the records in the response
-	serving  *session  // the session that this fetch occupies, or nil; its next fetch starts when this one is answered
+	serving  *session  // the session that this fetch occupies or waits for, or nil; it serves one fetch at a time
 	session  *session  // equals serving if the session goes on after this fetch, and is nil otherwise
 	full     bool      // the response lists every partition, not only those that changed
 	deadline time.Time // the end of the wait for data; set to zero when the wait is over
@@ -167,20 +167,21 @@ const (
 // BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too little
 // data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
 //
-// With wait set to false, BeginFetch runs on the connection's event loop. It returns false for a large fetch, which has to
-// wait for the fetch budget, and the dispatcher then calls it again with wait set to true. With wait set to true it runs on
-// the connection's goroutine, hands the fetch back to the event loop, and returns true.
-func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
+// Usually BeginFetch runs on the connection's event loop, and mayWait is false. It returns false for a large fetch, which
+// has to wait for the fetch budget. The dispatcher then calls it again on the connection's goroutine, with mayWait set.
+// There it hands the fetch back to the event loop, and returns true.
+func (s *Service) BeginFetch(r *server.Request, mayWait bool) bool {
+	const noBudget = 0
 	large := len(r.Body) > largeFetchBytes
 	switch {
-	case large && !wait:
+	case large && !mayWait:
 		return false
 	case large:
 		s.beginLargeFetch(r)
-	case wait:
-		r.Conn.Post(server.TaskFunc(func() { s.beginFetch(r, 0) }))
+	case mayWait: // a small fetch that the dispatcher has queued behind other requests of its connection
+		r.Conn.Post(server.TaskFunc(func() { s.beginFetch(r, noBudget) }))
 	default:
-		s.beginFetch(r, 0)
+		s.beginFetch(r, noBudget)
 	}
 	return true
 }
@@ -222,12 +223,13 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	}
 	s.fetched.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
-	// A session serves one fetch at a time. If the session of an incremental fetch is busy, enter returns false. If the
-	// session is unknown, begin refuses the fetch.
+	// An incremental fetch continues a session, which serves one fetch at a time. enter sets op.serving, and returns false
+	// if the session is busy. If the session is unknown, op.serving stays nil and begin refuses the fetch.
 	if op.continues() {
-		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now()); x != nil && !x.enter(op) {
+		x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
+		if busy := x != nil && !x.enter(op); busy {
 			if op.serving == nil {
-				// enter has not queued the fetch, because a fetch that holds part of the budget must not wait.
+				// The exception: a fetch that holds part of the budget must not wait, so enter has not queued it.
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {
 				// The fetch is queued, and resumeSession starts it. The earlier fetches may be long polls, so the wait
@@ -285,7 +287,7 @@ func (op *fetchOp) releaseRequest() {
 		op.s.fetchBudget.Release(op.holder, op.budget-needed)
 		op.budget = needed
 		op.req.Topics, op.req.Forgotten, op.req.RackID = nil, nil, nil
-		op.own.byKey = nil
+		op.own.byKey = nil // needed only to merge the request's repeated partitions
 		op.r.Hold(int(needed))
 	case op.session != nil: // the session cache already accounts for the entries
 		op.r.Hold(0)
@@ -306,11 +308,11 @@ func (op *fetchOp) resumeSession() {
 
 // step reads the active entries and then responds, parks, or starts a cold read.
 func (op *fetchOp) step() {
-	if err := op.collect(false); err != nil {
+	if err := op.collect(false /* block */); err != nil {
 		op.startColdRead()
 		return
 	}
-	if op.satisfied() || !op.park() {
+	if op.satisfied() || !op.park() { // park returns false after the deadline and at shutdown
 		op.finish()
 	}
 }
@@ -381,6 +383,8 @@ var (
 // becomes the entry's error code.
 func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	e.fetchResult = emptyResult
+	// Assume that the partition hides no records, until this read finds otherwise. The rest of e.search carries over, so
+	// that a search for visible records continues where the last pass has stopped.
 	e.search.end = endNotHidden
 	op.hiding.entry = entryHiding{}
 	e.first = len(op.ranges)
@@ -404,7 +408,7 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 // readPartition checks the client's position in the partition, and reads the records there if this replica should serve them.
 func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 	if err := op.find(e); err != nil {
-		e.partition = nil
+		e.partition = nil // find may have set it before it refused the replica
 		return err
 	}
 	// Check that this replica can serve the fetch offset. A client that has diverged, or that should read from another
@@ -417,7 +421,8 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 	if err := e.checkDivergence(); err != nil || e.diverging.Epoch >= 0 {
 		return err
 	}
-	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
+	e.preferred = op.preferredReplica(e, offsets)
+	if e.preferred >= 0 {
 		return nil
 	}
 	op.skipDeleted(e) // in a queue that deletes consumed records, raises the fetch offset to the log start offset
@@ -428,8 +433,8 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 // later pass may find records that this one cannot read.
 func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err error) {
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
-	first := op.bytes == 0
-	hasRoom := limit > 0 || first // the first batch of a response may exceed the limits (KIP-74)
+	responseEmpty := op.bytes == 0
+	hasRoom := limit > 0 || responseEmpty // the first batch of a response may exceed the limits (KIP-74)
 	outOfRange := e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd
 	switch {
 	case !hasRoom && outOfRange: // the log is not read, so it cannot report the bad offset itself
@@ -438,12 +443,12 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
 		return errOutOfFiles // the entry has records, but the fetch already holds its share of open files
 	default:
-		err = op.readLog(e, limit, first, block)
+		err = op.readLog(e, limit, responseEmpty, block)
 	}
 	switch {
 	case err == nil:
 		op.countRanges(e)
-		op.limited = op.limited || op.cutShort(e, first)
+		op.limited = op.limited || op.cutShort(e, responseEmpty)
 	case err == segment.ErrWouldBlock: // returned as it is, so that the caller starts a cold read
 	case err == replication.ErrTierBusy || errors.Is(err, replication.ErrTierFailed):
 		return errAwaitsTier
@@ -457,7 +462,7 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	return err
 }
 
-// countRanges assigns the ranges from index e.first on to the entry, and counts their bytes and their open files.
+// countRanges assigns op.ranges[e.first:] to the entry, and counts their bytes and their open files.
 func (op *fetchOp) countRanges(e *fetchEntry) {
 	e.n = len(op.ranges) - e.first
 	for _, x := range op.ranges[e.first:] {
@@ -469,12 +474,12 @@ func (op *fetchOp) countRanges(e *fetchEntry) {
 }
 
 // cutShort reports whether the partition has more data that waiting would not add to the response. Kafka does not wait in
-// these cases either. first says that no earlier entry has added records to the response.
-func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
+// these cases either. responseEmpty says that no earlier entry has added records to the response.
+func (op *fetchOp) cutShort(e *fetchEntry, responseEmpty bool) bool {
 	switch {
 	case e.bytes == 0:
 		// The partition has records, but they did not fit after those of the other entries.
-		return !first && e.fetch.fetchOffset < op.bound(e)
+		return !responseEmpty && e.fetch.fetchOffset < op.bound(e)
 	case e.bytes >= int(e.fetch.maxBytes), e.fetch.fetchOffset < e.partition.Log().LogStartOffset():
 		// The entry has reached its own size limit, or its records lie before the local log, as in tiered storage.
 		return true
@@ -552,7 +557,7 @@ func (e *fetchEntry) checkDivergence() error {
 	return nil
 }
 
-// drop releases the ranges from index first on.
+// drop releases and removes op.ranges[first:].
 func (op *fetchOp) drop(first int) {
 	for i := first; i < len(op.ranges); i++ {
 		if x := op.ranges[i].Ref; x != nil {
@@ -576,6 +581,7 @@ func (op *fetchOp) free() {
 		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
 		return
 	}
+	// Keep the buffers for the next fetch. The fields that are not reset here are overwritten before they are used.
 	clear(op.parts)
 	clear(op.ranges)
 	op.ranges, op.parts = op.ranges[:0], op.parts[:0]

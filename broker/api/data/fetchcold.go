@@ -61,11 +61,12 @@ func (op *fetchOp) startColdRead() {
 // to its event loop to park if there is too little data.
 func (op *fetchOp) readCold() {
 	op.skippedDir = nil
-	_ = op.collect(true) // a blocking collect does not fail
+	_ = op.collect(true /* block */) // a blocking collect does not fail
 	// One pass scans only a limited number of bytes for visible records, so a search may need several passes.
+	// op.s.parked is closed at shutdown, when no fetch may wait any longer.
 	for op.scansAgain() && time.Now().Before(op.deadline) && !op.s.parked.Closed() {
 		op.release()
-		_ = op.collect(true)
+		_ = op.collect(true /* block */)
 	}
 	// A partition was skipped for lack of file descriptors. Nothing wakes a parked fetch when one becomes free, so poll.
 	if op.outOfFiles && !op.satisfied() && time.Now().Before(op.deadline) {
@@ -93,16 +94,16 @@ func (op *fetchOp) readCold() {
 // except that with minOne the first batch may be larger.
 func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	// Try without blocking first, even in a cold read: data that is in memory needs no slot.
-	err := op.readRanges(e, limit, minOne, false)
+	err := op.readRanges(e, limit, minOne, false /* block */)
 	if err != segment.ErrWouldBlock {
 		return err
 	}
 	op.drop(e.first)
 	dir := e.partition.Log().Dir()
 	switch {
-	case dir.Stalled():
+	case dir.Stalled(): // the disk does not respond, so skip the partition
 		return nil
-	case !block:
+	case !block: // the caller starts a cold read
 		return err
 	case dir == op.skippedDir: // this cold read has already waited in vain for a slot of the dir
 		return nil
@@ -112,7 +113,7 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	defer cancel()
 	if slots.Acquire(ctx, op.holder, 1) == nil {
 		defer slots.Release(op.holder, 1)
-		return op.readRanges(e, limit, minOne, true)
+		return op.readRanges(e, limit, minOne, true /* block */)
 	}
 	// No slot became free in time. Skip this partition, and the dir's later partitions that need the disk.
 	op.skippedDir = dir
@@ -135,7 +136,9 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	// (readsStored) get all batches as they are stored.
 	hides := false
 	if err == nil && !op.readsStored() {
-		hides = e.partition.Log().TookHidden() // a follower can get hidden records before it learns the config of their topic
+		// TookHidden reports that hidden records were appended to the log. The entry has no rules for them if this replica is
+		// a follower that has not learned the topic's config yet.
+		hides = e.partition.Log().TookHidden()
 		if !hides {
 			hides, err = op.hasBatchToHide(e, block)
 		}

@@ -43,7 +43,7 @@ func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
 	if e.role.role == replication.Follower || !clientIsAhead {
 		return nil
 	}
-	return e.partition.CheckLogEnd()
+	return e.partition.CheckLogEnd() // nil only if the replica is certain that it still leads
 }
 
 // nearbyReplicas is what a fetch needs to choose a follower. Its slices are reused.
@@ -100,7 +100,7 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 	e.awaitsFollower = slices.ContainsFunc(n.followers, n.isCandidate)
 	follower := n.choose(offset)
 	if follower >= 0 {
-		e.partition.ExpectFollowerReads()
+		e.partition.ExpectFollowerReads() // from now on the followers learn each high watermark at once
 	}
 	return follower
 }
@@ -112,7 +112,7 @@ func (n *nearbyReplicas) isCandidate(f replication.FollowerStatus) bool {
 
 // choose returns the most advanced of the nearby in-sync followers that have the offset, or -1.
 func (n *nearbyReplicas) choose(offset int64) int32 {
-	best, bestOffset := int32(-1), offset-1
+	best, bestOffset := int32(-1), offset-1 // so that a follower must have reached offset
 	for _, f := range n.followers {
 		if n.isCandidate(f) && f.Offset > bestOffset && f.LogStartOffset <= offset {
 			best, bestOffset = f.ID, f.Offset
@@ -141,7 +141,7 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	if op.byID() {
 		topic = im.TopicByID(e.key.id)
 	}
-	p := im.Source(topic).Partition(e.key.index)
+	p := im.Source(topic).Partition(e.key.index) // Source resolves a view to the topic with its records; both accept nil
 	// Keep the error if this broker is the leader itself, or if its metadata is older than the client's.
 	if p == nil || p.Leader == im.NodeID || p.LeaderEpoch < e.fetch.currentLeaderEpoch {
 		return -1

@@ -16,13 +16,13 @@ var noAborted = []wire.AbortedTransaction{}
 func (op *fetchOp) refuse(code int16) {
 	op.r.CountError(code)
 	buf := bytebufferpool.Get()
-	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), code, 0)
+	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), code, 0 /* sessionID */)
 	op.resp.BeginTopics(0)
-	op.resp.End(nil)
+	op.resp.End(nil /* nodes */)
 	buf.B = op.resp.B
-	r := op.r
+	r := op.r // free clears op.r
 	op.free()
-	r.Reply(server.PooledPart(buf, 0))
+	r.Reply(server.PooledPart(buf, 0 /* from */))
 }
 
 // finish encodes the response and hands it to the connection, together with the references to its ranges. The response
@@ -32,10 +32,10 @@ func (op *fetchOp) finish() {
 	if op.r.MaxRecordBytes() == 0 {
 		op.withholdRecords()
 	} else if op.scanned.endsHidden {
-		op.skipHiddenEnds()
+		op.skipHiddenEnds() // where only hidden records remain, adds a batch that moves the client past them
 	}
 	if op.full && op.r.MaxRecordBytes() > 0 {
-		op.noteResumePoint()
+		op.noteResumePoint() // the connection's next full fetch begins with a partition that did not fit in this response
 	}
 	// Update the session, the metrics and the quota. A session ID of 0 tells the client that it has no session.
 	sessionID := int32(0)
@@ -47,7 +47,7 @@ func (op *fetchOp) finish() {
 	op.r.ChargeRecordBytes(op.bytes)
 
 	buf := bytebufferpool.Get()
-	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), 0, sessionID)
+	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, op.throttleMs(), 0 /* errorCode */, sessionID)
 	// Encode everything but the records. Consecutive entries of one topic share a topic element.
 	op.resp.BeginTopics(op.countTopics())
 	var hints LeaderHints
@@ -171,7 +171,7 @@ func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHin
 		return nil
 	}
 	im := op.s.opts.Metadata.Image()
-	p := im.Source(im.TopicByID(e.key.id)).Partition(e.key.index)
+	p := im.Source(im.TopicByID(e.key.id)).Partition(e.key.index) // Source resolves a view to the topic with its records
 	if p == nil || p.LeaderEpoch <= e.fetch.currentLeaderEpoch {
 		return nil
 	}

@@ -37,7 +37,7 @@ func (op *fetchOp) openSession() int16 {
 	if op.hasOverlongName() { // the client falls back to a full fetch, which reports the actual error
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	x := op.serving
+	x := op.serving // set by beginFetch, if the session exists
 	if x == nil {
 		return kerr.FetchSessionIDNotFound.Code
 	}
@@ -47,12 +47,13 @@ func (op *fetchOp) openSession() int16 {
 	if x.byID != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
+	// Apply the request. op.request, op.forget, op.takeChanged, op.entries and op.byKey belong to the embedded fetchSet.
 	op.fetchSet = &x.partitions
 	op.eachRequested(op.request)
 	size := op.sessionSize(x) // measured first, because forgetting entries does not shrink the map and the lists
 	op.eachForgotten(op.forget)
+	// takeChanged activates the entries whose partitions have changed. Some may be forgotten, so remove those afterwards.
 	op.takeChanged()
-	// takeChanged may have activated forgotten entries, so they are removed after it.
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
 	for _, e := range op.entries {
 		e.hasRole = false // a change of the replica's role ends this fetch only if it happens from now on
@@ -61,7 +62,7 @@ func (op *fetchOp) openSession() int16 {
 	if !op.s.sessions.resize(x, size) { // the session has outgrown its owner's share of the cache, and was closed
 		return kerr.FetchSessionIDNotFound.Code
 	}
-	// A session without partitions is closed. As a full fetch of nothing, the request is answered at once.
+	// Close a session that has no partitions left. The request then counts as an empty full fetch, which is answered at once.
 	if len(op.byKey) == 0 {
 		op.s.sessions.close(x.owner, x.id)
 		op.full = true
@@ -85,7 +86,7 @@ func (op *fetchOp) beginFull() {
 	x := op.serving
 	if x != nil {
 		op.fetchSet = &x.partitions
-	} else if op.byKey == nil {
+	} else if op.byKey == nil { // a pooled op still has the empty map of an earlier fetch
 		op.byKey = make(map[partitionKey]*fetchEntry, op.requestedPartitions())
 	}
 	op.eachRequested(op.request)
@@ -113,7 +114,7 @@ type fetchConditions struct {
 	image     int64  // the version of the metadata, which includes the ACLs
 	replicas  uint64 // the generation of the replica manager, which applies the metadata later
 	standing  isr.Standing
-	conn      uint64 // stands for the client's address and listener
+	conn      uint64 // the ID of the connection, because the client's address and listener matter
 	version   int16
 	replicaID int32
 	isolation int8

@@ -13,7 +13,7 @@ import (
 //
 // Its purpose is that a fetch reads only the partitions that may have something to report, which are the active entries.
 // An idle entry has armed a replication.Trigger, which fires once, at the next change of the partition. That puts the
-// entry on the list changed and wakes the parked fetch, if any. The fetch then makes the entry active again.
+// entry in fetchSet.changed and wakes the parked fetch, if any. The fetch then makes the entry active again.
 //
 // Invariant: every entry is in entries, is in changed, or is idle with its trigger armed.
 type fetchSet struct {
@@ -90,7 +90,7 @@ func (e *fetchEntry) Triggered() replication.Watcher {
 
 // takeChanged activates the entries whose triggers have fired, and returns them. The result is valid until the next call.
 func (s *fetchSet) takeChanged() []*fetchEntry {
-	clear(s.taken)
+	clear(s.taken) // the two slices swap their arrays below, so drop the references of the previous result
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.taken, s.changed = s.changed, s.taken[:0]
@@ -112,12 +112,12 @@ func (s *fetchSet) setParked(w replication.Watcher) bool {
 // watch puts the entry on the list of changes as soon as its partition differs from what was last read. If it differs
 // already, watch lists the entry at once but wakes no fetch. A fetch that parks finds such changes through setParked.
 func (e *fetchEntry) watch() {
-	if e.partition != nil && !e.trigger.Arm(e.partition, e.seenChanges, e) {
+	if e.partition != nil && !e.trigger.Arm(e.partition, e.seenChanges, e) { // Arm fails if the partition differs already
 		e.Triggered()
 	}
 }
 
-// deactivateIdle makes the entries idle that have nothing to report. They are not read again until their partitions or
+// deactivateIdle deactivates the entries that have nothing to report. They are not read again until their partitions or
 // the session's fetchConditions change. It must follow a pass that has read all active entries.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {

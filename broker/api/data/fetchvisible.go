@@ -98,7 +98,9 @@ func (op *fetchOp) skipDeleted(e *fetchEntry) {
 		e.search.skippedBy += e.logStart - e.fetch.fetchOffset
 		e.fetch.fetchOffset = e.logStart
 	}
-	if e.search.skippedBy > 0 && h.rules == nil { // the client would not drop the deleted records of the first batch
+	// The first batch may begin below the log start offset. The client drops only the records below the offset that it
+	// has asked for, so the batch must go through a scan, which needs rules.
+	if e.search.skippedBy > 0 && h.rules == nil {
 		h.rules = op.s.opts.Filter.DefaultRules()
 	}
 }
@@ -114,9 +116,9 @@ func (op *fetchOp) wasDeletedDuringRead(e *fetchEntry, err error) bool {
 // otherwise returns segment.ErrWouldBlock.
 func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) error {
 	source := readfilter.Source{Partition: e.partition, Rules: op.hiding.entry.rules, Isolation: replication.Isolation(op.req.Isolation)}
-	offset, end := e.fetch.fetchOffset, op.bound(e)
-	// An earlier scan stopped at a record that a view's filter cannot judge without a schema. Wait until that has
-	// arrived.
+	offset, end := e.fetch.fetchOffset, op.bound(e) // end is the high watermark or the last stable offset
+	// An earlier scan stopped at a record that a view's filter cannot judge without a schema. The entry yields nothing
+	// until the schema has arrived.
 	if e.search.awaited != nil && e.search.awaited.Pending() {
 		op.scanned.awaitsVerdict = true
 		return nil
@@ -125,7 +127,9 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	switch {
 	case offset < e.logStart || offset > e.partition.LogEndOffset():
 		return segment.ErrOffsetOutOfRange
-	case offset == end && e.search.skippedBy > 0: // a client that reads up to the end would otherwise wait for the deleted records
+	case offset == end && e.search.skippedBy > 0:
+		// All records from the client's position on are deleted. They count as hidden, so that the response moves the
+		// position to the end. A client that reads up to the end would otherwise wait for them.
 		op.noteHiddenEnd(e)
 		return nil
 	case offset >= end:
@@ -156,14 +160,15 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	op.ranges = ranges
 	e.search.scanned = true
 	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
-	switch found := len(ranges) > e.first; {
-	case err != nil:
+	found := len(ranges) > e.first // the ranges of this entry begin at index e.first
+	switch {
+	case err != nil: // returned below
 	case result.Awaited != nil && !found: // the scan needs a schema to go on
 		e.search.awaited = result.Awaited
 		op.scanned.awaitsVerdict = true
 	case result.Next < end:
-		// The scan stopped early. Another pass is useful if this one has advanced. If it found records, they are sent
-		// without waiting for the fetch's min_bytes.
+		// The scan stopped early. Another pass is useful if this one has advanced. If it found records, op.limited
+		// has them sent without waiting for the fetch's min_bytes.
 		op.scanned.unfinished = op.scanned.unfinished || result.Next > offset
 		op.limited = op.limited || found
 	case !found: // the scan reached the end

@@ -49,8 +49,9 @@ func (op *fetchOp) park() bool {
 	if left <= 0 || op.s.parked.Closed() {
 		return false
 	}
-	op.release()
-	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left) // the request's age now, without another clock read
+	op.release() // drops the records that the last pass has found
+	// The timing statistics leave out the wait, which begins at the request's present age.
+	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left) // computed without another clock read
 	w := &fetchWait{conn: op.r.Conn, op: op}
 	op.wait = w
 	op.hiding.hasParked = true
@@ -67,7 +68,7 @@ func (op *fetchOp) park() bool {
 // awaitChange makes the next change of a watched partition wake the parked fetch. If a partition has changed already, it
 // wakes the fetch at once.
 func (op *fetchOp) awaitChange() {
-	if op.setParked(op.wait) {
+	if alreadyChanged := op.setParked(op.wait); alreadyChanged {
 		op.wait.wake()
 	}
 }
@@ -76,7 +77,7 @@ func (op *fetchOp) awaitChange() {
 // complete pass. An incremental fetch first makes the entries idle that have nothing to report, so that later passes skip
 // them.
 func (op *fetchOp) watchAll() {
-	if !op.full {
+	if !op.full { // the fetch is incremental
 		op.deactivateIdle()
 	}
 	for _, e := range op.entries {
@@ -105,7 +106,7 @@ func (op *fetchOp) resume() {
 	}
 	if !time.Now().Before(op.deadline) || op.s.parked.Closed() { // respond with whatever is available
 		op.wait.end()
-		op.deadline = time.Time{} // so that step cannot park again
+		op.deadline = time.Time{} // step reads and responds, and without a deadline cannot park again
 		op.step()
 		return
 	}
@@ -113,7 +114,7 @@ func (op *fetchOp) resume() {
 		op.awaitChange()
 		return
 	}
-	err := op.collect(false)
+	err := op.collect(false /* block */)
 	switch {
 	case err != nil: // a partition needs the disk or a scan, which would block the event loop
 		op.wait.end()
@@ -143,12 +144,12 @@ func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
 	op.limited = false
 	for _, e := range changed {
 		op.bytes -= e.bytes
-		err := op.read(e, false)
+		err := op.read(e, false /* block */)
 		op.bytes += e.bytes
 		if err != nil || e.endsFetch() || op.outOfFiles || op.satisfied() {
 			return true
 		}
-		e.watch()
+		e.watch() // the entry's trigger has fired, so arm it again
 	}
 	return false
 }

@@ -58,7 +58,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	topics := wire.MergeTopics(req.Topics,
 		func(t *kmsg.ListOffsetsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
 		func(p entry) int32 { return p.Partition })
-	// Answer each partition. pending gets a function that repeats the search for each one that awaits tiered storage.
+	// Answer each partition. For a partition that awaits tiered storage, pending gets a function that repeats the search.
 	var pending []func() (awaitsTier bool)
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(topics))
 	for i, t := range topics {
@@ -73,7 +73,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 				return resp
 			case mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] > 1: // the client could not tell two results for one partition apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
-			case s.answerOffset(slot, req, t.Topic, p, rp):
+			case s.answerOffset(slot, req, t.Topic, p, rp): // fills in rp, and is true if the search awaits tiered storage
 				pending = append(pending, func() bool { return s.answerOffset(slot, req, t.Topic, p, rp) })
 			}
 		}
@@ -82,7 +82,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	// still pending at the end keeps REQUEST_TIMED_OUT.
 	deadline := time.Now().Add(tierSearchWait)
 	for round := 0; len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(c.Context().Done(), tierSearchBackoff.Delay(round)); round++ {
-		pending = slices.DeleteFunc(pending, func(retry func() bool) bool { return !retry() })
+		pending = slices.DeleteFunc(pending, func(retry func() bool) (answered bool) { return !retry() })
 	}
 	return resp
 }
@@ -98,7 +98,8 @@ func (s *Service) answerOffset(
 	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) (awaitsTier bool) {
 	err := s.listOffset(slot, req, name, q, out)
-	if out.ErrorCode = ErrorCode(err); out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableSince {
+	out.ErrorCode = ErrorCode(err)
+	if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableSince {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 	}
 	return err == replication.ErrTierBusy
@@ -127,6 +128,7 @@ func (s *Service) listOffset(
 		}
 	}
 	epoch := p.LeaderEpoch()
+	// The request may see the offsets below bound. A new leader's bound is not settled until its high watermark has caught up.
 	bound, settled, err := visibleEnd(p, req, q.CurrentLeaderEpoch)
 	if err != nil {
 		return err
@@ -148,12 +150,14 @@ func (s *Service) listOffset(
 	case latestTieredTimestamp, earliestPendingUpload:
 		found = tieredOffset(p, q.Timestamp)
 	default: // a real timestamp, or maxTimestamp
-		if found, err = s.searchTimestamp(slot, p, req, q.Timestamp, epoch); err != nil {
+		found, err = s.searchTimestamp(slot, p, req, q.Timestamp, epoch)
+		if err != nil {
 			return err
 		}
-		// Check that the leader epoch is still the same. A leader that was deposed during the search may have truncated
-		// its log.
-		if bound, _, err = visibleEnd(p, req, epoch); err != nil {
+		// Read the bound again, which also checks that the leader epoch is still the same. A leader that was deposed
+		// during the search may have truncated its log.
+		bound, _, err = visibleEnd(p, req, epoch)
+		if err != nil {
 			return replication.ErrNotLeader
 		}
 		if found.Offset >= bound {
@@ -173,18 +177,18 @@ func (s *Service) listOffset(
 	return nil
 }
 
-// tieredOffset returns the last offset that the remote store has if which is latestTieredTimestamp, and the first offset
-// that waits for its upload if which is earliestPendingUpload. It returns noOffset if there is no such offset.
-func tieredOffset(p *replication.Partition, which int64) segment.TimestampOffset {
+// tieredOffset answers two special timestamps. For latestTieredTimestamp it returns the last offset in the remote store, and
+// for earliestPendingUpload the first offset that waits for its upload. It returns noOffset if there is no such offset.
+func tieredOffset(p *replication.Partition, timestamp int64) segment.TimestampOffset {
 	found := noOffset
 	t, o := p.Tier(), p.Offsets()
 	// The store has the offsets [t.Start, t.End). They count only if it serves consumers, and is not just a backup.
 	switch uploaded := t != nil && t.Serves && t.Start < t.End; {
-	case uploaded && which == latestTieredTimestamp:
+	case uploaded && timestamp == latestTieredTimestamp:
 		found.Offset, found.LeaderEpoch = t.End-1, int32(t.LastEpoch)
-	case uploaded:
+	case uploaded: // earliestPendingUpload
 		found.Offset, found.LeaderEpoch = t.End, p.Log().EpochForOffset(t.End)
-	case t != nil && which == earliestPendingUpload && o.LogStart < o.LogEnd:
+	case t != nil && timestamp == earliestPendingUpload && o.LogStart < o.LogEnd: // the whole log counts as pending
 		found.Offset, found.LeaderEpoch = o.LogStart, p.Log().EpochForOffset(o.LogStart)
 	}
 	return found

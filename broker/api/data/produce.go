@@ -40,10 +40,10 @@ type produceOp struct {
 	results   []produceResult // one for each partition of the request, in request order
 	appended  int             // the number of results whose batch has been appended or refused
 	explained int             // the number of per-record errors in results
-	checker   *checkSession   // stays with the op in the pool
+	checker   *checkSession   // validates the batches; stays with the op in the pool
 	checked   checkedBatch
-	current   producedTopic
-	names     []byte // backs the topic names after the frame has been freed
+	current   producedTopic // the topic that was last looked up and authorized
+	names     []byte        // backs the topic names after the frame has been freed
 
 	refusal       error          // why no batch of the request is appended, or nil
 	verifications []verification // indexed like results; nil until the transaction coordinator is asked
@@ -91,11 +91,11 @@ type produceResult struct {
 // BeginProduce validates the batches of a Produce request and appends them to their logs. The response is sent later,
 // when every batch has been acknowledged or has timed out.
 //
-// With wait set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
+// With mayBlock set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
 // that must be decompressed, recompressed or checked by slow Rules, or that has to wait for memory, its log or the
-// transaction coordinator. The caller must then call it again on another goroutine with wait set to true, and it
+// transaction coordinator. The caller must then call it again on another goroutine with mayBlock set to true, and it
 // continues with that batch.
-func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
+func (s *Service) BeginProduce(r *server.Request, mayBlock bool) bool {
 	op, begun := r.State.(*produceOp)
 	if !begun {
 		op = s.produceOps.Get().(*produceOp)
@@ -108,9 +108,9 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		op.begin()
 		r.State = op
 	}
-	op.mayBlock = wait
+	op.mayBlock = mayBlock
 	// Off the event loop, validation may be expensive. Its work is charged to the client.
-	if wait {
+	if mayBlock {
 		op.chargeChecks()
 	}
 	if !op.appendAll() {
@@ -124,7 +124,7 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		r.Enter(server.PhaseDisk)
 		s.ackWaits.add(op)
 	}
-	op.release()
+	op.release() // sends the response if no acknowledgement is outstanding
 	return true
 }
 
@@ -229,7 +229,8 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
 	}
 	if err == nil {
-		if err = op.checkWritable(t); err != nil && err != kerr.InvalidTopicException {
+		err = op.checkWritable(t)
+		if err != nil && err != kerr.InvalidTopicException { // the refusal of an internal topic is only a code
 			res.message = err.Error()
 		}
 	}
@@ -271,7 +272,7 @@ func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 // returns replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil
 // despite an error.
 func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
-	t, err = op.current.topic, op.current.ifUnknown
+	t, err = op.current.topic, op.current.ifUnknown // this error remains only if t is nil
 	if t != nil {
 		p, err = t.Lookup(index)
 	}
@@ -325,13 +326,14 @@ func (op *produceOp) acks() replication.Acks {
 
 // checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
 func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
-	defer op.checker.Release()
+	defer op.checker.Release() // ends the checks that checkWritable has begun
 	res := &op.results[slot]
 	// Validate the batch, unless the call on the event loop has done so.
 	b := op.checked.of(slot)
 	if b == nil {
 		var err error
-		if b, err = op.check(t, in, res); err == segment.ErrWouldBlock {
+		b, err = op.check(t, in, res)
+		if err == segment.ErrWouldBlock {
 			return false
 		} else if err != nil {
 			res.refuse(p, err)
@@ -347,7 +349,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	if err != nil {
 		op.pending.Add(-1) // this goroutine's own count keeps it above zero
 		if replication.MustWait(err) && !op.mayBlock {
-			op.checked = checkedBatch{slot, b}
+			op.checked = checkedBatch{slot, b} // for the next call, off the event loop
 			return false
 		}
 		res.refuse(p, err)

@@ -38,7 +38,7 @@ func (op *produceOp) deadline() time.Time {
 	return op.r.Arrived.Add(time.Duration(op.req.TimeoutMs) * time.Millisecond)
 }
 
-// memoryContended reports whether the memory of waiting requests is needed by requests for other log dirs.
+// memoryContended reports whether the server's request memory is short, and there are other log dirs whose requests need it.
 func (op *produceOp) memoryContended() bool { return op.s.opts.LogDirs > 1 && op.r.Conn.InputShort() }
 
 // mayTimeOut reports whether there is a reason to end the request's waits: its deadline has passed, or others need its memory.
@@ -53,8 +53,8 @@ func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() &&
 // before the request is minWait old.
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
-		changed := op.s.opts.Replicas.Changed() // taken before the lookup, so that no change is missed
-		op.current.topic, _ = op.findTopic(requested)
+		changed := op.s.opts.Replicas.Changed()       // taken before the lookup, so that no change is missed
+		op.current.topic, _ = op.findTopic(requested) // the second result is the same on every call, and is in op.current
 		t, p, err := op.lookup(index)
 		if err != replica.ErrOpening {
 			return t, p, err
@@ -62,7 +62,7 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 		if time.Since(op.r.Arrived) > minWait && op.mayTimeOut(time.Now()) {
 			return t, nil, kerr.RequestTimedOut
 		}
-		wait.Sleep(changed, checkInterval)
+		wait.Sleep(changed, checkInterval) // ends early on a change
 	}
 }
 
@@ -98,11 +98,11 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 		case op.shouldShed(dir):
 			return false
 		case errors.Is(err, segment.ErrBusy):
-			// The write buffers are full. Whatever the request's timeout, this wait ends between minWait and
-			// maxMemoryWait after the request's arrival.
+			// The write buffers are full.
 			if op.r.Conn.Closed() {
 				return false
 			}
+			// Whatever the request's timeout, this wait ends between minWait and maxMemoryWait after the request's arrival.
 			left = min(max(left, minWait-time.Since(op.r.Arrived)), maxMemoryWait-time.Since(op.r.Arrived))
 		case dir != op.timedOutDir && !dir.Stalled():
 			// The batch gets at least minWait, unless an earlier batch of the request has just timed out in this dir.

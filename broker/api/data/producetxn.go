@@ -79,13 +79,15 @@ func (op *produceOp) checkTransactional() (err error) {
 // instead of asking the coordinator if the op may not block.
 func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
 	rules := segment.TxnRules{BumpsEpoch: op.r.Header.APIVersion >= implicitAddSince}
-	// ErrUnverified does not prove that the transaction has ended, because a guard is also lost when the log moves. Only
-	// the coordinator can tell, so the loop forgets the verification and asks again.
+	// ErrUnverified does not prove that the transaction has ended, because a guard is also lost when the log moves to
+	// another log dir. Only the coordinator can tell, so the loop forgets the verification and asks again.
 	for range maxVerifications {
-		if rules.Guard, err = op.guardFor(p, b, slot); err != nil {
+		rules.Guard, err = op.guardFor(p, b, slot)
+		if err != nil {
 			return info, err
 		}
-		if info, err = op.appendWithRules(p, b, rules, slot); err != segment.ErrUnverified {
+		info, err = op.appendWithRules(p, b, rules, slot)
+		if err != segment.ErrUnverified {
 			return info, err
 		}
 		if op.verifications != nil {
@@ -126,9 +128,9 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 	return v.guard, err
 }
 
-// verify asks the coordinator about batch b, whose slot is first, and in the same call about all later batches of the
+// verify asks the coordinator about batch b, which is in firstSlot, and in the same call about all later batches of the
 // request that need a verification. It blocks, and stores the answers in op.verifications.
-func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b batch.Batch, first int) {
+func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b batch.Batch, firstSlot int) {
 	if op.verifications == nil {
 		op.verifications = make([]verification, len(op.results))
 	}
@@ -140,9 +142,10 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 	// about it once. Each code starts as COORDINATOR_NOT_AVAILABLE, which remains if the response lacks the partition.
 	slots := map[meta.TopicPartition][]int{}
 	add := func(p *replication.Partition, guard *segment.Guard, slot int) {
-		op.verifications[slot] = verification{p.Log(), guard, kerr.CoordinatorNotAvailable.Code}
+		op.verifications[slot] = verification{log: p.Log(), guard: guard, code: kerr.CoordinatorNotAvailable.Code}
 		tp := meta.TopicPartition{Topic: p.Topic, Partition: p.Index}
-		if slots[tp] = append(slots[tp], slot); len(slots[tp]) > 1 {
+		slots[tp] = append(slots[tp], slot)
+		if len(slots[tp]) > 1 { // the partition is already in t
 			return
 		}
 		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
@@ -151,12 +154,13 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		last := &t.Topics[len(t.Topics)-1]
 		last.Partitions = append(last.Partitions, p.Index)
 	}
-	add(p, guard, first)
+	add(p, guard, firstSlot)
 	op.eachPartition(func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition) {
-		if _, ok := transactionalHeader(in.Records); !ok || slot <= first || op.verifications[slot].guard != nil {
+		if _, ok := transactionalHeader(in.Records); !ok || slot <= firstSlot || op.verifications[slot].guard != nil {
 			return
 		}
-		// A batch that fails these checks is left out. It gets its error when its own turn to be appended comes.
+		// A batch that fails these checks or BeginVerification is left out. It gets its error when its own turn to be
+		// appended comes.
 		if topic, p, err := op.lookupAuthorized(requested, in.Index); err == nil && op.checkWritable(topic) == nil {
 			if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
 				add(p, guard, slot)
@@ -207,7 +211,7 @@ func (op *produceOp) verificationError(code int16, res *produceResult) error {
 	case err == kerr.ConcurrentTransactions && version < implicitAddSince, err == kerr.OperationNotAttempted,
 		err == kerr.NetworkException, err == kerr.CoordinatorLoadInProgress, err == kerr.CoordinatorNotAvailable,
 		err == kerr.NotCoordinator:
-		// Every client retries this error, and none refreshes its metadata first.
+		// These failures are transient. Every client retries after NOT_ENOUGH_REPLICAS, and none refreshes its metadata first.
 		res.message = fmt.Sprintf("Unable to verify the partition has been added to the transaction. Underlying error: %s",
 			kerr.TypedErrorForCode(code).Message)
 		return kerr.NotEnoughReplicas

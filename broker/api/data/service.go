@@ -31,7 +31,7 @@ type Service struct {
 	ackWaits   ackWaits // times out the Produce requests that wait for acknowledgements
 	produced   produceCounters
 
-	// newProducers admits new producers while the memory for producer state is used up.
+	// newProducers gives each user a few exceptions when the logs refuse new producers for lack of memory.
 	newProducers producerAllowance
 
 	// refusals remembers transient errors of idempotent producers, for the batches that follow in their pipelines.
@@ -47,7 +47,7 @@ type Service struct {
 	cold          coldReads // the fetches that have left their event loops to wait for the disk
 	fetched       fetchCounters
 	visible       readfilter.Reader // scans partitions that have hidden records
-	copies        CopyBudget
+	copies        CopyBudget        // bounds the batches that are copied for responses, as when some of their records are hidden
 }
 
 // Metadata provides the current cluster image.
@@ -59,7 +59,7 @@ type Metadata interface {
 type Options struct {
 	Replicas     *replica.Manager
 	Metadata     Metadata
-	Guard        Guard // nil allows everything
+	Guard        Guard // authorizes clients; nil allows everything
 	Checker      *BatchChecker
 	Traffic      *status.Traffic // counts bytes and records by topic
 	LogDirs      int             // number of log dirs, which share the process's file descriptors
@@ -72,7 +72,7 @@ type Options struct {
 	// keeps the messages that are still delayed from being deleted. RaiseHold moves the hold as close to the given offset
 	// as it can without losing such a message. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
-	// Slots bound the batches that Fetch and ListOffsets decompress. nil means no limit.
+	// Slots bound how many batches Fetch and ListOffsets decompress at a time. nil means no limit.
 	Slots  *decompress.Slots
 	Filter Filter // nil hides nothing
 	// FetchBudgetBytes limits the total request size of the large fetches in progress, which are those whose requests

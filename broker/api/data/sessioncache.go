@@ -37,9 +37,9 @@ type session struct {
 
 	// These belong to the fetch in progress, and are guarded by mu while there is none.
 	epoch      int32 // the epoch the next request must carry
-	nameBytes  int64 // 0 or unknownNameBytes
+	nameBytes  int64 // extra memory counted for each partition: 0 or unknownNameBytes
 	partitions fetchSet
-	conditions fetchConditions // under which the idle entries were read
+	conditions fetchConditions // the metadata version and other state under which the idle entries were read
 	roles      []string        // of the principal, at that time
 	nearby     []int32         // the brokers near the client, at that time
 
@@ -51,7 +51,7 @@ type session struct {
 	// Guarded by sessionCache.mu.
 	lastUsed time.Time
 	lruEntry *list.Element
-	counted  int64 // the largest size passed to resize
+	counted  int64 // the session's part of sessionCache.usedBytes: the largest size passed to resize
 }
 
 // enter tries to give op exclusive use of the session. There are three outcomes:
@@ -63,7 +63,7 @@ type session struct {
 func (s *session) enter(op *fetchOp) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy && op.budget > 0 {
+	if s.busy && op.budget > 0 { // op is a large fetch
 		return false
 	}
 	op.serving = s

@@ -59,7 +59,7 @@ func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffs
 				growth += min(g.newStatesBytes(topic), g.statesBytes(len(t.Partitions)))
 			}
 		}
-		if g.grow(c.User(), growth, 0) != nil {
+		if g.grow(c.User(), growth, 0 /* expectedBytes */) != nil {
 			end(kerr.GroupMaxSizeReached)
 			return
 		}
@@ -71,8 +71,8 @@ func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffs
 // It calls end after g.stored, the group's list of partitions with state, has been written, or after a write has failed.
 func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse, end func(*kerr.Error)) {
 	topics, results := g.planAlteration(req, resp)
-	g.mark(groupPart | assignmentPart) // the group may be new
-	if len(g.stored) > 0 {
+	g.mark(groupPart | assignmentPart) // the group may be new, and then its own records must be written too
+	if len(g.stored) > 0 {             // some partition already has state
 		// The group epoch becomes the state epoch of the new state. Raising it fences a partition leader that still has
 		// the old state. The group has no members, so the assignment epoch follows at once. Its time of 0 means that the
 		// next assignment need not wait for the assignment interval.
@@ -81,12 +81,13 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 	}
 	g.setState(topics, func(err *kerr.Error) {
 		if err == nil {
+			// List the partitions that now have state, and report the errors of the others.
 			for _, t := range topics {
 				g.stored.complete(t.topic.ID, t.succeeded())
 			}
-			for out, c := range results {
-				if c.err != nil {
-					out.ErrorCode, out.ErrorMessage = c.err.Code, &c.err.Description
+			for entry, call := range results {
+				if call.err != nil {
+					entry.ErrorCode, entry.ErrorMessage = call.err.Code, &call.err.Description
 				}
 			}
 			g.logInfo("altered share group offsets", "topics", len(topics))

@@ -34,8 +34,8 @@ func (c *changes) pending() bool { return len(c.records) > 0 || c.encode != nil 
 
 // write queues records for the next flush.
 func (g *group) write(records ...coordinator.Record) {
-	g.persisted = true
-	g.resized()
+	g.persisted = true // from now on the group exists even without members and offsets
+	g.resized()        // schedules a new measurement of the group's memory
 	g.changes.records = append(g.changes.records, records...)
 }
 
@@ -74,7 +74,7 @@ func (g *group) appendAfterChanges(records []coordinator.Record, done func(*kerr
 	})
 }
 
-// flush starts to write the changes, unless a write is in flight. If that write succeeds, it flushes again.
+// flush starts to write the changes, unless a write is in flight. In that case, written calls flush again if the write succeeds.
 func (g *group) flush() {
 	c := &g.changes
 	if c.writing || g.dead || !c.pending() {

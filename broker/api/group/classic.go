@@ -56,8 +56,8 @@ type classicGroup struct {
 	// writingAssignment is set while the leader's assignment is being written.
 	writingAssignment bool
 
-	// assignmentRoom is the size of the latest assignment of all members. The group keeps it during a rebalance, so that
-	// it can always get an assignment of that size again.
+	// assignmentRoom is the size of the latest assignment of all members. That memory stays charged during a
+	// rebalance, so that the group can always get an assignment of that size again.
 	assignmentRoom int64
 
 	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
@@ -102,7 +102,7 @@ func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
 	if req.Generation < 0 && g.state == Empty {
 		return nil // a non-member may commit when no member's progress can be overwritten
 	}
-	if c.isAnonymous() {
+	if c.isAnonymous() { // the commit has no generation, member ID or instance ID
 		if transactional {
 			return nil // TxnOffsetCommit names no member before version 3
 		}
@@ -176,7 +176,7 @@ func (g *classicGroup) add(m *member) {
 	g.nextSeq++
 	m.session = coordinator.Timer{Fire: func() { g.expireSession(m) }}
 	g.members[m.id] = m
-	g.resized()
+	g.resized() // schedules a new measurement of the group's memory
 	g.countProtocols(m, 1)
 	if m.instance != nil {
 		g.static[*m.instance] = m.id

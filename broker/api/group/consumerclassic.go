@@ -79,14 +79,15 @@ func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequ
 
 // joinClassic answers a JoinGroup. As in Kafka, the only error that comes with a member ID is MEMBER_ID_REQUIRED.
 func (g *consumerGroup) joinClassic(j *joinOp) {
+	const noMemberID = ""
 	req, im := j.req, g.image()
 	if err := g.checkClassicJoin(im, req); err != nil {
-		j.reject(g.sh, "", err)
+		j.reject(g.sh, noMemberID, err)
 		return
 	}
 	// Translate the request into a heartbeat. A malformed subscription leaves s empty, and is refused only after the
 	// client has got its member ID. The session timeout is at least 1 ms, because 0 marks a member that is not classic.
-	s, ok := decodeClassicSubscription(im, cloneProtocols(req.Protocols))
+	s, wellFormed := decodeClassicSubscription(im, cloneProtocols(req.Protocols))
 	h := &heartbeat{client: j.client, group: g.id, memberID: req.MemberID, instance: req.InstanceID, rack: s.rack,
 		rebalanceMs: rebalanceTimeout(req), classicSession: ms(max(req.SessionTimeoutMillis, 1))}
 	if req.MemberID == "" {
@@ -98,13 +99,13 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 			return
 		}
 	}
-	if !ok {
-		j.reject(g.sh, "", kerr.InconsistentGroupProtocol)
+	if !wellFormed {
+		j.reject(g.sh, noMemberID, kerr.InconsistentGroupProtocol)
 		return
 	}
-	m, err := g.admitClassic(h, s, req.MemberID != "")
+	m, err := g.admitClassic(h, s, req.MemberID != "" /* hasID */)
 	if err != nil {
-		j.reject(g.sh, "", err)
+		j.reject(g.sh, noMemberID, err)
 		return
 	}
 	// Answer with the member's state as of now, once that state is written. admitClassic may have converted the group to
@@ -115,7 +116,7 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 	}
 	g.whenWritten(func(err *kerr.Error) {
 		if err != nil {
-			j.reject(g.sh, "", err)
+			j.reject(g.sh, noMemberID, err)
 			return
 		}
 		j.resp.MemberID, j.resp.Generation = id, epoch
@@ -135,7 +136,7 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 		if err != nil {
 			return nil, err
 		}
-		h.epoch = m.epoch // JoinGroup has no generation, so the member is taken to be at its current epoch
+		h.epoch = m.epoch // JoinGroup has no generation, so assume the member's current epoch
 	}
 	// The steps of a heartbeat follow: charge the memory, find or add the member, apply its subscription, refresh the
 	// group's target assignment, and move the member one step towards its target.
@@ -143,7 +144,7 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	if r != nil {
 		return nil, r.err
 	}
-	m, r := g.admit(h, nil)
+	m, r := g.admit(h, nil /* ownsOnlyAssigned */)
 	if r != nil {
 		return nil, r.err
 	}
@@ -156,7 +157,7 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	// A static member may have rejoined with the classic protocol, in place of the last member that used the consumer
 	// protocol. The group then becomes a classic one, which rebalances unless all members have reached their targets.
 	if !wasClassic && g.mayDowngrade() {
-		g.downgrade(g.state() != Stable)
+		g.downgrade(g.state() != Stable /* rebalance */)
 	}
 	return m, nil
 }
@@ -173,9 +174,9 @@ func (g *consumerGroup) findClassic(id string, instance *string) (*consumerMembe
 	return m, nil
 }
 
-// syncClassic handles a SyncGroup. It either returns an error, or answers y with the member's assignment once the group's
-// changes are written.
-func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error {
+// syncClassic handles a SyncGroup. It either returns an error, or answers parked with the member's assignment once the
+// group's changes are written.
+func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSync) *kerr.Error {
 	m, err := g.findClassic(req.MemberID, req.InstanceID)
 	switch {
 	case err != nil:
@@ -195,12 +196,12 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *
 	assignment := m.classicAssignment(g.image())
 	g.whenWritten(func(err *kerr.Error) {
 		if err != nil {
-			y.resp.ErrorCode = err.Code
+			parked.resp.ErrorCode = err.Code
 		} else {
-			y.resp.ProtocolType, y.resp.Protocol = req.ProtocolType, req.Protocol
-			y.resp.MemberAssignment = assignment
+			parked.resp.ProtocolType, parked.resp.Protocol = req.ProtocolType, req.Protocol
+			parked.resp.MemberAssignment = assignment
 		}
-		y.send(g.sh)
+		parked.send(g.sh)
 	})
 	return nil
 }

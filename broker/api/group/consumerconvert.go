@@ -32,8 +32,9 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	case len(g.members) == maxSize && !replaces:
 		return next.refuseFull(int32(maxSize))
 	}
-	// Charge the user for the memory that the conversion adds, and build the new membership beside the old one.
-	r := g.grow(h.client.User(), g.upgradeBytes(), 0)
+	// Charge the user for the memory that the conversion adds, and build the new membership beside the old one. If a
+	// member cannot be adopted, the next measurement of the group releases the charge.
+	r := g.grow(h.client.User(), g.upgradeBytes(), 0 /* expectedBytes */)
 	if r != nil {
 		return r
 	}
@@ -56,7 +57,7 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	for _, m := range next.members {
 		next.markMember(m, memberPart|targetPart|currentPart)
 	}
-	next.resume()
+	next.resume() // starts the members' timers
 	next.logInfo("converted classic group to the consumer protocol", "members", len(next.members), "epoch", next.epoch)
 	return nil
 }
@@ -86,7 +87,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	var assigned holdings
 	for _, t := range owned {
 		for _, p := range t.Partitions {
-			assigned = append(assigned, holding{election.PartitionID{Topic: t.TopicID, Index: p}, generation})
+			assigned = append(assigned, holding{PartitionID: election.PartitionID{Topic: t.TopicID, Index: p}, epoch: generation})
 		}
 	}
 	m := g.add(old.id)
@@ -96,7 +97,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	m.epoch, m.previousEpoch = generation, generation
 	g.setInstance(m, old.instance)
 	g.setSubscription(m, s.subscription)
-	g.hold(m, assigned.sorted(), nil)
+	g.hold(m, assigned.sorted(), nil /* revoking */)
 	m.target = m.assigned.assignment()
 	return ""
 }
@@ -104,7 +105,7 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 // membersLeft is called after members have been removed. It converts the group if only classic members remain.
 func (g *consumerGroup) membersLeft() {
 	if g.mayDowngrade() {
-		g.downgrade(true)
+		g.downgrade(true /* rebalance */)
 	} else {
 		g.heartbeatGroup.membersLeft()
 	}
@@ -136,11 +137,12 @@ func (g *consumerGroup) downgrade(rebalance bool) {
 	}
 	next.protocol = next.selectProtocol()
 	if rebalance {
-		next.leader = "" // marks a rebalance in progress, both in the record and for start
+		next.leader = "" // marks a rebalance in progress, both in the record and for next.start below
 	}
 	g.convert(next)
-	g.write(next.groupRecord(nil))
+	g.write(next.groupRecord(nil)) // nil: with the assignments that the members have
 	g.flush()
 	g.logInfo("converted consumer group to the classic protocol", "members", len(next.members), "generation", next.generation)
+	// Start the timers. The text is the reason for the rebalance, if there is one.
 	next.start("the group was converted to the classic protocol")
 }

@@ -64,7 +64,7 @@ func (g *consumerGroup) newMember() *consumerMember { return &consumerMember{} }
 // removed releases the subscription and the partitions of a member that is no longer in the group.
 func (g *consumerGroup) removed(m *consumerMember) {
 	g.countSubscription(m.subscription, -1)
-	g.hold(m, nil, nil)
+	g.hold(m, nil /* assigned */, nil /* revoking */)
 	if len(g.members) == 0 {
 		g.owners = map[election.PartitionID]int32{} // a map does not shrink
 	}
@@ -73,7 +73,7 @@ func (g *consumerGroup) removed(m *consumerMember) {
 // countSubscription adds n to each of the group's counts that s is part of. n is 1 when a member takes on s, and -1 when a
 // member drops it.
 func (g *consumerGroup) countSubscription(s subscription, n int) {
-	g.watch(s.topics, n)
+	g.watch(s.topics, n) // counts the subscriptions of each topic in g.topics
 	if s.regex != "" {
 		g.countRegex(s.regex, n)
 	}
@@ -140,7 +140,7 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 	var previous *consumerMember
 	var ids []assign.TopicID
 	anyHasRack := false
-	isStandby := g.chooseActive()
+	isStandby := g.chooseActive() // in an exclusive group, the oldest member is active and all others are standbys
 	for _, m := range g.members {
 		if isStandby(m) {
 			g.setTarget(m, nil)
@@ -202,7 +202,7 @@ func orEmpty(s *string) string {
 // checkCommit returns the error that rejects an offset commit, or nil. A member may commit with an older epoch for the
 // partitions that it has held since that epoch, including those that it is revoking.
 func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
-	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (int32, bool) {
+	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (sinceEpoch int32, held bool) {
 		id := election.PartitionID{Topic: o.topicID, Index: o.partition}
 		if since, ok := m.assigned.since(id); ok {
 			return since, true
@@ -222,7 +222,7 @@ func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 
 func (g *consumerGroup) tombstones() (records []coordinator.Record) {
 	for text := range g.regexes.byText {
-		records = append(records, g.record(regexPart, text, nil))
+		records = append(records, g.record(regexPart, text, nil /* value */))
 	}
 	return append(records, g.heartbeatGroup.tombstones()...)
 }

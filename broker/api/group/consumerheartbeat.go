@@ -37,7 +37,7 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 	serveHeartbeat(s, ConsumerType, h, func(g *consumerGroup) *refusal {
 		resp.MemberID, resp.MemberEpoch = &h.memberID, h.epoch
 		if h.epoch < 0 { // the member leaves, for good or for the restart of a static member
-			return g.leave(h, g.suspend)
+			return g.leave(h, g.suspend) // suspend is called only for a restart
 		}
 		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
 		return g.heartbeat(h, req, resp)
@@ -89,7 +89,8 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	// Find or add the member. A member that has missed a response may send its previous epoch, but only if it lists its
 	// partitions and all of them are still assigned to it.
 	m, r := g.admit(h, func(m *consumerMember) bool {
-		return !claimed.mayInclude(func(id election.PartitionID) bool { return !m.assigned.has(id) })
+		unassigned := func(id election.PartitionID) bool { return !m.assigned.has(id) }
+		return !claimed.mayInclude(unassigned)
 	})
 	if r != nil {
 		return r
@@ -109,9 +110,9 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	hasAllFields := h.rebalanceMs >= 0 && claimed != nil && hasSubscription
 	if changed || hasAllFields {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-		for _, run := range m.assigned.byTopic() {
+		for _, ofTopic := range m.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics,
-				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: run[0].Topic, Partitions: run.numbers()})
+				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: ofTopic[0].Topic, Partitions: ofTopic.numbers()})
 		}
 	}
 	return nil

@@ -125,10 +125,10 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 // each partition of its target as soon as no other member holds that partition.
 func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChanged bool) (changed bool) {
 	before := m.assigned
-	revoking := m.state == memberUnrevoked && claimed.mayInclude(m.revoking.has)
+	stillRevoking := m.state == memberUnrevoked && claimed.mayInclude(m.revoking.has)
 	reconciled := m.state == memberStable && m.epoch == g.assignmentEpoch
 	switch {
-	case !revoking && !reconciled:
+	case !stillRevoking && !reconciled:
 		g.approachTarget(m, claimed)
 	case topicsChanged:
 		// The target for the new subscription may not be computed until the assignment interval has passed. The member does
@@ -150,7 +150,7 @@ func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	// If the member may still consume a lost partition, it must revoke that partition first, and stays in its epoch.
 	if len(lost) > 0 && claimed.mayInclude(lost.has) {
 		g.hold(m, kept, lost)
-		g.advance(m, m.epoch, memberUnrevoked)
+		g.advance(m, m.epoch, memberUnrevoked) // sets the member's epoch and state, and marks its record to be written
 		return
 	}
 
@@ -197,7 +197,8 @@ func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 	if len(lost) == 0 {
 		return
 	}
-	if lost = append(lost, m.revoking...).sorted(); claimed.mayInclude(lost.has) {
+	lost = append(lost, m.revoking...).sorted()
+	if claimed.mayInclude(lost.has) {
 		g.hold(m, kept, lost)
 		g.advance(m, m.epoch, memberUnrevoked)
 		return

@@ -44,11 +44,11 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 	case part == targetPart:
 		m.target = readAssignment(r)
 	case r == nil: // the tombstone of the currentPart
-		g.hold(m, nil, nil)
+		g.hold(m, nil /* assigned */, nil /* revoking */)
 	default: // the currentPart, which ends with the assigned and the revoking partitions
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8())
-		g.hold(m, readHoldings(r, m.epoch), readHoldings(r, m.epoch))
+		g.hold(m, readHoldings(r, m.epoch) /* assigned */, readHoldings(r, m.epoch) /* revoking */)
 	}
 }
 
@@ -62,7 +62,7 @@ func (g *consumerGroup) replay(k recordKey, value []byte) error {
 
 // appendMetadata appends the value of the memberPart. Its tagged field 0 is a nullable struct with the session timeout and
 // the protocols of a classic member. The first byte of that field is 0 for null, and otherwise 1. Another tagged field has
-// the member's rank in an exclusive group.
+// the member's rank in an exclusive group, which is its place in the order of joining.
 func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(b, m.instance)
 	b = kbin.AppendCompactNullableString(b, m.rack)
@@ -85,6 +85,7 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 
 // readMetadata applies a value that appendMetadata has written.
 func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
+	const classicTag = 0
 	var s subscription
 	g.setInstance(m, r.CompactNullableString())
 	m.rack = r.CompactNullableString()
@@ -96,7 +97,7 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	m.classicSession = 0
 	tags := kmsg.ReadTags(r)
 	m.rank = tagReader(tags, rankTag).Int64()
-	if classic := tagReader(tags, 0); classic.Int8() > 0 { // the struct of a classic member is not null
+	if classic := tagReader(tags, classicTag); classic.Int8() > 0 { // the struct of a classic member is not null
 		m.classicSession = ms(classic.Int32())
 		s.protocols = readArray(classic, func(r *kbin.Reader) protocol {
 			p := protocol{r.CompactString(), bytes.Clone(r.CompactBytes())}
@@ -123,7 +124,7 @@ func readHoldings(r *kbin.Reader, memberEpoch int32) (hs holdings) {
 		topic, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
 		epochs := readArray(readTag(r), (*kbin.Reader).Int32)
 		for i, p := range partitions {
-			h := holding{election.PartitionID{Topic: topic, Index: p}, max(memberEpoch, 0)}
+			h := holding{PartitionID: election.PartitionID{Topic: topic, Index: p}, epoch: max(memberEpoch, 0)}
 			if len(epochs) == len(partitions) {
 				h.epoch = epochs[i]
 			}

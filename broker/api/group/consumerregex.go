@@ -80,13 +80,13 @@ func (g *consumerGroup) countRegex(text string, n int) {
 	if r.members > 0 {
 		return
 	}
-	// During a load, the records of other members with this expression may follow, so its topics are kept. resume drops the
-	// expression if none does.
+	// During a load, the records of other members with this expression may follow, so its topics are kept. After the
+	// load, resume drops the expression if it still has no members.
 	if loading := g.sh.State() != coordinator.Active; loading && r.resolved {
 		return
 	}
 	if r.resolved {
-		g.write(g.record(regexPart, text, nil))
+		g.write(g.record(regexPart, text, nil)) // the tombstone
 	}
 	g.watch(r.topics, -1)
 	delete(g.regexes.byText, text)
@@ -135,7 +135,7 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	rs.topicChanges = changes
 	matches := make(map[string][]string, len(rs.byText))
 	for text, r := range rs.byText {
-		matches[text] = r.topics
+		matches[text] = r.topics // the previous result, which matchAll replaces
 	}
 	s.spawn(func() {
 		err := s.matchAll(c, im, matches)
@@ -159,7 +159,7 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
-	defer context.AfterFunc(s.open, cancel)()
+	defer context.AfterFunc(s.open, cancel)() // s.open ends when the service is closed, which then cancels ctx too
 	for text := range matches {
 		names, err := matchTopics(ctx, c.User(), im, text)
 		switch {
@@ -167,7 +167,7 @@ func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][
 			return ctx.Err()
 		case errors.As(err, new(pattern.LimitError)):
 			pattern.LogRefusal(s.log, c.User(), err)
-			names = slices.Clone(matches[text])
+			names = slices.Clone(matches[text]) // keep the previous topics
 		case err != nil: // checkRegex refuses an invalid expression, so this one was loaded from a record that Kafka wrote
 			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
 		}
@@ -239,7 +239,7 @@ func (g *consumerGroup) replayRegex(text string, value []byte) error {
 	if value == nil { // a tombstone: forget the topics, and the expression too if it has no members
 		g.setMatches(r, nil)
 		r.resolved = false
-		g.countRegex(text, 0)
+		g.countRegex(text, 0) // changes no count, but drops the expression if its count is 0
 		return nil
 	}
 	return readValue(value, func(b *kbin.Reader) { g.setMatches(r, sortedSet(readArray(b, (*kbin.Reader).CompactString))) })

@@ -35,7 +35,7 @@ const (
 //
 //	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
 //	NON_EMPTY_GROUP              if the group has members
-//	INCONSISTENT_GROUP_PROTOCOL  if only one of the group and the Copy is of the share type
+//	INCONSISTENT_GROUP_PROTOCOL  if Share does not match the type of the existing group
 //	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the position comes from a later read of the source
 //
 // A partition that keeps its position for any other reason succeeds.
@@ -77,7 +77,7 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 		// The leader epoch is sent as unknown. The source's leader epochs mean nothing here, and a consumer whose offset
 		// has a higher epoch than the local partition receives no records.
 		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
-		if p.Capped || p.SinceMs != 0 {
+		if p.Capped || p.SinceMs != 0 { // otherwise the field is left out, and its values read as zeros
 			out.UnknownTags.Set(copyTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
 		}
 		t := &req.Topics[len(req.Topics)-1]
@@ -101,6 +101,7 @@ func decodeCopy(field []byte) (c Copy, ok bool) {
 
 // copiedPosition returns what the request of a Copy says about one of its offsets.
 func (c *commit) copiedPosition(o commitOffset) CopiedPosition {
+	// o.topic and o.part are the indexes of the partition in the request.
 	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topic].Partitions[o.part].UnknownTags, copyTag)}
 	return CopiedPosition{
 		Topic: o.topicID, Partition: o.partition, Offset: o.offset.offset, Metadata: o.metadata,
@@ -156,9 +157,11 @@ func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	return c.Offset >= p.Offset || !c.Capped
 }
 
-// IsBeyond reports whether a committed offset refers to records that a failback has removed. cut is the position of a
-// RewindPosition. The time of the commit is not enough to tell, because a consumer that was running can commit such an
-// offset after the cut. The leader epoch of its commit then shows that the offset refers to the old log.
+// IsBeyond reports whether a committed offset refers to records that a failback has removed. cut comes from a Copy
+// with the action RewindPosition, and its Offset is where the log was truncated.
+//
+// The time of the commit is not enough to tell, because a consumer that was running can commit such an offset after the
+// truncation. The leader epoch of its commit then shows that the offset refers to the old log.
 func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
 	storedBeforeCut := p.StoredMs < cut.SinceMs
 	hasEpochBeforeCut := p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch

@@ -19,8 +19,8 @@ import (
 // name and the action. Each mirror counts as one user in the coordinator's limits, so the groups of its source cannot take
 // all of the memory.
 func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
-	m, ok := decodeCopy(field)
-	c := &commit{user: fair.User{Name: "mirror " + m.Copier, Authenticated: true}, req: req, reply: reply, copy: &m}
+	cp, wellFormed := decodeCopy(field) // a malformed field is refused below, once the commit can be answered
+	c := &commit{user: fair.User{Name: "mirror " + cp.Copier, Authenticated: true}, req: req, reply: reply, copy: &cp}
 	sh := s.beginCommit(c)
 	if sh == nil {
 		return // beginCommit has replied
@@ -28,12 +28,12 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	defer sh.Unlock()
 
 	// Reduce c.offsets to the partitions that are to change, and create the group if they need one.
-	g := sh.groups[req.Group]
-	err := kerr.InvalidRequest // the answer if field could not be decoded
-	if ok {
+	g := sh.groups[req.Group] // may be nil, which checkCopy and selectCopied allow
+	err := kerr.InvalidRequest
+	if wellFormed {
 		err = sh.checkCopy(g, c)
 	}
-	if err == nil && !m.Share { // for a share group, copyStarts selects the partitions
+	if err == nil && !cp.Share { // for a share group, copyStarts selects the partitions
 		g.selectCopied(c)
 	}
 	if err == nil && g == nil && len(c.offsets) > 0 {
@@ -44,11 +44,11 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	switch {
 	case err != nil || len(c.offsets) == 0:
 		sh.endCommit(c, err)
-	case m.Share:
+	case cp.Share:
 		g.membership.(*shareGroup).copyStarts(c)
-	case m.Action == DeletePosition:
+	case cp.Action == DeletePosition:
 		g.deleteCopied(c)
-	default:
+	default: // write the offsets as for an ordinary commit
 		sh.commitChecked(g, c)
 	}
 }
@@ -57,28 +57,28 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 // an error in the response and is removed from c.offsets. The result is the error that rejects all remaining partitions, or
 // nil. g is nil if the group does not exist.
 func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
-	m, im := c.copy, sh.svc.opts.Image()
+	cp, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
 		t := im.Source(im.TopicByID(o.topicID)) // for a view, the topic that stores its records
-		fenced := t == nil || t.Config.CopiedBy != m.Copier || t.Config.CopyEnding
+		fenced := t == nil || t.Config.CopiedBy != cp.Copier || t.Config.CopyEnding
 		if fenced {
 			c.setError(o, kerr.InvalidTopicException)
 		}
 		return fenced
 	})
 	switch {
-	case m.Share && ShareType.checkEnabled(sh.svc.opts.Image()) != nil:
+	case cp.Share && ShareType.checkEnabled(sh.svc.opts.Image()) != nil:
 		return kerr.UnsupportedVersion
-	case m.Share && c.req.Group == "":
+	case cp.Share && c.req.Group == "":
 		return kerr.InvalidGroupID
-	case g == nil && m.Action != SetPosition: // there is nothing to delete or rewind
+	case g == nil && cp.Action != SetPosition: // there is nothing to delete or rewind
 		c.offsets = nil
 	case g == nil: // admitCopied creates the group
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
-	case m.Share != (g.membership.kind() == ShareType):
+	case cp.Share != (g.membership.kind() == ShareType):
 		return kerr.InconsistentGroupProtocol
-	case m.Action != RewindPosition && !g.isUnused():
+	case cp.Action != RewindPosition && !g.isUnused(): // the group has members, or clients that are about to join
 		return kerr.NonEmptyGroup
 	case len(g.writing) > 0:
 		// Another commit is being written, and its offsets cannot be compared yet. The mirror's record would follow it in
@@ -104,35 +104,35 @@ func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
 // written or deleted, and gives them the values to store. An offset that is dropped without an error is reported as a
 // success. g may be nil.
 func (g *group) selectCopied(c *commit) {
-	m, kept := c.copy, c.offsets[:0]
+	cp, kept := c.copy, c.offsets[:0]
 	for _, o := range c.offsets {
 		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
-		p := stored.position(o.partition) // all zeros but the partition, unless exists
+		local := stored.position(o.partition) // all zeros but the partition, unless exists
 		wanted := c.copiedPosition(o)
-		o.copied, o.commitMs = true, m.ReadMs
+		o.copied, o.commitMs = true, cp.ReadMs // stored with the offset, if it is kept
 		switch {
 		case g != nil && g.pendingOffsets.has(o.topicPartition): // an open transaction has an offset for the partition
 			c.setError(o, kerr.UnstableOffsetCommit)
-		case m.Action == RewindPosition:
+		case cp.Action == RewindPosition:
 			// Only an offset that refers to records removed by the failback is moved back.
-			if exists && p.IsBeyond(wanted) {
+			if exists && local.IsBeyond(wanted) {
 				// A rewound offset counts as a local one, and keeps the time and the metadata of its commit.
 				o.copied = false
 				o.commitMs, o.metadata = stored.commitMs, stored.metadata
 				kept = append(kept, o)
 			}
-		case exists && p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli()):
+		case exists && local.isNewerThan(cp.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli()):
 			// This request is out of date: the stored offset comes from a later read of the source. The request fails,
 			// unless it asks for exactly what is stored.
-			if m.Action == DeletePosition || !p.Equals(wanted) {
+			if cp.Action == DeletePosition || !local.Equals(wanted) {
 				c.setError(o, kerr.UnstableOffsetCommit)
 			}
-		case m.Action == DeletePosition && p.Copied: // the mirror never deletes a local commit
+		case cp.Action == DeletePosition && local.Copied: // the mirror never deletes a local commit
 			kept = append(kept, o)
-		case m.Action == SetPosition:
+		case cp.Action == SetPosition:
 			// A local commit yields only to a higher offset. An offset from the mirror also yields to a lower one, unless
 			// the new offset was capped at the local log. An offset from before a failback always yields.
-			if !exists || p.YieldsTo(wanted) {
+			if !exists || local.YieldsTo(wanted) {
 				kept = append(kept, o)
 			}
 		}

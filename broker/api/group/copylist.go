@@ -118,16 +118,18 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 	if err := sh.Ready(); err != nil {
 		return nil, err
 	}
+	anyTopic := func(*meta.Topic) bool { return true }
 	for _, id := range l.Groups {
 		if g := sh.groups[id]; g != nil {
-			b = g.listed(func(*meta.Topic) bool { return true }).appendTo(b)
+			b = g.listed(anyTopic).appendTo(b)
 		}
 	}
 	if len(l.Groups) > 0 {
 		return b, nil
 	}
+	mirrored := func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Copier }
 	for _, g := range sh.groups {
-		if listed := g.listed(func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Copier }); len(listed.Positions) > 0 {
+		if listed := g.listed(mirrored); len(listed.Positions) > 0 {
 			b = listed.appendTo(b)
 		}
 	}
@@ -155,7 +157,8 @@ func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
 	if !isShare {
 		return out
 	}
-	// A share group has no committed offsets. Its positions are the marks of the partitions that have share state.
+	// A share group has no committed offsets. Its positions are the start offsets that were last set (marks), for the
+	// partitions that have share state.
 	for id, stored := range share.stored {
 		if t := im.TopicByID(id); t != nil && selects(t) {
 			for _, partition := range stored.initialized {

@@ -73,7 +73,7 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 	if !isCopy(t.topic) {
 		return
 	}
-	for _, partition := range t.succeeded() {
+	for _, partition := range t.succeeded() { // all partitions of t, because no call has been made yet
 		g.stored[t.topic.ID].setMark(partition, startMark{offset: sharestate.NoOffset, storedMs: g.sh.svc.opts.ClusterTime().UnixMilli()})
 	}
 }
@@ -81,7 +81,7 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 // copyStarts applies a mirror's Copy, which checkCopy has allowed, to a share group, and replies to c. It first asks the
 // share coordinators for the present start offsets.
 func (g *shareGroup) copyStarts(c *commit) {
-	// Only one operation on the share state runs at a time. While this one runs, no member can join.
+	// Only one operation on the share state runs at a time. While this one runs, no new member can join.
 	if g.operation != noOperation {
 		g.sh.endCommit(c, kerr.UnstableOffsetCommit)
 		return
@@ -102,7 +102,7 @@ func (g *shareGroup) copyStarts(c *commit) {
 		}
 	}
 	g.sh.AfterUnlock(func() {
-		g.sh.svc.opts.ShareState.Positions(keys, false, func(found []sharestate.Position) {
+		g.sh.svc.opts.ShareState.Positions(keys, false /* withLag */, func(found []sharestate.Position) {
 			g.sh.Lock()
 			defer g.sh.Unlock()
 			var err *kerr.Error
@@ -156,9 +156,12 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	// The new state gets the group epoch as its state epoch. Raising the epoch fences a partition leader that still has the
 	// old state.
 	g.raiseEpoch()
-	if len(g.members) == 0 { // there is no assignment to compute for the new epoch
-		g.setAssignmentEpoch(0)
+	// Only a rewind can find members. Without them, the assignment epoch follows the group epoch at once.
+	if len(g.members) == 0 {
+		g.setAssignmentEpoch(0 /* atMs */)
 	}
+	// List the partitions as initializing, call the share coordinators, and then list those that have got their state as
+	// initialized. Before the calls, t.succeeded returns all partitions of t.
 	for _, t := range topics {
 		g.stored.begin(t.topic, t.succeeded())
 	}
@@ -189,11 +192,12 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 		case topic == nil:
 			err = kerr.UnknownTopicID
 		case !resets || sameTopic: // no call is needed, or the topic already has its entry
-		case g.grow(c.user, g.newStatesBytes(topic), 0) != nil || !g.stored.reserve(topic, &room):
+		case g.grow(c.user, g.newStatesBytes(topic), 0 /* expectedBytes */) != nil || !g.stored.reserve(topic, &room):
 			err = kerr.GroupMaxSizeReached
 		default:
 			topics = append(topics, &topicCalls{topic: topic})
 		}
+		// Record the outcome for the partition.
 		switch {
 		case err != nil:
 			c.setError(o, err)
@@ -208,27 +212,27 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 	return topics, changes
 }
 
-// judgeStart decides what m does to one share partition. wanted is the position in the request. start is the present start
+// judgeStart decides what cp does to one share partition. wanted is the position in the request. start is the present start
 // offset, and is valid only if hasState is true.
 //
 // next is the partition's next mark, or the zero value if it keeps its mark. resets means that its state is replaced by one
 // that begins at next.offset.
-func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
-	next = startMark{copied: true, offset: wanted.Offset, storedMs: m.ReadMs}
-	if !hasState && m.Action == SetPosition {
+func (g *shareGroup) judgeStart(cp *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
+	next = startMark{copied: true, offset: wanted.Offset, storedMs: cp.ReadMs}
+	if !hasState && cp.Action == SetPosition {
 		return next, true, nil
 	}
-	var p StoredPosition // the present mark
+	var local StoredPosition // the present mark
 	if t := g.stored[wanted.Topic]; t != nil {
-		p = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
+		local = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
 	}
-	beforeFailback := p.StoredMs < wanted.SinceMs
-	fromLaterRead := p.isNewerThan(m.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
+	beforeFailback := local.StoredMs < wanted.SinceMs
+	fromLaterRead := local.isNewerThan(cp.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
 	switch {
-	case m.Action == RewindPosition && hasState && beforeFailback:
+	case cp.Action == RewindPosition && hasState && beforeFailback:
 		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
 		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
-	case m.Action == RewindPosition, fromLaterRead && p.Equals(wanted), p.Copied && !p.YieldsTo(wanted):
+	case cp.Action == RewindPosition, fromLaterRead && local.Equals(wanted), local.Copied && !local.YieldsTo(wanted):
 		// Nothing changes in three cases: a rewind finds no state from before the failback; a later read of the source has
 		// stored the same offset; or the source's offset is below the mirror's mark only because it was capped.
 		return startMark{}, false, nil
@@ -238,8 +242,8 @@ func (g *shareGroup) judgeStart(m *Copy, wanted CopiedPosition, start int64, has
 	// Compare the source's position with the present start offset. If consumers have moved the start offset away from the
 	// mark, it counts as a local position, which yields only to a higher one. State from before a failback is always
 	// replaced.
-	p.Copied = p.Copied && p.Offset == start
-	p.Offset = start
-	followsSource := start != wanted.Offset && p.YieldsTo(wanted)
+	local.Copied = local.Copied && local.Offset == start
+	local.Offset = start
+	followsSource := start != wanted.Offset && local.YieldsTo(wanted)
 	return next, beforeFailback || followsSource, nil
 }

@@ -35,20 +35,21 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	type slot struct {
 		out           *describedSharePartition
 		index         int32
-		onlyConfirmed bool // the sender is a mirror, and wants no position for which awaitsMoveBack is true
+		onlyConfirmed bool // the sender is a mirror, which must not get a position that may be too high (awaitsMoveBack)
 	}
 	var slots []slot
 	mayDescribe := wire.LimitRepeats[string]()
 	ticket := cost.TicketOf(c.Context()) // the request's memory limit
 	for _, asked := range req.Groups {
-		// Null topics ask for all topics of the group. The answer can be large, so repetitions of such an entry are
-		// limited.
+		// Null topics ask for all topics of the group. The answer can be large, so repetitions of such an entry beyond
+		// wire.MaxRepeats are left out of the response.
 		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
 			continue
 		}
 		out := describedShareGroup{GroupID: asked.GroupID}
 		var r *refusal
-		if out.Topics, r = s.shareTopicsToDescribe(asked); r != nil {
+		out.Topics, r = s.shareTopicsToDescribe(asked)
+		if r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		}
 		if !ticket.Add(&out) {
@@ -73,8 +74,9 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 		resp.Groups = append(resp.Groups, out)
 	}
 
-	// Then ask the share coordinators for the positions, from version 1 with the lag, and fill in the slots.
-	s.opts.ShareState.Positions(keys, req.Version >= 1, func(positions []sharestate.Position) {
+	// Then ask the share coordinators for the positions, and fill in the slots.
+	withLag := req.Version >= 1
+	s.opts.ShareState.Positions(keys, withLag, func(positions []sharestate.Position) {
 		for _, x := range slots {
 			out, p := x.out, positions[x.index]
 			if x.onlyConfirmed && awaitsMoveBack(s.opts.Image(), keys[x.index], p) {
@@ -95,7 +97,8 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 // leader has yet to move the group back. A mirror that copied p could make its own queue delete those records.
 func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
 	t := im.TopicByID(k.TopicID)
-	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0 if there was none.
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0 if there was none. In that case
+	// the max keeps the result false even for a position whose leader epoch is unknown (-1).
 	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch
 }
 

@@ -28,7 +28,7 @@ const exclusiveHash = 1
 // seniority is the position of a member in the order of joining.
 type seniority struct {
 	// rank is stored in the member's record, and is lower for older members. It is 0, and not stored, until the member is
-	// part of an exclusive assignment. Groups that are not exclusive therefore write exactly Kafka's records.
+	// part of an exclusive assignment. A group that has never been exclusive therefore adds no rank to Kafka's records.
 	rank int64
 	// seq orders the members without a rank. After a load it is the order of their first records.
 	seq int64

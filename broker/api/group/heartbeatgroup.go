@@ -124,8 +124,8 @@ func (g *heartbeatGroup[M]) refresh() {
 func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) {
 	if g.hashedAt != im.Version {
 		hash := g.sh.topicHashes.sum(im, g.topics)
-		if g.hasStandbys() {
-			hash += exclusiveHash // so that a change of the group config exclusive raises the epoch too
+		if g.hasStandbys() { // the group config exclusive is on
+			hash += exclusiveHash // so that turning that config on or off raises the epoch too
 		}
 		g.stale = g.stale || hash != g.metadataHash
 		g.metadataHash, g.hashedAt = hash, im.Version
@@ -158,7 +158,7 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	if !g.growAsOwner(size - g.assignmentBytes) {
 		return // there is no room; the members keep their assignments, and each heartbeat tries again
 	}
-	g.assignmentBytes = max(g.assignmentBytes, size)
+	g.assignmentBytes = max(g.assignmentBytes, size) // a smaller assignment is credited only when the group is measured
 	g.rules.computeTarget(im)
 	end := g.sh.svc.opts.ClusterTime()
 	g.setAssignmentEpoch(end.UnixMilli())
@@ -178,6 +178,8 @@ func (g *heartbeatGroup[M]) setAssignmentEpoch(atMs int64) {
 func (g *heartbeatGroup[M]) sortedMembers() []M {
 	return slices.SortedFunc(maps.Values(g.members), func(a, b M) int { return cmp.Compare(a.base().id, b.base().id) })
 }
+
+// The following methods implement or serve the interface membership, which documents them.
 
 func (g *heartbeatGroup[M]) kind() Type { return g.groupType }
 
@@ -237,13 +239,14 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 		return kerr.UnknownMemberID
 	}
 	b := m.base()
+	isClassic := b.classicSession > 0
 	// Choose the error for a wrong epoch. STALE_MEMBER_EPOCH came with OffsetCommit version 9, which members of a heartbeat
 	// protocol must use. Classic members get ILLEGAL_GENERATION. So does a TxnOffsetCommit before version 6, which arrives
 	// here as an OffsetCommit of a version below 9 (asOffsetCommit).
-	stale := kerr.StaleMemberEpoch
+	wrongEpoch := kerr.StaleMemberEpoch
 	switch {
-	case b.classicSession > 0, transactional && req.Version < 9:
-		stale = kerr.IllegalGeneration
+	case isClassic, transactional && req.Version < 9:
+		wrongEpoch = kerr.IllegalGeneration
 	case req.Version < 9:
 		return kerr.UnsupportedVersion
 	}
@@ -251,11 +254,11 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 		return nil
 	}
 	if req.Generation > b.epoch {
-		return stale
+		return wrongEpoch
 	}
 	for _, o := range c.offsets {
 		if since, held := heldSince(m, o); !held || req.Generation < since {
-			return stale
+			return wrongEpoch
 		}
 	}
 	return nil

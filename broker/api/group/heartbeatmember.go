@@ -70,8 +70,11 @@ func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (
 	isNew := false
 	if h.epoch == joinEpoch {
 		m, isNew, r = g.join(h)
-	} else if m, r = g.find(h.memberID, h.instance); r == nil {
-		r = checkEpoch(m, h.epoch, ownsOnlyAssigned)
+	} else {
+		m, r = g.find(h.memberID, h.instance)
+		if r == nil {
+			r = checkEpoch(m, h.epoch, ownsOnlyAssigned)
+		}
 	}
 	if r != nil {
 		return m, r
@@ -103,8 +106,8 @@ func (g *heartbeatGroup[M]) find(id string, instance *string) (M, *refusal) {
 	return m, nil
 }
 
-// checkEpoch fences a member that sends neither its current epoch nor, under the condition that admit describes, its
-// previous one.
+// checkEpoch accepts the member's current epoch. It also accepts the previous epoch, provided that the member claims only
+// partitions that are still assigned to it. It fences the member otherwise.
 func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) bool) *refusal {
 	b := m.base()
 	if epoch == b.epoch {
@@ -118,7 +121,8 @@ func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) boo
 	return refuse(kerr.FencedMemberEpoch, "The member has epoch %d, and the coordinator expects %d. The member must give up its assignment and rejoin.", epoch, b.epoch)
 }
 
-// join returns the member for a heartbeat with joinEpoch. A static member takes over the member of its instance ID.
+// join returns the member for a heartbeat with joinEpoch. If the group already has a member with the instance ID
+// of h, the sender takes that member's place.
 func (g *heartbeatGroup[M]) join(h *heartbeat) (m M, isNew bool, r *refusal) {
 	if h.instance != nil {
 		if m, ok := g.static[*h.instance]; ok {
@@ -131,7 +135,7 @@ func (g *heartbeatGroup[M]) join(h *heartbeat) (m M, isNew bool, r *refusal) {
 	if _, maxSize := g.rules.limits(g.image()); len(g.members) >= int(maxSize) {
 		return m, false, g.refuseFull(maxSize)
 	}
-	g.emptySinceMs = -1
+	g.emptySinceMs = -1 // the group is no longer empty
 	g.logInfo("member joined group", "member", coordinator.TruncateForLog(h.memberID), "client_host", h.client.Host)
 	return g.add(h.memberID), true, nil
 }
@@ -175,7 +179,7 @@ func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 		g.members[b.id] = m
 		g.markMember(m, memberPart|targetPart)
 	}
-	b.epoch, b.previousEpoch = joinEpoch, joinEpoch
+	b.epoch, b.previousEpoch = joinEpoch, joinEpoch // the epochs start over, like those of any member that joins
 	g.markMember(m, currentPart)
 	return nil
 }
@@ -236,7 +240,7 @@ func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	b.previousEpoch, b.epoch = b.reportedEpoch, epoch // if the response is lost, the member sends reportedEpoch again
 	b.state = state
 	g.markMember(m, currentPart)
-	g.sh.Disarm(b.rebalance)
+	g.sh.Disarm(b.rebalance) // accepts nil
 	if state == memberUnrevoked {
 		g.armRebalance(m)
 	}
@@ -278,7 +282,7 @@ func (g *heartbeatGroup[M]) disarm(m M) {
 func (g *heartbeatGroup[M]) leave(h *heartbeat, suspend func(M)) *refusal {
 	m, r := g.find(h.memberID, h.instance)
 	switch {
-	case r != nil:
+	case r != nil: // there is no such member, and r is returned
 	case h.epoch == staticLeaveEpoch:
 		g.logInfo("static member left group for a restart", "member", coordinator.TruncateForLog(h.memberID))
 		suspend(m)
@@ -293,7 +297,7 @@ func (g *heartbeatGroup[M]) leave(h *heartbeat, suspend func(M)) *refusal {
 // thousands of members may time out at once.
 func (g *heartbeatGroup[M]) expel(m M, reason string) {
 	g.remove(m, reason)
-	// The call goes through the interface, because the protocol may have overridden the method.
+	// The call goes through the interface, because the type that embeds g may have its own membersLeft.
 	g.membership.(interface{ membersLeft() }).membersLeft()
 }
 
@@ -308,8 +312,8 @@ func (g *heartbeatGroup[M]) remove(m M, reason string) {
 func (g *heartbeatGroup[M]) forget(m M) {
 	g.disarm(m)
 	delete(g.members, m.base().id)
-	g.setInstance(m, nil)
-	m.base().marked = 0 // so that the next flush does not write the member's records again
+	g.setInstance(m, nil) // removes m from g.static
+	m.base().marked = 0   // so that the next flush does not write the member's records again
 	g.rules.removed(m)
 }
 

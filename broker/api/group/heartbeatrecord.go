@@ -71,7 +71,7 @@ func decodeHeartbeatKey(version int16, b []byte) (recordKey, error) {
 // record returns a record of the group. name is the member ID or the regular expression of a named part. A nil value makes
 // the record a tombstone. Any other value must begin with the version that newValue returns.
 func (g *heartbeatGroup[M]) record(part recordPart, name string, value []byte) coordinator.Record {
-	version := 0
+	version := 0 // search heartbeatKeys for the key version of this type and part
 	for heartbeatKeys[version].groupType != g.groupType || heartbeatKeys[version].part != part {
 		version++
 	}
@@ -86,8 +86,8 @@ func (g *heartbeatGroup[M]) record(part recordPart, name string, value []byte) c
 // mark notes that the groupPart or the assignmentPart has changed. The next flush encodes it.
 func (g *heartbeatGroup[M]) mark(parts recordPart) {
 	g.marked |= parts
-	g.persisted = true
-	if g.changes.encode == nil {
+	g.persisted = true           // the group will have records, so it stays even without members
+	if g.changes.encode == nil { // a flush calls this function and then clears it
 		g.changes.encode = g.encodeMarked
 	}
 }
@@ -120,7 +120,8 @@ func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 	appendMembers(targetPart)
 	if g.marked&assignmentPart != 0 {
 		// The timestamp is the time of the assignment. An empty group has no use for that, and stores the time at which it
-		// became empty instead. resume restores emptySinceMs from there.
+		// became empty instead. resume restores emptySinceMs from there. The max picks the field that applies, because
+		// assignedAtMs is 0 in an empty group and emptySinceMs is -1 in any other.
 		atMs := max(g.assignedAtMs, g.emptySinceMs)
 		records = append(records, g.record(assignmentPart, "", appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), atMs)))
 	}
@@ -151,7 +152,7 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 		case known && k.part == memberPart:
 			g.forget(m)
 		case known && k.part&(targetPart|currentPart) != 0:
-			g.rules.decode(nil, k.part, m)
+			g.rules.decode(nil, k.part, m) // the nil reader stands for the tombstone
 		}
 		return nil
 	}
@@ -162,9 +163,9 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 			g.rules.decode(r, k.part, none)
 		case assignmentPart:
 			g.assignmentEpoch = r.Int32()
-			g.assignedAtMs = readTag(r).Int64()
+			g.assignedAtMs = readTag(r).Int64() // 0 if the tagged field is absent
 		case memberPart, targetPart, currentPart:
-			if !known {
+			if !known { // any of a member's records may come first, because compaction removes earlier ones
 				m = g.add(k.name)
 			}
 			g.rules.decode(r, k.part, m)

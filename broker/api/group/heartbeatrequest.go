@@ -80,15 +80,17 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	// A joining member creates the group, or converts a classic one. A group that was created for a join that is then
 	// refused is removed again.
 	if h.epoch == joinEpoch {
-		if g, r = sh.admitAs(h.client.User(), h.group, t); r == nil {
+		g, r = sh.admitAs(h.client.User(), h.group, t)
+		if r == nil {
 			defer g.removeIfUnused()
 			r = g.prepareJoin(t, h)
 		}
 	}
 
 	// The group must now exist and have the type t.
-	m, notFound := membershipAs[G](g, h.group, t)
-	if r = cmp.Or(r, notFound); r != nil {
+	typed, notFound := membershipAs[G](g, h.group, t)
+	r = cmp.Or(r, notFound) // a refusal of the join takes precedence
+	if r != nil {
 		if h.epoch == joinEpoch {
 			r = sh.explainMismatch(h.client, h.group, t, r) // logs and explains a refusal that is due to the group's type
 		}
@@ -97,7 +99,7 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	}
 
 	// The response may report only what is written. A failed write takes precedence over a refusal from handle.
-	r = handle(m)
+	r = handle(typed)
 	g.whenWritten(func(err *kerr.Error) {
 		r = cmp.Or(refusalOf(err), r)
 		sh.AfterUnlock(func() { done(r) })
@@ -115,6 +117,7 @@ func (g *group) prepareJoin(t Type, h *heartbeat) *refusal {
 	case g.isEmpty() && mayTakeID:
 		g.convert(newMembership(g, t))
 	case t == ConsumerType: // only the consumer protocol can take over the members of a classic group
+		// The group has members here, so its membership is not offsetsOnly.
 		return g.membership.(*classicGroup).upgrade(h)
 	}
 	return nil

@@ -60,11 +60,11 @@ func (j *joinOp) route(g *group) {
 	}
 	// Classic groups serve classic members, and so do consumer groups during a migration.
 	m, servesClassic := g.membership.(classicServer)
-	keepsMembership := g.membership.kind() == ClassicType || !g.isEmpty() // an empty consumer group is converted below
+	isClassicOrHasMembers := g.membership.kind() == ClassicType || !g.isEmpty() // an empty consumer group is converted below
 	switch {
-	case servesClassic && keepsMembership:
+	case servesClassic && isClassicOrHasMembers:
 		m.joinClassic(j)
-	case !g.isEmpty() || g.membership.kind() == ShareType:
+	case !g.isEmpty() || g.membership.kind() == ShareType: // a streams group with members, or any share group
 		j.reject(g.sh, "", kerr.InconsistentGroupProtocol)
 	case j.req.MemberID != "": // the group is empty, so it cannot know this ID
 		j.reject(g.sh, j.req.MemberID, kerr.UnknownMemberID)
@@ -105,9 +105,9 @@ type joinOp struct {
 	req *kmsg.JoinGroupRequest
 }
 
-// reject answers with an error. sh is the locked shard. The response has no message, so a refusal that is due to the
-// group's type is explained in the log.
+// reject answers with an error. sh is the locked shard. memberID is the member ID in the response, or "" for none.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
+	// If the group's type is the cause, log that. The result is dropped, because the response has no field for a message.
 	sh.explainMismatch(j.client, j.req.Group, ClassicType, refusalOf(err))
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
 	j.send(sh)
@@ -118,7 +118,7 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 	req := j.req
 	switch {
 	case !g.hasRoomFor(req.MemberID):
-		// If the group already knows the client, it removes the client, so that the rebalance does not wait for it.
+		// Remove the client if it is a member or a pending member (see joinNew), so that the rebalance does not wait for it.
 		if m := g.members[req.MemberID]; m != nil {
 			g.removeAndRebalance(m)
 		}
@@ -129,7 +129,7 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", kerr.GroupMaxSizeReached)
 	case !g.accepts(req.ProtocolType, req.Protocols):
 		j.reject(g.sh, req.MemberID, kerr.InconsistentGroupProtocol)
-	case g.reserveJoin(j) != nil: // the user's share of the coordinator's memory has no room for the member
+	case g.reserveJoin(j) != nil: // charges the member's memory to the user, and fails if the user's share has no room
 		j.reject(g.sh, req.MemberID, kerr.GroupMaxSizeReached)
 	case req.MemberID == "":
 		j.joinNew(g)
@@ -235,6 +235,7 @@ func (j *joinOp) reason() string {
 
 // updateMember updates m from the request and parks the request.
 func (j *joinOp) updateMember(g *classicGroup, m *member) {
+	// The group counts the members that support each protocol. Subtract m's old protocols, and add its new ones.
 	g.countProtocols(m, -1)
 	m.update(j.client, j.req)
 	g.countProtocols(m, 1)

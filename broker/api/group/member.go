@@ -33,9 +33,8 @@ type member struct {
 	seq         uint64 // the position in the order of joining; older members have lower numbers
 	standby     bool   // the member gets no partitions and may not commit, because the group is exclusive
 
-	// isNew is set until the member's first JoinGroup is answered. The client cannot send heartbeats until then. Unlike
-	// other members, a new member is removed when its timer (newMemberJoinTimeout) fires during that wait, because the
-	// client may have given up.
+	// isNew is set until the member's first JoinGroup is answered. Other members do not time out while a request of
+	// theirs waits. A new member does, after newMemberJoinTimeout, because its client may have given up.
 	isNew bool
 	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
 	unknownToClient bool

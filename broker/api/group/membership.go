@@ -33,9 +33,9 @@ type membership interface {
 	checkOffsetDelete() *kerr.Error
 	// subscribes reports whether any member may be consuming the topic.
 	subscribes(topic string) bool
-	// retention reports whether anything may expire now: the offsets of topics to which no member subscribes, and the group
-	// itself. The retention time of an offset counts from fromMs or from its commit, whichever is later. fromMs is -1 if
-	// only the commit counts.
+	// retention says how the group expires. If expires is false, nothing may expire now. Otherwise the offsets of topics to
+	// which no member subscribes may expire, and so may the group itself. The retention time of an offset counts from fromMs
+	// or from its commit, whichever is later. fromMs is -1 if only the commit counts.
 	retention() (fromMs int64, expires bool)
 
 	// tombstones returns the records that delete the membership from the log.
@@ -58,7 +58,7 @@ type summary struct {
 type classicServer interface {
 	// joinClassic answers a JoinGroup, now or later.
 	joinClassic(j *joinOp)
-	// syncClassic answers y, now or later, unless it returns an error.
+	// syncClassic answers a SyncGroup through y, now or later. If it returns an error instead, the caller must answer.
 	syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error
 	heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 	// leaveClassic removes one member. An administrator identifies a static member by its instance ID alone.

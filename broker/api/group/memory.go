@@ -48,13 +48,14 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	}
 	s := sh.svc
 	var held usage
-	err := s.groups.Grow(&held.count, u, 1, 0)
+	const oneGroup, noSpare = 1, 0
+	err := s.groups.Grow(&held.count, u, oneGroup, noSpare)
 	if err == nil {
-		// The share must also have room for another eighth of what u holds.
-		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), s.bytes.Held(u)/8)
+		spare := s.bytes.Held(u) / 8 // the room that must remain for u's existing groups
+		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), spare)
 	}
 	if err != nil {
-		s.groups.Release(&held.count)
+		s.groups.Release(&held.count) // held.bytes is empty, because a Grow that fails takes nothing
 		return nil, refuseOverLimit(err)
 	}
 	g := sh.ensureGroup(id)
@@ -63,8 +64,8 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	return g, nil
 }
 
-// grow adds n bytes to the group, and makes u its owner. A negative n counts as 0; only a measurement releases memory. grow
-// refuses unless u's share has room for n and for expectedBytes, which a later call will add.
+// grow adds n bytes to the group, and makes u its owner. A negative n counts as 0; only a measurement releases memory.
+// expectedBytes is what a later call will add, and is usually 0. It is not charged, but u's share must have room for it too.
 func (g *group) grow(u fair.User, n, expectedBytes int64) *refusal {
 	n = max(n, 0)
 	if n+expectedBytes == 0 {
@@ -75,7 +76,7 @@ func (g *group) grow(u fair.User, n, expectedBytes int64) *refusal {
 	if err != nil {
 		return refuseOverLimit(err)
 	}
-	s.groups.Set(&g.usage.count, fair.Holding{User: u, Amount: 1})
+	s.groups.Set(&g.usage.count, fair.Holding{User: u, Amount: 1}) // the group now counts among u's groups
 	g.storeOwner()
 	g.resized()
 	return nil
@@ -113,7 +114,7 @@ func (g *group) release() {
 
 // discard removes the group from its shard, and its owner from the log.
 func (g *group) discard() {
-	g.abandon()
+	g.abandon() // marks the group dead, calls release, and stops its timers
 	delete(g.sh.groups, g.id)
 	if g.usage.storedOwner != fair.Node {
 		g.writeOwner(fair.Node) // writes the tombstone of the owner's record
@@ -126,7 +127,8 @@ func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error 
 	if n > maxWriteBytes {
 		return kerr.InvalidCommitOffsetSize
 	}
-	err := s.queued.Grow(held, u, n, 0)
+	const noSpare = 0
+	err := s.queued.Grow(held, u, n, noSpare)
 	if err != nil {
 		return kerr.CoordinatorLoadInProgress // clients retry this without looking for another coordinator
 	}
@@ -144,7 +146,8 @@ func (g *group) reserveCommit(c *commit) *kerr.Error {
 		return err
 	}
 	growth, ok := g.commitGrowth(c)
-	if !ok || g.grow(c.user, growth, 0) != nil {
+	const nothingExpected = 0
+	if !ok || g.grow(c.user, growth, nothingExpected) != nil {
 		g.sh.svc.queued.Release(&c.queued)
 		return kerr.InvalidCommitOffsetSize
 	}
@@ -171,11 +174,11 @@ func (g *group) releaseCommit(c *commit) {
 func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
-		topic := g.offsets[o.topicPartition.topic]
+		committed := g.offsets[o.topicPartition.topic] // by partition; nil if the group has no offset in the topic
 		pending := g.pendingOffsets[o.topicPartition]
 		replacesCommitted := c.producer == nil || len(pending) == 0
-		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic
-		switch old := topic[o.partition]; {
+		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic // o.topic is the topic's index in the response
+		switch old := committed[o.partition]; {
 		case c.producer != nil && len(pending) >= maxPendingCommits:
 			return 0, false
 		case old != nil && replacesCommitted:
@@ -184,7 +187,7 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 			n += max(int64(len(o.metadata)-len(old.metadata)), 0)
 		case c.producer != nil:
 			n += g.offsetBytes(&o.offset) + pendingOffsetBytes
-		case topic == nil && firstOfTopic: // the group's first offset in the topic also pays for the topic's map
+		case committed == nil && firstOfTopic: // the group's first offset in the topic also pays for the topic's map
 			n += g.offsetBytes(&o.offset) + offsetTopicBytes + int64(len(o.topicPartition.topic))
 		default:
 			n += g.offsetBytes(&o.offset)
@@ -193,7 +196,7 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	return n, true
 }
 
-// reserve takes the memory that a heartbeat adds. Call it before admit, which changes the group.
+// reserve takes the memory that a heartbeat adds. Call it before heartbeatGroup.admit, which applies the heartbeat.
 //
 // growth returns by how many bytes the protocol's own fields enlarge a member. For a member that joins, it is called with
 // an empty one. topics are the topics to which the heartbeat subscribes. If one is new to the group, there must also be
@@ -239,6 +242,7 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 		old = g.members[g.static[*req.InstanceID]]
 	}
 	// n begins with the size of the request's fields. The group stores the protocol type once, so only its change counts.
+	// listedBytes is the size that is charged for a name that ListGroups returns.
 	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
 	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
 	switch {
@@ -253,7 +257,8 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	default:
 		return nil // the member ID is unknown, so joinKnown rejects the request
 	}
-	return g.grow(j.client.User(), n, 0)
+	const nothingExpected = 0
+	return g.grow(j.client.User(), n, nothingExpected)
 }
 
 // Refusals returns the latest refusal at each limit on groups. It omits the write queue, whose refusals clients retry.

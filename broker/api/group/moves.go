@@ -61,7 +61,7 @@ func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 	field := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag)
 	before := *c
 	*c = decodeMoveCursor(field)
-	if c.history == 0 || c.history != before.history {
+	if c.history == 0 || c.history != before.history { // the history is 0 if the response has no cursor
 		return nil, true
 	}
 	for b := field[moveCursorBytes:]; len(b) >= 8; b = b[8:] {

@@ -29,7 +29,8 @@ func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitReque
 		s.serveCopy(req, field, reply)
 		return
 	}
-	c := &commit{user: client.User(), req: req, reply: reply, raises: nodeField(client, &req.UnknownTags, nodeTag) != nil}
+	fromQueueLeader := nodeField(client, &req.UnknownTags, nodeTag) != nil
+	c := &commit{user: client.User(), req: req, reply: reply, raises: fromQueueLeader}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
 		sh.commit(c)
@@ -57,7 +58,7 @@ func (s *Service) beginCommit(c *commit) *shard {
 		c.reply(c.resp)
 		return nil
 	}
-	sh.commits.push(sh, c)
+	sh.commits.push(sh, c) // starts the timeout
 	return sh
 }
 
@@ -76,8 +77,8 @@ func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
 	g.setLineages(c) // notes to which leader epoch's log each offset refers, which protects queues (truncation.go)
 	err := g.reserveCommit(c)
-	if err != nil || len(c.offsets) == 0 {
-		g.removeIfUnused()
+	if err != nil || len(c.offsets) == 0 { // in both cases c holds no memory, so releaseCommit is not needed
+		g.removeIfUnused() // checkCommit may have created the group for c
 		sh.endCommit(c, err)
 		return
 	}
@@ -124,7 +125,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 		rt := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		name, id, topicErr := resolveTopic(topics, c.req.Version >= 10, t.Topic, t.TopicID)
-		count, _ := topics.PartitionCount(name)
+		count, _ := topics.PartitionCount(name) // 0 for an unknown topic
 		for pi, p := range t.Partitions {
 			rt.Partitions[pi].Partition = p.Partition
 			switch {
@@ -180,13 +181,13 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 	switch g := sh.groups[c.req.Group]; {
 	case g != nil && g.deleting:
 		return nil, kerr.CoordinatorNotAvailable
-	case c.raises:
+	case c.raises: // from a queue's leader; checkRaise accepts a nil g
 		return g, g.checkRaise(c)
 	case sh.deletesUnread(g, c): // for example an offset reset that would make a queue delete unread records
 		return nil, kerr.PolicyViolation
 	case g != nil:
 		return g, g.membership.checkCommit(c)
-	// In the remaining cases the group does not exist. A generation means that the sender takes itself for a member.
+	// In the remaining cases the group does not exist. A generation means that the sender claims to be a member.
 	case c.req.Generation >= 0 && c.req.Version >= 9:
 		return nil, kerr.GroupIDNotFound
 	case c.req.Generation >= 0:
@@ -240,9 +241,10 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	for i, o := range c.offsets {
 		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
 	}
-	g.latestCommit = c
+	g.latestCommit = c // an OffsetFetch waits for its reply
 	g.writing = append(g.writing, c)
-	g.countMarked(c, 1) // so that later commits see which of these offsets are beyond the end of a queue's log
+	// Add the offsets that are beyond the end of a queue's log to g.writingMarked, where later commits look for them.
+	g.countMarked(c, 1)
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
 		g.releaseCommit(c)
@@ -266,7 +268,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 // endWriting removes c from g.writing. c is usually the first element. Otherwise the first element takes its place, so the
 // order is not preserved.
 func (g *group) endWriting(c *commit) {
-	g.countMarked(c, -1)
+	g.countMarked(c, -1) // undoes the count of writeCommit
 	i := slices.Index(g.writing, c)
 	g.writing[i], g.writing[0] = g.writing[0], nil
 	if g.writing = g.writing[1:]; len(g.writing) == 0 {
@@ -286,7 +288,7 @@ func (sh *shard) applyCommit(g *group, c *commit) {
 		g.pendingOffsets.supersede(o.topicPartition) // this record is later in the log, so it wins over open transactions
 	}
 	if sh.svc.deletions.Load() != c.deletions { // some topic was deleted since c was resolved
-		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) })
+		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) }) // nil: no names are needed, because these offsets have topic IDs
 	}
 }
 

@@ -33,7 +33,8 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 		return
 	}
 	defer sh.Unlock()
-	if err = s.checkDeletion(g); err == nil {
+	err = s.checkDeletion(g) // fails if g is nil, that is, if the group does not exist
+	if err == nil {
 		err = g.membership.checkOffsetDelete()
 	}
 	if err != nil {
@@ -152,8 +153,8 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 
 // orphanedOffsets returns the partitions whose offsets are for a topic that is missing, and those whose offsets are for a
 // topic that was replaced by another of the same name. The topic ID stored with an offset tells whether the topic was
-// replaced. The name in deleted is not enough, because a deletion can be reported after commits for the new topic. Only
-// an offset without a topic ID is judged by deleted.
+// replaced. The names in the map deleted are less reliable, because a deletion can be reported after commits for the new
+// topic. They decide only for an offset without a topic ID.
 //
 // A tombstone deletes both the committed and the pending offsets of a partition. A partition therefore counts as replaced
 // only if none of those offsets is for the current topic.

@@ -50,9 +50,9 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 // answered, and its shard has confirmed that this broker is still the coordinator. done gets an error or nil for each
 // group, and runs without a lock.
 func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused []*kerr.Error)) {
-	refused := make([]*kerr.Error, max(len(req.Groups), 1)) // by position in the request
-	open := coordinator.NewCountdown(func() { done(refused) })
-	wait := func(i int, group string) {
+	refused := make([]*kerr.Error, max(len(req.Groups), 1))     // by position in the request
+	waits := coordinator.NewCountdown(func() { done(refused) }) // calls the function when every Add has had its Release
+	awaitGroup := func(i int, group string) {
 		sh, g, err := s.lockGroup(group)
 		if err != nil {
 			refused[i] = err
@@ -60,30 +60,31 @@ func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused [
 		}
 		defer sh.Unlock()
 		if g != nil && g.latestCommit != nil && !g.latestCommit.answered { // later commits do not delay the reply
-			open.Add()
-			g.latestCommit.afterReply = append(g.latestCommit.afterReply, open.Release)
+			waits.Add()
+			g.latestCommit.afterReply = append(g.latestCommit.afterReply, waits.Release)
 		}
-		open.Add()
+		waits.Add()
 		sh.Confirm(ms(s.opts.Config.CommitTimeoutMs), func(err *kerr.Error) {
 			refused[i] = err
-			sh.AfterUnlock(open.Release)
+			sh.AfterUnlock(waits.Release)
 		})
 	}
 	if req.Version < 8 {
-		wait(0, req.Group)
+		awaitGroup(0, req.Group)
 	} else {
 		for i, g := range req.Groups {
-			wait(i, g.Group)
+			awaitGroup(i, g.Group)
 		}
 	}
-	open.Release() // the Countdown's initial count, which kept done from running before all waits had begun
+	waits.Release() // the Countdown's initial count, which kept done from running before all waits had begun
 }
 
-// fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group.
+// fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group. ticket
+// may be nil, and then grants everything.
 func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket *cost.Ticket) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	// The request does not bound the size of a response with all offsets, so first wait for the memory of the largest
-	// response. If the ticket refuses, here or in add, the client gets an error in place of resp.
+	// response. If the ticket refuses, here or in add, the dispatcher sends an error in place of resp.
 	if asksForAllOffsets(req) && !ticket.Reserve() {
 		return resp
 	}
@@ -173,7 +174,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		}
 	}
 	byID := whole.Version >= 10
-	var unstable pendingOffsets
+	var unstable pendingOffsets // the partitions that get UNSTABLE_OFFSET_COMMIT
 	if g != nil && whole.RequireStable {
 		unstable = g.pendingOffsets
 	}
@@ -183,12 +184,13 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
 	// response huge. left is how many more committed offsets the response may have.
 	left := g.offsetCount() + wire.MaxRepeats
-	// The leader of a queue asks which log each offset refers to, in order to detect skipped records (truncation.go).
+	// The leader of a queue also asks for each offset's lineage, which says to which leader epoch's log the offset refers.
+	// That lets it detect records that were skipped after an unclean election (truncation.go).
 	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
-		name, id, missing := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
-		if byID && missing != nil { // an unknown name is not an error
-			out.Topics = append(out.Topics, missingOffsets(t, missing.Code))
+		name, id, topicErr := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
+		if byID && topicErr != nil { // an unknown name is not an error
+			out.Topics = append(out.Topics, missingOffsets(t, topicErr.Code))
 			continue
 		}
 		x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -212,8 +214,8 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		}
 		out.Topics = append(out.Topics, x)
 	}
-	// A mirror must not copy an offset below which the group may have skipped records after an unclean election. See
-	// AskForConfirmedOffsets.
+	// After an unclean election, an offset may lie above records that the group has not read. A mirror must not copy such
+	// an offset, and sets confirmedTag to have it hidden (AskForConfirmedOffsets).
 	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
 		g.hideUnconfirmed(s.opts.Image(), &out)
 	}
@@ -284,7 +286,7 @@ func (g *group) allOffsets(byID bool, unstable pendingOffsets) []kmsg.OffsetFetc
 			if unstable.has(topicPartition{topic, p}) {
 				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
 			} else if o, ok := g.committed(topic, id, p); ok {
-				x.Partitions = append(x.Partitions, fetched(p, o, true))
+				x.Partitions = append(x.Partitions, fetched(p, o, ok))
 			}
 		}
 		if len(x.Partitions) > 0 {

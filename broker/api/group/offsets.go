@@ -22,7 +22,7 @@ type offsetTable map[string]map[int32]*offset
 
 // setOffset applies a commit that is in the log.
 func (g *group) setOffset(topic string, partition int32, o offset) {
-	g.persisted = true
+	g.persisted = true // the group has a record in the log, so it exists until it is deleted or expires
 	t := g.offsets[topic]
 	if t == nil {
 		t = map[int32]*offset{}

@@ -34,6 +34,7 @@ func (g *classicGroup) parkJoin(m *member, j *parkedJoin) {
 	m.join = j
 	g.awaitingJoin++
 	g.resetSession(m)
+	// whenGone runs the function once the client's connection closes.
 	j.stopWatching = g.sh.svc.whenGone(j.client, func() { g.joinDisconnected(m, j) })
 }
 
@@ -46,7 +47,7 @@ func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	if m.join != j || g.members[m.id] != m {
 		return // the request has been answered, or the member removed, in the meantime
 	}
-	g.answerJoinError(m, kerr.RebalanceInProgress)
+	g.answerJoinError(m, kerr.RebalanceInProgress) // nobody receives the answer, but every request must get its reply
 	if m.isNew && m.unknownToClient && m.instance == nil {
 		g.removeAndRebalance(m)
 		return

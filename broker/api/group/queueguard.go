@@ -70,7 +70,9 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	}
 	// A reset is a commit outside a transaction that names no member, to a group that has had members and has none now.
 	// Every other commit passes.
-	if _, memberless := g.membership.(offsetsOnly); memberless || c.producer != nil || !c.isAnonymous() || !g.isUnused() {
+	_, neverHadMembers := g.membership.(offsetsOnly)
+	mayBeReset := c.producer == nil && c.isAnonymous() && !neverHadMembers && g.isUnused()
+	if !mayBeReset {
 		return false
 	}
 	// A consumer that assigns its partitions itself sends the same commits as a reset. The commit is therefore refused
@@ -88,9 +90,12 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 	queries := coordinator.OffsetQueries{}
 	asked := map[meta.TopicPartition]bool{}
 	for _, tp := range partitions {
-		if leader := im.Topic(tp.Topic).Partitions[tp.Partition].Leader; leader >= 0 && s.opts.Call != nil && !asked[tp] {
+		leader := im.Topic(tp.Topic).Partitions[tp.Partition].Leader
+		canAsk := leader >= 0 && s.opts.Call != nil // Call sends a request to a broker
+		if canAsk && !asked[tp] {
 			asked[tp] = true
-			queries.Add(tp, leader, -1, coordinator.EarliestTimestamp) // -1: in any leader epoch
+			const anyLeaderEpoch = -1
+			queries.Add(tp, leader, anyLeaderEpoch, coordinator.EarliestTimestamp)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
@@ -125,15 +130,16 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	}
 	logStart := s.askLogStarts(im, partitions)
 	for i, tp := range partitions {
-		if *offsets[i] = logStart(tp); *offsets[i] < 0 {
+		*offsets[i] = logStart(tp)
+		if *offsets[i] < 0 {
 			out.Topics, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
 			return
 		}
 	}
 }
 
-// keptTargets returns the start offsets in req that could delete records, which are those above 0 in topics that name the
-// group. For a partition that req repeats, it returns the highest.
+// keptTargets returns the new start offsets (targets) in req that could delete records: those above 0 in topics that keep
+// records for the group (KeepsFor). For a partition that req repeats, it returns the highest.
 func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
 	targets := map[sharestate.Key]int64{}
 	for _, asked := range req.Topics {
@@ -153,7 +159,7 @@ func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sh
 
 // checkNoSkip refuses a reset of a share group that may skip unfinished records. A target, from keptTargets, is safe if
 // it is at most the group's present start offset or the partition's log start offset. checkNoSkip blocks while it asks
-// the share coordinators for the first and the partitions' leaders for the second.
+// the share coordinators for the group's start offsets, and the partitions' leaders for the log start offsets.
 func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) *refusal {
 	keys := slices.Collect(maps.Keys(targets))
 	found := make(chan []sharestate.Position, 1)
@@ -161,19 +167,20 @@ func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) 
 	s.opts.ShareState.Positions(keys, withLag, func(all []sharestate.Position) { found <- all })
 	for i, position := range <-found {
 		k, t := keys[i], im.TopicByID(keys[i].TopicID)
-		// If the position could not be read, its StartOffset is -1, so the error is reported below.
+		// A position that could not be read has the StartOffset -1. It does not pass this test, and its Err is returned below.
 		if targets[k] <= position.StartOffset {
 			continue
 		}
 		tp := meta.TopicPartition{Topic: t.Name, Partition: k.Partition}
-		start := s.askLogStarts(im, []meta.TopicPartition{tp})(tp)
-		if start < 0 {
+		logStartOf := s.askLogStarts(im, []meta.TopicPartition{tp})
+		logStart := logStartOf(tp)
+		if logStart < 0 {
 			return refusalOf(kerr.LeaderNotAvailable)
 		}
 		if position.Err != nil {
 			return refusalOf(position.Err)
 		}
-		if skipped := targets[k] - max(start, position.StartOffset); skipped > 0 {
+		if skipped := targets[k] - max(logStart, position.StartOffset); skipped > 0 {
 			return refuse(kerr.PolicyViolation, "This would delete up to %d unfinished record(s) of %s-%d, which has the group in "+
 				"retention.consumed.groups. To delete them, use `millrace queue purge` or `millrace topic trim`.", skipped, t.Name, k.Partition)
 		}

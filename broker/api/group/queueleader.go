@@ -17,8 +17,8 @@ import (
 
 // This file has requests that the leader of a partition sends to a group coordinator, and the code that serves them. The
 // leader of a queue moves a group past records that nobody can receive (NewRaiseRequest), and gives a share group its
-// first position (NewStartRequest). The leader of any partition has lost share state created again (NewRecreateRequest).
-// Each is one of Kafka's requests with the tagged field nodeTag.
+// first position (NewStartRequest). If a share coordinator has lost the state of a partition, of a queue or not, the
+// leader asks for new state (NewRecreateRequest). Each is one of Kafka's requests with the tagged field nodeTag.
 
 // nodeTag is the tagged field that marks the requests of a queue's leader to a group coordinator.
 const nodeTag = 10100
@@ -39,18 +39,19 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: leaderEpoch}},
 	}}}
-	req.UnknownTags.Set(nodeTag, []byte{1}) // a mere marker; a rewind has its parameters here
+	req.UnknownTags.Set(nodeTag, []byte{1}) // only a marker; NewRewindRequest puts its parameters in this field
 	return req
 }
 
 // checkRaise takes the place of the usual checks of a commit for NewRaiseRequest, and for NewRewindRequest, which moves a
 // group back after an unclean election (truncation.go). It returns the error that rejects c. Otherwise the new offsets in
-// c inherit the metadata and the lineage of the stored ones, except where checkRewind changes them. g may be nil.
+// c inherit the metadata and the lineage of the stored ones, except where checkRewind changes them. A lineage says to which
+// leader epoch's log an offset refers. g may be nil.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
 	}
-	rewind, rewinds := rewindOf(c.req)
+	rewind, isRewind := rewindOf(c.req)
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
@@ -59,11 +60,11 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
 			return kerr.UnstableOffsetCommit
 		}
-		if !rewinds && stored.offset >= o.offset.offset {
+		if !isRewind && stored.offset >= o.offset.offset {
 			return kerr.UnstableOffsetCommit
 		}
 		o.metadata, o.lineage = stored.metadata, stored.lineage
-		if !rewinds {
+		if !isRewind {
 			continue
 		}
 		if err := g.checkRewind(rewind, o, stored); err != nil {
@@ -81,9 +82,9 @@ func (g *group) isWriting(tp topicPartition) bool {
 	})
 }
 
-// NewStartRequest returns a request that gives a share group state in the partitions of a topic that have none, as a first
-// member would. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not
-// exist and create is false.
+// NewStartRequest returns a request that creates a share group's state in those partitions of a topic in which it has none,
+// as the group's first member would. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not exist and
+// create is false.
 //
 // The tagged field holds create in one byte, followed by the topic's name.
 func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffsetsRequest {
@@ -92,14 +93,15 @@ func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffs
 	return req
 }
 
-// NewRecreateRequest returns a request that gives a share group state in a partition whose share coordinator has none,
+// NewRecreateRequest returns a request that creates a share group's state in a partition whose share coordinator has none,
 // although the group lists the partition as initialized. It fails with GROUP_ID_NOT_FOUND if the group does not list the
 // partition.
 //
 // The request is a NewStartRequest without a topic name, plus the one partition in Topics. A coordinator running Millrace
 // 1.0.0 ignores Topics, and fails the request for lack of a topic name.
 func NewRecreateRequest(group, topic string, partition int32, startOffset int64) *kmsg.AlterShareGroupOffsetsRequest {
-	req := NewStartRequest(group, "", false)
+	const noTopic, create = "", false
+	req := NewStartRequest(group, noTopic, create)
 	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
 		Topic: topic, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition, StartOffset: startOffset}},
 	}}
@@ -116,7 +118,8 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	withShareGroup(s, fair.Node, id, create, func(r *refusal) { done(r.err) }, func(g *shareGroup) {
+	refused := func(r *refusal) { done(r.err) }
+	withShareGroup(s, fair.Node, id, create, refused, func(g *shareGroup) {
 		answer := func(err *kerr.Error) { g.sh.AfterUnlock(func() { done(err) }) }
 		switch {
 		case g.operation != noOperation: // only one operation on the share state may run at a time
@@ -129,17 +132,17 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 	})
 }
 
-// recreate serves NewRecreateRequest. It uses the state epoch 0, which is below every group epoch, so it cannot replace state that
-// the group has set meanwhile.
+// recreate serves NewRecreateRequest.
 func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition, done func(*kerr.Error)) {
 	if topic == nil || !g.stored[topic.ID].has(p.Partition) {
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	t := &topicCalls{topic: topic}
+	t := &topicCalls{topic: topic} // the calls to the share coordinators, here only one
 	t.add(g.id, p.Partition, p.StartOffset)
 	g.operation = initializing
-	g.callInitialize([]*topicCalls{t}, 0, func(err *kerr.Error) {
+	const stateEpoch = 0 // below every group epoch, so the call cannot replace state that the group has set meanwhile
+	g.callInitialize([]*topicCalls{t}, stateEpoch, func(err *kerr.Error) {
 		g.endOperation()
 		done(cmp.Or(err, t.err()))
 	})
@@ -161,7 +164,7 @@ func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 	g.mark(groupPart | assignmentPart) // writes the group's own records, which a new group does not have yet
 	g.operation = initializing
 	g.setState(topics, func(err *kerr.Error) {
-		g.initialized(topics, err)
+		g.initialized(topics, err) // lists the partitions that now have state, and calls endOperation
 		done(cmp.Or(err, topics[0].err()))
 	})
 }

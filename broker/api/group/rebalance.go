@@ -38,7 +38,8 @@ func (g *classicGroup) prepareRebalance(reason string) {
 			g.answerSyncError(m, kerr.RebalanceInProgress)
 		}
 	}
-	// Abandon the current generation. The callbacks of its writes notice that it has been superseded.
+	// Abandon the current generation, and stop waiting for its record and its assignment to be written. The callbacks of
+	// those writes notice that it has been superseded. writingGeneration stays set until its write has really ended.
 	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
@@ -52,11 +53,12 @@ func (g *classicGroup) prepareRebalance(reason string) {
 		// timeout.
 		g.newMemberAdded = false
 		delay := ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs)
-		g.initialLeft = max(g.rebalanceTimeout()-delay, 0)
+		g.initialLeft = max(g.rebalanceTimeout()-delay, 0) // the time that is left for extensions
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
-	// Only one generation is written at a time. If a write is in flight, its callback completes the join phase.
+	// While an earlier generation is being written, the join phase goes on even if all have joined. The callback of that
+	// write completes it, unless the rebalance timeout comes first.
 	if g.allJoined() && !g.writingGeneration {
 		g.completeJoin()
 		return
@@ -130,6 +132,8 @@ func (g *classicGroup) completeJoin() {
 		}
 	}
 	// Write the generation before any member learns of it, so that a restart cannot use its number again.
+	// generationPending holds back the responses, and a new rebalance clears it. writingGeneration holds back the next
+	// generation, and only the end of the write clears it.
 	generation := g.generation
 	g.generationPending, g.writingGeneration = true, true
 	g.persist(nil, func(err *kerr.Error) {
@@ -163,14 +167,14 @@ func (g *classicGroup) electLeader() bool {
 func (g *classicGroup) becomeEmpty() {
 	g.protocol = ""
 	g.leader = ""
-	g.assignmentRoom = 0
+	g.assignmentRoom = 0 // the memory that the group kept for its members' assignments
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
 	g.persist(nil, func(*kerr.Error) {}) // after a failed write, a load merely restores members that then time out
 }
 
-// persist writes the group's metadata record, and calls done under the lock. If assignments is not nil, the record has
-// them in place of the members' present assignments.
+// persist writes the group's metadata record, and calls done under the lock. With nil for assignments, the record
+// has the members' present assignments, and otherwise the given ones.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
 	g.resized()
@@ -183,7 +187,8 @@ func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Er
 		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
 		if refused != nil {
 			// Write nothing, but report the refusal as a write would: after the earlier writes have completed.
-			g.appendAfterChanges(nil, func(*kerr.Error) { done(refused) })
+			var noRecords []coordinator.Record
+			g.appendAfterChanges(noRecords, func(*kerr.Error) { done(refused) })
 			return
 		}
 	}
@@ -199,7 +204,7 @@ func (g *classicGroup) beginGeneration(err *kerr.Error) {
 	if err != nil {
 		for _, m := range g.members {
 			g.answerJoinError(m, err)
-			m.isNew = false
+			m.isNew = false // its first JoinGroup has been answered
 		}
 		g.prepareRebalance("failed to write the generation")
 		return

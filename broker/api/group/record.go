@@ -20,12 +20,14 @@ const (
 	offsetKeyVersion = 1
 	groupKeyVersion  = 2
 
-	// The first three are the versions that are written, and the last two the highest that can be read.
+	// The versions that are written.
 	groupValueVersion         = 3
 	offsetValueVersion        = 3 // without a topic id
 	offsetValueTopicIDVersion = 4
-	maxOffsetValueVersion     = 4
-	maxGroupValueVersion      = 4
+
+	// The highest versions that can be read.
+	maxOffsetValueVersion = 4
+	maxGroupValueVersion  = 4
 )
 
 // maxString is the maximum length of a string in these records, in bytes. Flexible request versions can carry longer
@@ -77,8 +79,9 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}
-	emptyOrRebalancing := g.leader == "" || g.state == CompletingRebalance
-	if !emptyOrRebalancing || assignments != nil { // the leader's assignments end the rebalance
+	hasSettledLeader := g.leader != "" && g.state != CompletingRebalance
+	endsRebalance := assignments != nil // they come from the leader's SyncGroup
+	if hasSettledLeader || endsRebalance {
 		v.Leader = &g.leader
 	}
 	for _, m := range g.membersInJoinOrder() {
@@ -144,7 +147,7 @@ type recordKey struct {
 func decodeKey(key []byte) (recordKey, error) {
 	version, err := keyVersion(key)
 	switch {
-	case err != nil || version < 0:
+	case err != nil || version < 0: // a negative version is merely unknown, and err is nil for it
 		return recordKey{}, err
 	case version == ownerKeyVersion:
 		return decodeOwnerKey(key[2:])

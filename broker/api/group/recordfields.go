@@ -55,7 +55,8 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 	if value == nil {
 		return keyFields, nil, nil
 	}
-	if valueFields, err = read(value); err != nil {
+	valueFields, err = read(value)
+	if err != nil {
 		return keyFields, nil, err
 	}
 	return keyFields, valueFields, nil

@@ -39,7 +39,8 @@ const noTags = 0
 
 // appendTag appends the tagged fields of a struct that has exactly one, whose tag is 0 and whose bytes are field.
 func appendTag(b, field []byte) []byte {
-	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
+	const count, tag = 1, 0
+	return append(kbin.AppendUvarint(append(b, count, tag), uint32(len(field))), field...)
 }
 
 // rankTag is the tagged field of a member record that holds the member's rank, which is its position in the order of

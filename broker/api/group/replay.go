@@ -29,7 +29,8 @@ func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
 }
 
 func (sh *shard) skipUnreadable(key []byte, err error) {
-	if sh.unreadable++; sh.unreadable <= maxUnreadableLogged {
+	sh.unreadable++
+	if sh.unreadable <= maxUnreadableLogged {
 		sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", sh.Index,
 			"key", string(key[:min(len(key), 100)]), "err", err)
 	}
@@ -38,7 +39,8 @@ func (sh *shard) skipUnreadable(key []byte, err error) {
 // skipMisplaced warns, once for each load, of a record whose group ID now hashes to another partition. That happens when
 // partitions are added to the offsets topic. The group's requests go to the other partition, so the record is not used.
 func (sh *shard) skipMisplaced(group string) {
-	if sh.misplaced++; sh.misplaced == 1 {
+	sh.misplaced++
+	if sh.misplaced == 1 {
 		sh.svc.log.Warn("ignoring groups that were stored before partitions were added to "+OffsetsTopic+"; their old offsets are not used",
 			"partition", sh.Index, "first_group", group)
 	}
@@ -100,7 +102,7 @@ func (sh *shard) replayPending(r coordinator.OpenRecord) error {
 	if err != nil {
 		return err
 	}
-	sh.ensureGroup(k.group).addPendingOffset(k.topicPartition, pendingOffset{o, r.ProducerID, r.Superseded})
+	sh.ensureGroup(k.group).addPendingOffset(k.topicPartition, pendingOffset{offset: o, producerID: r.ProducerID, superseded: r.Superseded})
 	return nil
 }
 
@@ -117,9 +119,10 @@ func (sh *shard) replayClassic(id string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	g := newClassicGroup(sh.ensureGroup(id))
-	g.install(v)
-	g.membership = g
+	g := sh.ensureGroup(id)
+	classic := newClassicGroup(g)
+	classic.install(v)
+	g.membership = classic
 	return nil
 }
 
@@ -145,6 +148,6 @@ func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 // replayDeletion applies the tombstone of a group's own record. The offsets have separate tombstones.
 func (g *group) replayDeletion() {
 	g.membership = offsetsOnly{g}
-	g.persisted = false
+	g.persisted = false // lets removeIfUnused remove the group, now or at the tombstone of its last offset
 	g.removeIfUnused()
 }

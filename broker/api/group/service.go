@@ -55,7 +55,8 @@ func New(o Options) *Service {
 			"cleanup.policy":   "compact",
 			"compression.type": "producer",
 		},
-		NoOp: offsetTombstone("", "", -1), // no such offset can be committed
+		// The record that a shard writes to confirm that it still leads. It deletes an offset that nobody can commit.
+		NoOp: offsetTombstone("", "", -1),
 		Host: o.Host,
 	}, s.newShard)
 	return s
@@ -76,8 +77,8 @@ func (s *Service) Close() {
 	s.Runtime.Close()
 }
 
-// lockShard locks and returns the shard of a group. Users take turns at a shard's lock, and u is the user whose turn this
-// call takes. If the group cannot be served here, lockShard takes no lock and returns the error for the client.
+// lockShard locks and returns the shard of a group. The lock is fair among users: they get it in turns, and this call
+// waits for the turn of u. If the group cannot be served here, lockShard takes no lock and returns the error for the client.
 func (s *Service) lockShard(u fair.User, group string) (*shard, *kerr.Error) {
 	if len(group) > maxString { // too long for a record's key
 		return nil, kerr.InvalidGroupID

@@ -73,7 +73,7 @@ func (sh *shard) reset() {
 // Activated is called at the end of a load. It charges the loaded groups to their owners, starts their timers, and
 // deletes their offsets of topics that no longer exist.
 func (sh *shard) Activated() {
-	sh.countLoaded()
+	sh.countLoaded() // charges the groups to their owners
 	deleted := sh.deleted
 	sh.deleted = map[string]struct{}{}
 	for _, g := range sh.groups {
@@ -85,14 +85,14 @@ func (sh *shard) Activated() {
 // Unload discards the shard's groups. Waiting commits get cause, and all other waiting requests NOT_COORDINATOR.
 func (sh *shard) Unload(cause *kerr.Error) {
 	for _, g := range sh.groups {
-		g.abandon()
+		g.abandon() // stops its timers, releases its memory, and answers its waiting requests
 	}
 	sh.commits.failAll(sh, cause)
 	sh.Disarm(&sh.measuring)
 	sh.reset()
 	if sh.State() == coordinator.NotLeader {
-		// Another leader may now accept commits for new topics with these names. A later load here must not take those
-		// offsets for offsets of the deleted topics.
+		// Another leader may now accept commits for new topics with these names. If the names stayed, a later load here
+		// could delete those valid offsets.
 		clear(sh.deleted)
 	}
 }

@@ -51,10 +51,10 @@ func (g *shareGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
 
 func (g *shareGroup) newMember() *shareMember { return &shareMember{} }
 
-// removed releases the subscription of a member that has left the group.
+// removed is called when m has left the group. It takes m out of the subscriber count of each of its topics.
 func (g *shareGroup) removed(m *shareMember) { g.watch(m.topics, -1) }
 
-// subscribe replaces the subscription of m. watch adjusts the group's count of subscribers for each topic.
+// subscribe replaces the subscription of m, and adjusts the subscriber counts in g.topics.
 func (g *shareGroup) subscribe(m *shareMember, topics []string) {
 	g.watch(topics, +1)
 	g.watch(m.topics, -1)
@@ -118,17 +118,18 @@ func (g *shareGroup) checkFetch(*string, int32) *kerr.Error { return nil }
 
 // retention lets only a group without share state expire. The state is the only record of what a queue has yet to
 // deliver, so it stays until the group or the topic is deleted.
-// fromMs is -1, which means that the group adds no time of its own from which the retention counts.
 func (g *shareGroup) retention() (fromMs int64, expires bool) {
-	g.stored.dropDeleted(g.image())
-	return -1, len(g.stored) == 0 && g.operation == noOperation
+	const noStartTime = -1          // the group has no time of its own from which the retention counts
+	g.stored.dropDeleted(g.image()) // the state of a deleted topic must not keep the group
+	return noStartTime, len(g.stored) == 0 && g.operation == noOperation
 }
 
 // stop stops the timers and fails the queued operations.
 func (g *shareGroup) stop(cause *kerr.Error) {
 	g.heartbeatGroup.stop(cause)
+	// The group is dead by now, so an operation that is started only answers its request with an error.
 	for _, start := range slices.Clone(g.queued) {
-		start() // administer sees that the group is dead, and answers with an error
+		start()
 	}
 	g.queued = nil
 }

@@ -26,8 +26,11 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 		}
 		reply(resp)
 	}
-	// The share protocol has no rebalance timeout, which -1 stands for.
-	h := &heartbeat{client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch, rack: req.RackID, rebalanceMs: -1}
+	const noRebalanceTimeout = -1 // the share protocol has none
+	h := &heartbeat{
+		client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch,
+		rack: req.RackID, rebalanceMs: noRebalanceTimeout,
+	}
 	if r := s.checkShareHeartbeat(h, req.SubscribedTopicNames); r != nil {
 		done(r)
 		return
@@ -66,7 +69,7 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if h.epoch == leaveEpoch {
 		return g.leave(h, nil) // nil, because the callback is for static members, which share groups do not have
 	}
-	if h.epoch == joinEpoch && g.operation == administering {
+	if h.epoch == joinEpoch && g.operation == administering { // an administrator's change needs an empty group
 		return refuse(kerr.CoordinatorLoadInProgress, "The offsets of the group are being changed.")
 	}
 	// Take the memory for the member and its subscription first, because the heartbeat must not be refused after admit.
@@ -87,7 +90,7 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if topics != nil && !slices.Equal(topics, m.topics) {
 		g.subscribe(m, topics)
 		g.markMember(m, memberPart)
-		g.invalidate()
+		g.invalidate() // makes refresh raise the group epoch
 	}
 	// Bring the group epoch and the target assignment up to date, and start to create the share state that is missing.
 	g.refresh()
@@ -102,8 +105,8 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	}
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	// Ask for an early heartbeat if partitions are about to be ready. That excludes an initialization that has failed
-	// before (retryAtMs is set), because the failure may last.
+	// Ask for an early heartbeat if partitions are about to be ready. If the previous attempt to create their state
+	// has failed (retryAtMs is set), the failure may last, so the member keeps the regular interval.
 	awaitsState := g.operation == initializing && g.retryAtMs == 0
 	awaitsTarget := g.assignmentEpoch < g.epoch && len(m.assigned) == 0
 	if awaitsState || awaitsTarget {

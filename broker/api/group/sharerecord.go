@@ -24,6 +24,7 @@ func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 	case memberPart:
 		b = kbin.AppendCompactNullableString(b, m.rack)
 		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
+		// The only tagged field is the member's rank, its place in the join order of an exclusive group.
 		return appendMemberTags(appendArray(b, m.topics, kbin.AppendCompactString), nil, m.rank)
 	case targetPart:
 		b = appendAssignment(b, m.target)
@@ -51,7 +52,7 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 		m.clientID, m.clientHost = r.CompactString(), r.CompactString()
 		g.subscribe(m, sortedSet(readArray(r, (*kbin.Reader).CompactString)))
 		m.rank = tagReader(kmsg.ReadTags(r), rankTag).Int64()
-		return
+		return // the tagged fields have been read
 	case part == targetPart:
 		m.target = readAssignment(r)
 	case part == currentPart:
@@ -75,7 +76,7 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 }
 
 // writeStored queues g.stored, as the ShareGroupStatePartitionMetadata record, for the group's next write. It first drops
-// the deleted topics, and the marks of topics that are no longer mirrored.
+// the deleted topics, and clears storedTopic.marks for the topics that are no longer mirrored.
 func (g *shareGroup) writeStored() {
 	im := g.image()
 	g.stored.dropDeleted(im)
@@ -84,7 +85,8 @@ func (g *shareGroup) writeStored() {
 			t.marks = nil
 		}
 	}
-	g.write(g.record(extraPart, "", g.stored.encode(newValue())))
+	const noMemberID = "" // the record belongs to the whole group
+	g.write(g.record(extraPart, noMemberID, g.stored.encode(newValue())))
 }
 
 // storedTopics lists the partitions for which a share group may have state. A partition is entered before its state is
@@ -127,7 +129,7 @@ func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 	return s[id]
 }
 
-// begin enters partitions whose state is about to be set. Those that are already initialized stay so.
+// begin lists partitions as initializing, before their state is set. A partition that is already initialized stays so.
 func (s storedTopics) begin(topic *meta.Topic, partitions []int32) {
 	t := s.ensure(topic.ID, topic.Name)
 	t.deleting = false
@@ -160,7 +162,8 @@ func storedBytes(t *meta.Topic) int {
 
 // room returns how many bytes of further topics fit into the record.
 func (s storedTopics) room(im *meta.Image) int {
-	left := maxRecordBytes - maxString - 32 // the key, the version and the lengths of the lists
+	// Leave space for the longest possible group ID in the key, and 32 bytes for the versions and the lengths.
+	left := maxRecordBytes - maxString - 32
 	for id := range s {
 		if t := im.TopicByID(id); t != nil {
 			left -= storedBytes(t)

@@ -61,7 +61,7 @@ func (t *topicCalls) add(group string, partition int32, startOffset int64) *stat
 	return c
 }
 
-// succeeded returns the partitions whose calls have not failed. Before the calls are made, those are all partitions.
+// succeeded returns the partitions whose calls have not failed.
 func (t *topicCalls) succeeded() (partitions []int32) {
 	for _, c := range t.calls {
 		if c.err == nil {
@@ -89,7 +89,8 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 			done(err)
 			return
 		}
-		open := coordinator.NewCountdown(func() {
+		// The countdown has one count for each call in flight, and one for the loop below that starts them.
+		inFlight := coordinator.NewCountdown(func() {
 			g.sh.Lock()
 			defer g.sh.Unlock()
 			if g.dead {
@@ -101,23 +102,23 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 			done(err)
 		})
 		g.sh.AfterUnlock(func() {
-			defer open.Release()
+			defer inFlight.Release()
 			for _, t := range topics {
 				for _, c := range t.calls {
-					open.Add()
-					call(c, func(err *kerr.Error) { c.err = err; open.Release() })
+					inFlight.Add()
+					call(c, func(err *kerr.Error) { c.err = err; inFlight.Release() })
 				}
 			}
 		})
 	})
 }
 
-// setState creates or replaces the state of partitions, with the group epoch as their state epoch. After a success, the
-// caller must call storedTopics.complete.
+// setState creates or replaces the state of partitions. It uses the group epoch as the state epoch, the version with which
+// a share coordinator fences older requests. After a success, the caller must call storedTopics.complete.
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
-		g.stored.begin(t.topic, t.succeeded())
-		g.markLocal(t) // in a mirrored topic, notes that the start offsets do not come from the mirror
+		g.stored.begin(t.topic, t.succeeded()) // all partitions of t, because no call has been made yet
+		g.markLocal(t)                         // in a mirrored topic, notes that the start offsets do not come from the mirror
 	}
 	g.callInitialize(topics, g.epoch, done)
 }
@@ -137,6 +138,7 @@ func (g *shareGroup) callInitialize(topics []*topicCalls, epoch int32, done func
 func (g *shareGroup) deleteState(topics []*meta.Topic, done func([]*topicCalls, *kerr.Error)) {
 	var all []*topicCalls
 	for _, topic := range topics {
+		// Forget the topic's partitions, so that none is assigned again even if the deletion fails.
 		*g.stored[topic.ID] = storedTopic{name: topic.Name, deleting: true}
 		t := &topicCalls{topic: topic}
 		for p := range int32(len(topic.Partitions)) {
@@ -228,19 +230,19 @@ func (g *shareGroup) retryInitializationLater() {
 	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 }
 
-// initialized ends an initialization. A topic counts as initialized only if all of its calls have succeeded. The next attempt
-// would otherwise treat the failed partitions as added ones, and start them at offset 0.
+// initialized ends an initialization. A topic counts as initialized only if all of its calls have succeeded. If only some
+// partitions were listed, the next attempt would assume that the others were added later, and start them at offset 0.
 func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	if g.dead {
-		return
+		return // there is nothing to end: stop has failed the queued operations
 	}
 	defer g.endOperation()
-	partitions := 0
-	failure := err
+	partitions := 0 // the number that now have state
+	failure := err  // err concerns the whole operation; failure also covers the errors of single calls
 	for _, t := range topics {
 		for _, c := range t.calls {
-			// The partition already has state with a higher epoch, left by a deleted group of the same ID. Use that
-			// state.
+			// A fenced call counts as a success. The partition already has state with a higher epoch, left by a deleted
+			// group of the same ID, and the group uses that state.
 			if c.err == kerr.FencedStateEpoch {
 				c.err = nil
 			}

@@ -73,8 +73,8 @@ func (g *group) size() int64 {
 
 func (offsetsOnly) size() int64 { return 0 }
 
-// size counts assignmentRoom, the size of the latest assignment, in place of the members' present assignments, which a
-// rebalance clears.
+// size counts assignmentRoom, the size of the latest assignment, instead of the members' present assignments. A rebalance
+// clears those, but the group stays charged for them.
 func (g *classicGroup) size() int64 {
 	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
 	for _, m := range g.members {
@@ -137,8 +137,9 @@ func (g *heartbeatGroup[M]) emptyMemberBytes() int64 {
 }
 
 // membersBytes returns the size of all members and their assignments. sizes returns, for one member, the bytes of the protocol's
-// own fields, of its target and of its current assignment. Of the targets and the current assignments, only the larger total
-// counts. membersBytes stores that total in assignmentBytes.
+// own fields, of its target and of its current assignment. The assignment counts once, as the sum of the targets or of
+// the current assignments, whichever is larger. membersBytes also stores that amount in g.assignmentBytes, so that only the
+// excess of the next target assignment is charged.
 func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int64)) int64 {
 	var n, targets, currents int64
 	for _, m := range g.members {
@@ -153,9 +154,10 @@ func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int
 
 // size returns the size of the subscription of a consumer group's member, without the topics that its regular expression
 // matches. protocols is set for a member that uses the classic protocol. Its topics are already in s.topics, so
-// protocolsBytes gets no protocol type and does not count them again.
+// protocolsBytes must not count them again.
 func (s subscription) size() int64 {
-	n := namesBytes(s.topics) + protocolsBytes("", s.protocols)
+	const withoutTopics = "" // protocolsBytes counts topics only for the protocol type of consumers
+	n := namesBytes(s.topics) + protocolsBytes(withoutTopics, s.protocols)
 	if s.regex != "" {
 		n += 2*nameBytes + int64(len(s.regex))
 	}
@@ -248,7 +250,7 @@ func (g *streamsGroup) growth(m *streamsMember, h *streamsHeartbeat) int64 {
 	if h.req.TaskEndOffsets != nil {
 		n += nameBytes * int64(len(h.req.TaskEndOffsets)-len(m.EndOffsets))
 	}
-	if g.topology == nil {
+	if g.topology == nil { // the group will adopt the member's topology
 		n += topologyBytes(h.topology, h.encoded)
 	}
 	return n
@@ -257,7 +259,7 @@ func (g *streamsGroup) growth(m *streamsMember, h *streamsHeartbeat) int64 {
 func (g *streamsGroup) size() int64 {
 	return g.topologyBytes + g.membersBytes(func(m *streamsMember) (own, target, current int64) {
 		own = instanceSize(m.Instance) + nameBytes*int64(len(m.Offsets)+len(m.EndOffsets))
-		if m.partitions != nil {
+		if m.partitions != nil { // the member's entry in the table of endpoints for interactive queries
 			own += nameBytes * int64(len(m.partitions.ActivePartitions)+len(m.partitions.StandbyPartitions))
 		}
 		return own, taskBytes * int64(len(m.Target)), taskBytes * int64(len(m.Assigned())+len(m.Revoking()))

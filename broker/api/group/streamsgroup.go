@@ -30,11 +30,12 @@ type streamsGroup struct {
 	holders       streams.Holders   // the members that may be running each task
 	creation      topicCreation     // of the topology's missing internal topics
 
-	// validatedEpoch is the topology's epoch if its topics were ready at the group epoch, and otherwise notValidated.
+	// These two are stored with the group epoch, and a change of either raises it. validatedEpoch is the topology's epoch
+	// if its topics are ready, and otherwise notValidated.
 	validatedEpoch int32
-	settings       assignorSettings // at the group epoch
+	settings       assignorSettings
 
-	// The remaining fields are not stored.
+	// The remaining fields are lost in a failover.
 	delayedUntil time.Time // end of the initial rebalance delay
 	shutdownBy   string    // the member that asked to shut down the application, until the group is empty
 	endpoints    endpointTable
@@ -108,7 +109,7 @@ func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 		if p := g.layout.Problem; p != nil {
 			g.logInfo("the topics of a streams group are not ready", "reason", p.StatusDetail)
 		}
-		for _, m := range g.members {
+		for _, m := range g.members { // the endpoint table lists partitions, which come from the layout
 			g.endpointChanged(m)
 		}
 	}
@@ -127,7 +128,7 @@ func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
 	}
 	if validated != g.validatedEpoch || settings != g.settings {
 		g.validatedEpoch, g.settings = validated, settings
-		g.invalidate()
+		g.invalidate() // makes refreshEpoch raise the group epoch
 	}
 	g.refreshEpoch(im)
 	if g.sh.svc.opts.Now().Before(g.delayedUntil) {
@@ -148,6 +149,7 @@ func (g *streamsGroup) computeTarget(im *meta.Image) {
 		members[i] = &m.Member
 	}
 	for i, target := range g.currentLayout(im).Assign(members, int(im.GroupConfig(g.id).Streams.StandbyReplicas)) {
+		// A member's first target is written even if it is empty.
 		if m := sorted[i]; m.Target == nil || !target.SameRoles(m.Target) {
 			m.Target = target
 			g.markMember(m, targetPart)
@@ -163,7 +165,8 @@ func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed
 	}
 	before := m.Assigned()
 	progress := g.holders.Reconcile(&m.Member, g.assignmentEpoch, owned)
-	if changed = !before.SameRoles(m.Assigned()); changed {
+	changed = !before.SameRoles(m.Assigned())
+	if changed {
 		g.endpointChanged(m)
 	}
 	// advance sets the member's epoch and state, and has its record written. The fourth result, StillRevoking, changes
@@ -209,7 +212,7 @@ func (g *streamsGroup) refreshEndpoints() bool {
 
 // removed releases the tasks of a member that has left the group.
 func (g *streamsGroup) removed(m *streamsMember) {
-	g.holders.Set(&m.Member, nil, nil)
+	g.holders.Set(&m.Member, nil, nil) // no assigned tasks, and none to give up
 	g.endpointChanged(m)
 	if len(g.members) == 0 {
 		g.shutdownBy = ""

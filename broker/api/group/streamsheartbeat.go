@@ -84,7 +84,8 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 		return refuse(kerr.InvalidRequest, "Streams groups do not support regular expressions for source topics.")
 	}
 	h.topology = streams.NewTopology(req.Topology.Epoch, req.Topology.Subtopologies)
-	if h.encoded = appendTopology(newValue(), h.topology); len(h.encoded) > maxTopologyBytes {
+	h.encoded = appendTopology(newValue(), h.topology)
+	if len(h.encoded) > maxTopologyBytes {
 		return refuse(kerr.StreamsInvalidTopology, "The topology is larger than %d bytes.", maxTopologyBytes)
 	}
 	for _, name := range h.topology.Names() {
@@ -133,6 +134,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if r := g.checkAgainstTopology(im, h); r != nil {
 		return r
 	}
+	// reserve gets no subscribed topics, because a streams member does not subscribe.
 	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growth(m, h) })
 	if r != nil {
 		return r
@@ -147,7 +149,8 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	conf := &im.GroupConfig(g.id).Streams
 	if g.topology == nil {
 		g.setTopology(h.topology)
-		g.write(g.record(extraPart, "", h.encoded)) // the topology's record
+		const noMemberID = ""
+		g.write(g.record(extraPart, noMemberID, h.encoded)) // the topology's record
 	}
 	if firstMember {
 		g.delayedUntil = g.sh.svc.opts.Now().Add(conf.InitialRebalanceDelay)
@@ -163,8 +166,8 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		h.resp.ActiveTasks, h.resp.StandbyTasks, h.resp.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
 	// The endpoint table tells the members where to send interactive queries. A member gets it when it joins, and when
-	// its copy has another epoch. A change that the first member finds needs no new epoch, because no other member has a
-	// copy.
+	// its copy has another epoch. The epoch rises with each change, except when the first member joins and nobody has a
+	// copy yet.
 	if g.refreshEndpoints() && !firstMember {
 		g.endpoints.epoch++
 	}
@@ -220,7 +223,8 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 		g.markMember(m, memberPart)
 	}
 	if !next.SameEndpoint(m.Instance) {
-		m.partitions = nil // the member's entry in the endpoint table
+		// Have the endpoint table built again, with a new entry for the member, or none if it no longer has an endpoint.
+		m.partitions = nil
 		g.endpoints.stale = true
 		g.markMember(m, memberPart)
 	}
@@ -228,7 +232,7 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 }
 
 // noteShutdown remembers the first member that asks to shut down the application. From then on every response has the
-// status of shutdownRequest, until the group is empty.
+// status ShutdownApplication, until the group is empty. A group that is already empty ignores the request.
 func (g *streamsGroup) noteShutdown(h *streamsHeartbeat) {
 	if h.req.ShutdownApplication && g.shutdownBy == "" && len(g.members) > 0 {
 		g.shutdownBy = h.memberID

@@ -32,6 +32,7 @@ const streamsStateShift = 1
 
 // encode appends the value of a record, without its version. m is nil for groupPart.
 func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byte {
+	const withEpochs, withoutEpochs = true, false // whether active tasks are stored with the epoch in which m got them
 	switch part {
 	case groupPart:
 		return g.appendGroup(b)
@@ -40,11 +41,11 @@ func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byt
 		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
 		b = appendInstance(kbin.AppendInt32(b, m.rebalanceMs), m.Instance)
 	case targetPart:
-		b = appendTasks(b, m.Target, false)
+		b = appendTasks(b, m.Target, withoutEpochs)
 	case currentPart:
 		b = kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch)
 		b = kbin.AppendInt8(b, int8(m.state)+streamsStateShift)
-		b = appendTasks(appendTasks(b, m.Assigned(), true), m.Revoking(), true)
+		b = appendTasks(appendTasks(b, m.Assigned(), withEpochs), m.Revoking(), withEpochs)
 	}
 	return append(b, noTags)
 }
@@ -59,7 +60,7 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 		m.Target = nil
 		return
 	case r == nil: // currentPart
-		g.holders.Set(&m.Member, nil, nil)
+		g.holders.Set(&m.Member, nil, nil) // no assigned tasks, and none to give up
 		return
 	case part == memberPart:
 		g.setInstance(m, r.CompactNullableString())
@@ -109,7 +110,9 @@ func (g *streamsGroup) appendGroup(b []byte) []byte {
 	}
 	field := appendStringMap(nil, settings)
 	b = kbin.AppendInt64(kbin.AppendInt32(b, g.epoch), g.metadataHash)
-	b = kbin.AppendInt32(append(b, 2, validatedEpochTag, 4), g.validatedEpoch) // two tagged fields, the first of 4 bytes
+	// The number of tagged fields comes first. Each field is then its tag, its length and its bytes.
+	const tagCount, int32Bytes = 2, 4
+	b = kbin.AppendInt32(append(b, tagCount, validatedEpochTag, int32Bytes), g.validatedEpoch)
 	return append(kbin.AppendUvarint(append(b, settingsTag), uint32(len(field))), field...)
 }
 
@@ -192,7 +195,7 @@ func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
 	for role := range streams.NumRoles {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 			subtopology, partitions := r.CompactString(), readArray(r, (*kbin.Reader).Int32)
-			epochs := readArray(readTag(r), (*kbin.Reader).Int32)
+			epochs := readArray(readTag(r), (*kbin.Reader).Int32) // empty if the entry has no tagged field
 			for i, p := range partitions {
 				grant := streams.Grant{Role: role}
 				if i < len(epochs) {

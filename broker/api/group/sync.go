@@ -14,10 +14,11 @@ import (
 // generation and every member asks for its part. It calls reply once: before it returns, or on another goroutine when the
 // leader's assignment has been written or the wait for it has ended otherwise.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
-	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
+	// parked holds what is needed to answer the request, which may have to wait for the leader's assignment.
+	parked := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
 	refuse := func(err *kerr.Error) {
-		y.resp.ErrorCode = err.Code
-		reply(y.resp)
+		parked.resp.ErrorCode = err.Code
+		reply(parked.resp)
 	}
 	namesProtocol := req.ProtocolType != nil && req.Protocol != nil
 	if req.Version >= 5 && !namesProtocol { // version 5 requires both fields
@@ -38,22 +39,22 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		return
 	}
 	defer sh.Unlock()
-	if err := g.syncClassic(req, y); err != nil {
+	if err := g.syncClassic(req, parked); err != nil {
 		sh.AfterUnlock(func() { refuse(err) })
 	}
 }
 
-// syncClassic serves a SyncGroup under the shard's lock. y holds the response and the reply function. If syncClassic
-// returns an error, the caller must send it. Otherwise y is answered, now or later.
-func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error {
+// syncClassic serves a SyncGroup under the shard's lock. If it returns an error, the caller must send it.
+// Otherwise syncClassic has answered parked, or has left it with the member to be answered later.
+func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSync) *kerr.Error {
 	if err := g.checkSync(req); err != nil {
 		return err
 	}
 	m := g.members[req.MemberID]
 	if g.state == Stable { // the assignment is already written
 		g.synced(m)
-		g.fillSync(y.resp, m)
-		y.send(g.sh)
+		g.fillSync(parked.resp, m)
+		parked.send(g.sh)
 		return nil
 	}
 	// The group is in CompletingRebalance, so the request waits for the assignment. The leader's request brings that
@@ -66,14 +67,15 @@ func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *k
 		for _, a := range req.GroupAssignment {
 			size += int64(len(a.MemberAssignment))
 		}
-		r := g.grow(y.client.User(), size-g.assignmentRoom, 0)
+		const noLaterGrowth = 0 // the request adds nothing beyond the assignment
+		r := g.grow(parked.client.User(), size-g.assignmentRoom, noLaterGrowth)
 		if r != nil {
 			return r.err
 		}
 		g.assignmentRoom = size
 	}
 	g.synced(m)
-	g.parkSync(m, y)
+	g.parkSync(m, parked)
 	if assigns {
 		g.assign(req.GroupAssignment)
 	}
@@ -93,7 +95,7 @@ func (g *classicGroup) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 		return kerr.InconsistentGroupProtocol
 	case g.state == PreparingRebalance:
 		return kerr.RebalanceInProgress
-	case g.generationPending: // no member has been told of this generation yet
+	case g.generationPending: // the generation is still being written, so no member has been told of it
 		return kerr.RebalanceInProgress
 	}
 	return nil

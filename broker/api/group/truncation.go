@@ -11,8 +11,8 @@ package group
 //
 // After an unclean election an offset stays unconfirmed until
 //
-//   - a commit has a leader epoch since the election and naming.CheckedTag, with which Millrace's own tools mark the
-//     offsets that they chose on purpose, or
+//   - a commit is checked: its leader epoch is at least the UncleanEpoch, and it has naming.CheckedTag, with which
+//     Millrace's own tools mark the offsets that they chose on purpose, or
 //   - a member commits after the partition's leader has moved the group back while it had no members.
 //
 // A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
@@ -64,12 +64,13 @@ const (
 	firstAfterElection
 )
 
-// lineageOf decodes the lineage in tags. Without the tagged field it returns the zero lineage, which store omits.
+// lineageOf decodes the lineage in tags. Without the tagged field it returns the zero lineage.
 func lineageOf(tags *kmsg.Tags) lineage {
 	r := kbin.Reader{Src: wire.TaggedField(tags, logEpochTag)}
 	return lineage{logEpoch: r.Int32(), rewoundIn: r.Int32(), origin: origin(r.Int8())}
 }
 
+// store sets the tagged field that lineageOf reads, unless l is the zero lineage.
 func (l lineage) store(tags *kmsg.Tags) {
 	if l != (lineage{}) {
 		tags.Set(logEpochTag, kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(nil, l.logEpoch), l.rewoundIn), int8(l.origin)))
@@ -110,23 +111,26 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 // setLineages sets the lineage of each offset of a commit. If the lineage of an offset depends on the log end, and the
 // partition's leader has not reported the log end, the offset gets an error and is removed from the commit.
 func (g *group) setLineages(c *commit) {
-	if c.raises { // the commit comes from a queue's leader, and checkRaise has set the lineages
+	if c.raises { // a queue's leader moves the group forward or back, and checkRaise has set the lineages
 		return
 	}
 	im, kept := g.image(), c.offsets[:0]
 	for _, o := range c.offsets {
 		switch t := im.Topic(o.topicPartition.topic); {
 		case t.Partition(o.partition) == nil: // the partition is not in the metadata, so the offset gets no lineage
-		case t.KeepsFor(g.id):
+		case t.KeepsFor(g.id): // g is a named group of the topic
 			var known bool
-			if o.lineage, known = g.nextLineage(c, &o, &t.Partitions[o.partition]); !known {
+			o.lineage, known = g.nextLineage(c, &o, &t.Partitions[o.partition])
+			if !known {
 				c.setError(o, kerr.CoordinatorLoadInProgress) // clients retry, and keep their coordinator
 				continue
 			}
 			// The offsets of a named group never expire, and the record version with an expiry time cannot hold a lineage.
-			o.expireMs = -1
+			const noExpiry = -1
+			o.expireMs = noExpiry
 		case t.Partitions[o.partition].UncleanEpoch > 0:
-			o.logEpoch = t.Partitions[o.partition].LeaderEpoch // the topic may name the group later
+			// The topic may name the group later. With the log epoch 0, the offset would then count as unconfirmed.
+			o.logEpoch = t.Partitions[o.partition].LeaderEpoch
 		}
 		kept = append(kept, o)
 	}
@@ -164,7 +168,7 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	}
 
 	// Decide whether the new offset is confirmed.
-	member := c.req.Generation >= 0
+	member := c.req.Generation >= 0 // a client that is not a member commits with the generation -1
 	if !member {
 		next.origin = fromNonMember
 	}
@@ -174,12 +178,13 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
-		// The offset is confirmed unless it is beyond the log end. That need not be checked for an offset that was already
-		// confirmed, nor for a mirror, which sends only offsets within the log.
+		// The offset is confirmed, unless the check after the switch finds it beyond the log end. The result is known without
+		// the log end if a confirmed offset is committed again, or if a mirror commits: it sends only offsets within the log.
 		unchanged := stored.offset == o.offset.offset && wasConfirmed
 		known = unchanged || fromMirror
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
-	case !exists: // without an unclean election, wasConfirmed would be true
+	case !exists:
+		// This is the group's first offset. The partition has had an unclean election, or wasConfirmed would be true.
 		next.origin = firstAfterElection
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
@@ -212,8 +217,8 @@ type Rewind struct {
 	BeyondEnd bool
 }
 
-// NewRewindRequest returns the commit that carries out r. It fails with NON_EMPTY_GROUP if consumers may be running, or there is
-// nothing to change.
+// NewRewindRequest returns the commit that carries out r. The coordinator refuses the commit with NON_EMPTY_GROUP if consumers
+// may be running or there is nothing to change, except as r.Force and r.BeyondEnd allow.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
 	// A Rewind is the same commit as the one with which a queue's leader moves a group forward, with more in its tagged
 	// field.
@@ -234,7 +239,8 @@ func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 
 // checkRewind returns the error that rejects a Rewind, or else sets the lineage and the metadata of o, which replaces stored.
 func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Error {
-	// The group was beyond the log end, has not gone back since, and its offset does not refer to a later leader's log.
+	// A rewind from beyond the log end is accepted whether or not consumers are running, provided that the group has not
+	// gone back since, and that its offset does not refer to a later leader's log.
 	if r.BeyondEnd && stored.offset >= r.From && stored.logEpoch <= r.LogEpoch {
 		o.metadata = ""
 		o.logEpoch, o.rewoundIn = NoLogEpoch, NoLogEpoch
@@ -250,9 +256,10 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 	}
 	// The consumers are known to have stopped only if they were members, and the group now has none and expects none. A
 	// group of the type offsetsOnly never has members, so it tells nothing about its consumers.
-	_, memberless := g.membership.(offsetsOnly)
-	stopped := !memberless && stored.origin == fromMember && g.isUnused()
+	_, neverHasMembers := g.membership.(offsetsOnly)
+	stopped := !neverHasMembers && stored.origin == fromMember && g.isUnused()
 	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
+	// If neither case applies, the move is forced. It is accepted, but does not raise rewoundIn.
 	switch {
 	case stopped && changesOffsetOrLineage:
 		o.rewoundIn = r.LogEpoch // the next commit of a member confirms the offset

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Offsets written outside a transaction would never get a marker, and would stay pending forever. A transactional commit
-// therefore waits until the transaction coordinator confirms that the shard's partition is part of the transaction
-// (KIP-890).
+// The offsets of a transactional commit are pending until the transaction's marker is written. If the shard's partition
+// were not part of the transaction, no marker would come, and they would stay pending forever. The commit therefore waits
+// for a verification: the transaction coordinator must confirm that the transaction includes the partition (KIP-890).
 //
 // A marker can end the transaction between that answer and the write of the commit. What prevents the write then depends on
 // the marker's transaction version:
@@ -38,7 +38,8 @@ const (
 )
 
 // verify writes c once its transaction includes the shard's partition. With verifyOnly, the producer must have added
-// the partition itself. The commits of one producer are written in the order of their arrival.
+// the partition itself. Otherwise the transaction coordinator adds it. The commits of one producer wait in sh.verifying, and
+// are written in the order of their arrival.
 func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	v := &verification{commit: c, request: kmsg.AddPartitionsToTxnRequestTransaction{
 		TransactionalID: transactionalID, ProducerID: c.producer.ID, ProducerEpoch: c.producer.Epoch, VerifyOnly: verifyOnly,
@@ -49,8 +50,8 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 }
 
 // askCoordinator sends the request of v, or defers it if a marker of the producer is queued. The marker may come from a new
-// transaction coordinator, and the request is routed to that coordinator only once the log shows the marker. Sent earlier,
-// it could reach the replaced coordinator, which would confirm the transaction that the marker ends.
+// transaction coordinator, and requests are routed to the new one only once the marker is in the log. A request sent earlier
+// could reach the old coordinator, which would confirm the transaction that the marker ends.
 func (sh *shard) askCoordinator(v *verification) {
 	if sh.queuedMarkers[v.request.ProducerID] > 0 {
 		v.state = deferred
@@ -85,7 +86,7 @@ func (sh *shard) commitVerified(producerID int64) {
 	queue := sh.verifying[producerID]
 	for ; len(queue) > 0 && queue[0].state == verified; queue = queue[1:] {
 		switch v := queue[0]; {
-		case v.commit.answered: // timed out
+		case v.commit.answered: // the commit has timed out, and the client has its error
 		case v.err != nil:
 			sh.endCommit(v.commit, v.err)
 		default:

@@ -54,7 +54,7 @@ type member struct {
 	subscription int // the index in group.subscriptions, which members with the same topics share
 	assigned     []partition
 	rack         rackSet // the bit of the member's rack, or 0; only Uniform sets it
-	position     int     // the index in the loadOrder, which only Uniform keeps
+	position     int     // the index in Uniform's list of the members by load (loadOrder)
 }
 
 // subscription is a sorted set of topics, as indexes in group.topics.
@@ -121,7 +121,8 @@ func (g *group) findSubscriptions() {
 			key = binary.AppendUvarint(key, uint64(topic))
 		}
 		var ok bool
-		if m.subscription, ok = known[string(key)]; !ok {
+		m.subscription, ok = known[string(key)]
+		if !ok {
 			m.subscription = len(g.subscriptions)
 			known[string(key)] = m.subscription
 			g.subscriptions = append(g.subscriptions, slices.Clone(s))
@@ -172,7 +173,8 @@ func (g *group) result() []Assignment {
 	out := make([]Assignment, len(g.members))
 	for _, m := range g.members {
 		slices.SortFunc(m.assigned, comparePartitions)
-		// The lists of all topics are slices of numbers. start is where the list of the current topic begins.
+		// To save allocations, the lists of all topics share the array of numbers. Each list is cut off after its topic's
+		// last partition, and start is where the next one begins.
 		a, numbers, start := Assignment{}, make([]int32, len(m.assigned)), 0
 		for i, p := range m.assigned {
 			numbers[i] = p.number

@@ -55,6 +55,7 @@ type placement struct{ owner, replicas rackSet }
 
 // gain returns by how much the number of local partitions rises if the owners of a and b exchange them.
 func gain(a, b placement) int {
+	// local returns 1 if the sets intersect, and otherwise 0.
 	local := func(owner, replicas rackSet) int { return int(min(owner&replicas, 1)) }
 	return local(a.owner, b.replicas) + local(b.owner, a.replicas) - local(a.owner, a.replicas) - local(b.owner, b.replicas)
 }
@@ -72,7 +73,7 @@ func (r racks) exchange(g *group) (swapped bool) {
 	if r == nil {
 		return false
 	}
-	for _, buckets := range r.buckets(g) {
+	for _, buckets := range r.buckets(g) { // the buckets of one subscription
 		// First make the swaps that gain two local partitions, and then those that gain one.
 		for _, wanted := range []int{2, 1} {
 			for _, a := range buckets {
@@ -81,6 +82,7 @@ func (r racks) exchange(g *group) (swapped bool) {
 				}
 				for _, b := range buckets {
 					for len(a.partitions) > 0 && len(b.partitions) > 0 && gain(a.placement, b.placement) == wanted {
+						// p and q point into the lists of their owners, so swapping the values swaps the owners.
 						p, q := a.partitions[0], b.partitions[0]
 						*p, *q, swapped = *q, *p, true
 						a.partitions, b.partitions = a.partitions[1:], b.partitions[1:]
@@ -101,7 +103,7 @@ func (r racks) buckets(g *group) [][]*bucket {
 		placement
 	}
 	byKey, out := map[key]*bucket{}, make([][]*bucket, len(g.subscriptions))
-	for _, kept := range []bool{false, true} {
+	for _, kept := range []bool{false, true} { // one pass for the new partitions, and one for the kept ones
 		for _, m := range g.members {
 			for i, p := range m.assigned {
 				if _, had := slices.BinarySearch(m.Current[g.topics[p.topic].ID], p.number); had != kept {

@@ -65,7 +65,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	// If partitions are shared, the quota is 1. A member's second partition must then not take the vacancy that another
 	// member needs for its first, so the quotas are filled before any extra partition is kept.
 	if sharing > 1 {
-		d.fill(shares, quota, len(shares))
+		d.fill(shares, quota, len(shares)) // at most one vacancy for each member
 	}
 	// The extra partitions go first to members that can keep a current one.
 	for i := range shares {
@@ -105,7 +105,7 @@ func (d *division) keep(s *share, limit int) bool {
 func (d *division) fill(shares []share, limit, count int) {
 	for i := range shares {
 		for s := &shares[i]; len(s.assigned) < limit && count > 0; count-- {
-			for d.vacancies[d.open[0]] == 0 {
+			for d.vacancies[d.open[0]] == 0 { // drop the leading partitions that have all their members
 				d.open = d.open[1:]
 			}
 			// s must not get the same partition twice. That could happen only if partitions are shared. s then has at most

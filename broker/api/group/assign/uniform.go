@@ -57,8 +57,8 @@ func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 type uniform struct {
 	*group
 	racks  racks
-	byLoad loadOrder
-	steps  int // the steps that are left; see maxSteps
+	byLoad loadOrder // the members, least loaded first; its add and remove change a member's partitions and keep the order
+	steps  int       // the steps that are left; see maxSteps
 }
 
 // keepCurrent assigns the partitions that members may keep. It returns the others that have a subscriber, beginning
@@ -81,7 +81,7 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 	// If several members have the same current partition, the first one keeps it.
 	for _, m := range u.members {
 		m.assigned = slices.DeleteFunc(u.appendCurrent(nil, m), func(p partition) (taken bool) {
-			taken, owned[p.topic][p.number] = owned[p.topic][p.number], true
+			taken, owned[p.topic][p.number] = owned[p.topic][p.number], true // test and set
 			return taken
 		})
 	}
@@ -103,7 +103,7 @@ const maxRackCandidates = 64
 // chooseOwner returns one of the least loaded subscribers of p, preferably in a rack that has a replica of p.
 func (u *uniform) chooseOwner(p partition) *member {
 	first := slices.IndexFunc(u.byLoad, func(m *member) bool { return u.subscribes(m, p.topic) })
-	u.steps -= first
+	u.steps -= first // one step for each member that the search has passed
 	candidates := u.byLoad[first:min(first+maxRackCandidates, len(u.byLoad))]
 	if u.racks.of(p) == 0 { // no member is in the rack of a replica
 		return candidates[0]
@@ -122,6 +122,7 @@ func (u *uniform) balance() {
 	for moved := true; moved; { // a move can make room for one that was impossible
 		moved = false
 		settled := map[*member]bool{} // the members that could not give up a partition in this pass
+		// Go down from the most loaded member, as long as a member has at least two partitions more than the least loaded.
 		for i := len(u.byLoad) - 1; i > 0 && u.steps > 0 && u.byLoad[i].load()-u.byLoad[0].load() > 1; i-- {
 			u.steps--
 			switch from := u.byLoad[i]; {
@@ -161,7 +162,7 @@ func (u *uniform) moveOne(from *member) bool {
 // It prefers a partition with a replica in the receiver's rack. It searches from the end, where the newly assigned
 // partitions are, because moving one of those costs no stickiness.
 func (u *uniform) choosePartition(from, to *member) int {
-	first, candidates := -1, 0
+	fallback, candidates := -1, 0 // fallback is the first possible partition found, for when none is local
 	for i, p := range slices.Backward(from.assigned) {
 		u.steps--
 		if !u.subscribes(to, p.topic) {
@@ -170,12 +171,13 @@ func (u *uniform) choosePartition(from, to *member) int {
 		if to.rack == 0 || u.racks.isLocal(p, to) {
 			return i
 		}
-		if first < 0 {
-			first = i
+		if fallback < 0 {
+			fallback = i
 		}
-		if candidates++; candidates == maxRackCandidates {
+		candidates++
+		if candidates == maxRackCandidates {
 			break
 		}
 	}
-	return first
+	return fallback
 }

@@ -5,8 +5,9 @@ import (
 )
 
 // This file has the results of a round, and the arithmetic of the lag in records. The lag in a partition is the distance
-// from the group's position to the high watermark (the lag in offsets), minus the offsets that the leader has not counted
-// as records to deliver (hidden).
+// from the group's position to the high watermark (the lag in offsets), minus the hidden offsets. An offset is hidden if it
+// holds nothing to deliver, such as a transaction marker. The partition's leader counts the records, which shows how many
+// offsets are hidden.
 
 // Unknown stands for a lag or an offset that could not be determined.
 const Unknown = -1
@@ -14,8 +15,9 @@ const Unknown = -1
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	// Offset is the committed offset. For a share group it is 0, unless the round has asked the share coordinator. It is then
-	// the start offset, or Unknown if no answer came.
+	// Offset is the committed offset. For a share group it is normally 0, and hidden then includes what the group has
+	// finished. If the leader has not counted, the round asks the share coordinator. Offset is then the group's start offset,
+	// or Unknown if no answer came.
 	Offset   int64
 	Finished int64 // the number of offsets from Offset on that a share group has finished
 	hidden   hidden
@@ -29,7 +31,7 @@ type hidden struct {
 	head    *head // nil unless the leader has counted
 }
 
-// head is what a leader has told about the first unfinished record of a group in a partition. It comes from a counts.Count.
+// head is what a leader has told about the first unfinished record of a group in a partition.
 type head struct {
 	offset, ageMs int64   // the age is by timestamp; offset is math.MaxInt64 if there is no such record
 	acceptRate    float64 // the records per second that a share group accepts in the partition
@@ -113,7 +115,7 @@ type topicOffsets struct {
 	retained   int64         // the lag of a group without positions
 }
 
-// sum sets retained.
+// sum sets retained to the total lag of a group that has no position in any partition.
 func (t *topicOffsets) sum() {
 	for _, o := range t.partitions {
 		t.retained = add(t.retained, o.lag(o.noPosition()))

@@ -89,11 +89,11 @@ type lagSeries struct {
 	*Topic
 }
 
-// firstSeries returns a series for each topic of each group for which included is true. If there are more than limit, it
-// sorts them by order and returns the first limit.
+// firstSeries returns a series for each included topic of each group. If that makes more than limit series, it sorts them
+// with the function order, and keeps only the first ones.
 func firstSeries(groups []Group, limit int, included func(*Topic) bool, order func(a, b *Topic) int) (series []lagSeries) {
 	for _, g := range groups {
-		label := wire.Identifier(g.Name)
+		label := wire.Identifier(g.Name) // shortens a long name, and replaces invalid UTF-8
 		for i := range g.Topics {
 			if t := &g.Topics[i]; included(t) {
 				series = append(series, lagSeries{label, t})
@@ -117,9 +117,10 @@ func largestLags(groups []Group, limit int) []lagSeries {
 }
 
 // longestLags returns at most limit of the topics that have a timed partition. It prefers the topics in which the group is
-// stuck, in however many partitions, and then those in which it is furthest behind in time.
+// stuck, and then those in which it is furthest behind in time.
 func longestLags(groups []Group, limit int) []lagSeries {
 	return firstSeries(groups, limit, func(t *Topic) bool { return len(t.timed) > 0 }, func(a, b *Topic) int {
+		// min makes all stuck topics equal, however many of their partitions are stuck.
 		return cmp.Or(cmp.Compare(min(b.timing.StuckPartitions, 1), min(a.timing.StuckPartitions, 1)),
 			cmp.Compare(b.timing.LagSeconds/60, a.timing.LagSeconds/60)) // whole minutes keep the choice stable
 	})

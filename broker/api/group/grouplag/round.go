@@ -26,7 +26,7 @@ type round struct {
 	image   *meta.Image
 	groups  []Group
 	offsets map[string]*topicOffsets // of the topics that the groups read
-	work    int                      // the positions, topics of groups, partitions and questions to count; see minPause
+	work    int                      // the number of items handled, which lengthens the pause after the round
 }
 
 // question starts a request and does not block. When the request has ended, it calls answer, on any goroutine, with a
@@ -55,8 +55,9 @@ func (r *round) measure(ctx context.Context) {
 			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // Unknown (-1) without an answer
 		}
 	}
-	// Have the leaders count the records behind each lag. Where no count came, a share group needs its position.
+	// Have the leaders count the records behind each lag, which leaves out hidden offsets such as transaction markers.
 	r.subtractHidden(ctx)
+	// Where no count came, the lag of a share group follows from its position, which only a share coordinator knows.
 	ask(ctx, r.peeks())
 	// Add up the lags by topic and by group.
 	for _, t := range r.offsets {
@@ -79,6 +80,7 @@ func ask(ctx context.Context, questions []question) {
 	// The channel has room for every question in flight, so an answer that comes after the timeout does not block.
 	answers := make(chan func(), min(len(questions), maxPending))
 	answer := func(store func()) { answers <- store }
+	// Each iteration starts as many questions as maxPending allows, and then waits for one answer.
 	for pending := 0; pending > 0 || len(questions) > 0; pending-- {
 		for ; pending < maxPending && len(questions) > 0; pending++ {
 			questions[0](answer)
@@ -140,7 +142,7 @@ func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
 		for _, t := range g.Topics {
 			for i := 0; g.share && i < len(t.positions); i++ {
-				// head is nil without a count. The lag of the zero Position is the size of the partition.
+				// hidden.head is nil if the leader has not counted. The lag of the zero Position is the size of the partition.
 				if p := &t.positions[i]; p.hidden.head == nil && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
 					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
 				}
@@ -157,7 +159,7 @@ func (r *round) peek(k sharestate.Key, p *Position) question {
 	return func(answer func(func())) {
 		r.opts.Peek(k, func(s sharestate.State, err *kerr.Error) {
 			answer(func() {
-				if err == nil {
+				if err == nil { // both values are -1 if the state has no start offset yet
 					p.Offset, p.Finished = max(s.StartOffset, 0), int64(max(s.DeliveryCompleteCount, 0))
 				}
 			})

@@ -47,25 +47,26 @@ type track struct {
 
 // observe updates the track with the observation of a new round.
 func (t *track) observe(o observation) {
-	// waits says that there are records which the group should be finishing now.
-	position, waits := o.committed, o.lag > 0
+	// recordsWait says that there are records which the group should be finishing now.
+	position, recordsWait := o.committed, o.lag > 0
 	switch {
 	case o.share:
 		// Records that are locked or in a back-off are being dealt with, and later records may finish before the first. So
 		// records wait only if some are ready and the group accepts none.
-		position, waits = o.head.offset, o.head.ready && o.head.acceptRate == 0
+		position, recordsWait = o.head.offset, o.head.ready && o.head.acceptRate == 0
 	case o.committed == Unknown:
 		// A consumer that starts at the log end commits nothing until a record arrives, so older records do not count.
-		waits = waits && o.end > t.firstEnd
+		recordsWait = recordsWait && o.end > t.firstEnd
 	}
 	now := checkpoint{o.nowMs, o.committed, o.lag}
-	if !t.begun || !o.share && position < t.position { // a new track, or the offset was reset
+	offsetWasReset := !o.share && position < t.position
+	if !t.begun || offsetWasReset { // start over
 		*t = track{begun: true, position: position, firstEnd: o.end, lastMs: o.nowMs, presentMs: o.nowMs, progressMs: o.nowMs, older: now, newer: now}
 		return
 	}
 	// Count the time without progress. A short absence of the consumers neither adds to it nor resets it.
 	switch {
-	case !waits || position != t.position:
+	case !recordsWait || position != t.position:
 		t.progressMs, t.stalledMs = o.nowMs, 0
 	case o.present:
 		t.stalledMs += min(o.nowMs-t.lastMs, windowMs) // a longer gap is an outage, during which no progress was possible

@@ -44,7 +44,7 @@ func (t *Topology) Configure(partitionCount func(topic string) (int32, bool)) *L
 // Outdated reports whether Configure would return a different layout now.
 func (l *Layout) Outdated(partitionCount func(topic string) (int32, bool)) bool {
 	return slices.ContainsFunc(l.Topology.topics, func(topic string) bool {
-		n, _ := partitionCount(topic)
+		n, _ := partitionCount(topic) // 0 for a missing topic, as in l.existing
 		return n != l.existing[topic]
 	})
 }
@@ -66,22 +66,22 @@ func (l *Layout) configure() *Status {
 	}
 	// A subtopology has as many tasks as its largest input has partitions. Its changelog topics get one partition for each
 	// task.
-	tasks, total, inputs := map[string]int32{}, int64(0), int64(0)
+	tasks, totalTasks, inputPartitions := map[string]int32{}, int64(0), int64(0)
 	for i, s := range subs {
 		var n int32
 		for _, topic := range inputsOf(&subs[i]) {
-			n, inputs = max(n, l.partitions(topic)), inputs+int64(l.partitions(topic))
+			n, inputPartitions = max(n, l.partitions(topic)), inputPartitions+int64(l.partitions(topic))
 		}
 		for _, c := range s.StateChangelogTopics {
 			l.planned[c.Topic] = n
 		}
-		tasks[s.SubtopologyID], total = n, total+int64(n)
+		tasks[s.SubtopologyID], totalTasks = n, totalTasks+int64(n)
 	}
-	if total > maxTasks {
-		return NewStatus(IncorrectlyPartitionedTopics, "The topology has %d tasks, and the limit is %d.", total, maxTasks)
+	if totalTasks > maxTasks {
+		return NewStatus(IncorrectlyPartitionedTopics, "The topology has %d tasks, and the limit is %d.", totalTasks, maxTasks)
 	}
-	if inputs > maxInputPartitions {
-		return NewStatus(IncorrectlyPartitionedTopics, "The topology reads %d partitions, and the limit is %d.", inputs, maxInputPartitions)
+	if inputPartitions > maxInputPartitions {
+		return NewStatus(IncorrectlyPartitionedTopics, "The topology reads %d partitions, and the limit is %d.", inputPartitions, maxInputPartitions)
 	}
 	if problem := l.checkInternalTopics(); problem != nil {
 		return problem
@@ -138,7 +138,8 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 	// Sizing one subtopology's sinks can give another its first known input. Repeat until a pass sizes no further one.
 	for waiting := slices.Clone(t.Subtopologies); ; {
 		before := len(waiting)
-		if waiting = slices.DeleteFunc(waiting, sizeSinks); len(waiting) == before {
+		waiting = slices.DeleteFunc(waiting, sizeSinks) // sizes what it can, and keeps the other subtopologies
+		if len(waiting) == before {
 			return sizes
 		}
 	}
@@ -200,8 +201,8 @@ func (l *Layout) checkInternalTopics() *Status {
 	return NewStatus(MissingInternalTopics, "Internal topics are missing: %s", summarize(names))
 }
 
-// Denied returns nil if a member may create every topic in Missing. Otherwise it returns the Problem, extended in Kafka's
-// words by the topics that the member may not create.
+// Denied returns nil if a member may create every topic in Missing. Otherwise it returns the Problem, with the
+// forbidden topics appended in the same words as Kafka uses.
 func (l *Layout) Denied(mayCreate func(topic string) bool) *Status {
 	var denied []string
 	for _, t := range l.Missing {

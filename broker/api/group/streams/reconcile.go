@@ -25,7 +25,8 @@ type holding struct {
 func (hs Holders) Set(m *Member, assigned, revoking Tasks) {
 	for _, tasks := range []Tasks{m.assigned, m.revoking} {
 		for t := range tasks {
-			if hs[t] = slices.DeleteFunc(hs[t], func(h holding) bool { return h.member == m }); len(hs[t]) == 0 {
+			hs[t] = slices.DeleteFunc(hs[t], func(h holding) bool { return h.member == m })
+			if len(hs[t]) == 0 {
 				delete(hs, t)
 			}
 		}
@@ -49,7 +50,7 @@ func (hs Holders) prevent(m *Member, t Task, role Role) bool {
 // Reconcile takes a member one step towards its target, which has the given epoch. owned holds the tasks that the member
 // reports in its heartbeat. The member first gives up tasks, and then gets each new task as soon as it is free.
 //
-// A member whose role for a task changes always has the task in one of the roles, so that it keeps the state open.
+// If only the member's role for a task changes, the task is never taken away in between, so its state store stays open.
 func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
 	// An earlier revocation must be confirmed first. released reports whether the heartbeat shows that the tasks are gone.
 	if len(m.revoking) > 0 && !owned.released(m.revoking, m.assigned) {
@@ -65,7 +66,7 @@ func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
 	progress := Reached
 	for t, want := range m.Target {
 		switch {
-		case assigned.has(t, want.Role):
+		case assigned.has(t, want.Role): // the member has it already
 		case hs.prevent(m, t, want.Role):
 			progress = Waiting
 		case want.Role == Active:

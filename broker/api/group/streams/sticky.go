@@ -87,8 +87,8 @@ type process struct {
 // stateCopy is a member that runs a task, or that has the task's state on disk.
 type stateCopy struct {
 	member *assignee
-	role   Role  // NumRoles if the member does not run the task
-	offset int64 // from Member.Offsets
+	role   Role  // NumRoles, which sorts last, if the member does not run the task
+	offset int64 // how far the state has got, as the member reports in Member.Offsets
 }
 
 // quota keeps the members balanced. Every member may have base tasks. spare is the number of members that may still get one
@@ -99,20 +99,21 @@ type quota struct{ base, spare int }
 func newAssignor(members []*Member) *assignor {
 	a := &assignor{copies: map[Task][]stateCopy{}}
 	byID := map[string]*process{}
-	for _, c := range members {
-		m := &assignee{process: byID[c.ProcessID], target: Tasks{}}
+	for _, member := range members {
+		m := &assignee{process: byID[member.ProcessID], target: Tasks{}}
 		if m.process == nil {
 			m.process = &process{index: len(a.processes), least: m, tasks: map[Task]bool{}}
-			byID[c.ProcessID], a.processes = m.process, append(a.processes, m.process)
+			byID[member.ProcessID], a.processes = m.process, append(a.processes, m.process)
 		}
 		m.index = len(m.process.members)
 		m.process.members, a.members = append(m.process.members, m), append(a.members, m)
-		for t, g := range c.assigned {
-			a.copies[t] = append(a.copies[t], stateCopy{m, g.Role, c.Offsets[t]})
+		// The member has the state of the tasks that it runs, and of any other task for which it reports an offset.
+		for t, g := range member.assigned {
+			a.copies[t] = append(a.copies[t], stateCopy{member: m, role: g.Role, offset: member.Offsets[t]})
 		}
-		for t, offset := range c.Offsets {
-			if _, runs := c.assigned[t]; !runs {
-				a.copies[t] = append(a.copies[t], stateCopy{m, NumRoles, offset})
+		for t, offset := range member.Offsets {
+			if _, runs := member.assigned[t]; !runs {
+				a.copies[t] = append(a.copies[t], stateCopy{member: m, role: NumRoles, offset: offset})
 			}
 		}
 	}
@@ -126,8 +127,9 @@ func newAssignor(members []*Member) *assignor {
 // member. Second, it goes to a process with a copy of its state. The rest goes to the least loaded members.
 func (a *assignor) assignActive(tasks []Task) {
 	a.setQuota(len(tasks))
-	var moved, fresh []Task
+	var moved, fresh []Task // the tasks that are left after the first and after the second pass
 	for _, t := range tasks {
+		// If the task has an active member, its copy comes first. A successful offer assigns the task.
 		if c := a.copies[t]; len(c) == 0 || c[0].role != Active || !a.offer(c[0].member, t, Active) {
 			moved = append(moved, t)
 		}
@@ -157,7 +159,7 @@ func (a *assignor) assignStandby(tasks []Task, replicas, numActive int) {
 
 // setQuota sets the quota for a total number of tasks, which includes the tasks that the members have already been given.
 func (a *assignor) setQuota(total int) {
-	a.quota = quota{total / len(a.members), total % len(a.members)}
+	a.quota = quota{base: total / len(a.members), spare: total % len(a.members)}
 	for _, m := range a.members {
 		if len(m.target) > a.quota.base {
 			a.quota.spare--
@@ -165,7 +167,8 @@ func (a *assignor) setQuota(total int) {
 	}
 }
 
-// offer gives a task to a member if the quota allows it and the member's process does not have the task.
+// offer gives a task to a member if the quota allows it and the member's process does not have the task. It reports
+// whether the member got the task.
 func (a *assignor) offer(m *assignee, t Task, role Role) bool {
 	n := len(m.target)
 	if m.process.tasks[t] || n > a.quota.base || n == a.quota.base && a.quota.spare <= 0 {
@@ -186,8 +189,8 @@ func (a *assignor) offerToCopies(t Task, role Role) bool {
 	})
 }
 
-// spread gives each task to the member with the fewest tasks whose process does not have it. Going through one
-// subtopology after the other divides each of them evenly.
+// spread gives each task to the member with the fewest tasks whose process does not have it. It handles the tasks in
+// the order of their subtopologies, so that the tasks of each subtopology are divided evenly.
 func (a *assignor) spread(tasks []Task, role Role) {
 	slices.SortFunc(tasks, compareTasks)
 	queue := byLoad(slices.Clone(a.processes))
