@@ -56,8 +56,8 @@ type Rates struct{ Requests, BytesIn, BytesOut float64 }
 
 func (a *activity) rates(now time.Time) Rates {
 	current := a.window(now)
-	// The counts cover the time since the previous window began, or since the connection was opened. That time is taken as
-	// at least a second, because the first bytes of a new connection would otherwise be a huge rate.
+	// The counts cover the time since the previous window began, or since the connection was opened. The divisor is at
+	// least a second, because the first bytes of a new connection would otherwise be a huge rate.
 	seconds := max(now.Sub(a.opened)-max(a.windowStart-RateWindow, 0), time.Second).Seconds()
 	return Rates{
 		Requests: float64(current.requests+a.previous.requests) / seconds,
@@ -88,7 +88,7 @@ func (a *activity) useTopic(now time.Time, name string, produced bool) {
 func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 	for _, t := range a.topics {
 		switch {
-		case t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge:
+		case t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge: // unused or too old, and not reported
 		case t.produced:
 			produced = append(produced, t.name)
 		default:
@@ -98,16 +98,15 @@ func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 	return produced, fetched
 }
 
-// requestTopics carries topic names to the loop from the goroutine that handles a request, which is called the request's
-// owner.
+// requestTopics carries topic names from the handler of a request to the loop.
 type requestTopics struct {
 	names [MaxRecentTopics]string
 	n     int
 }
 
 // NoteTopic records a topic for ConnInfo. A Produce request notes the topics that it has written to, and any other request
-// the topics whose records are in its response. The connection keeps name, which must not alias the frame. Only the owner
-// of the request may call NoteTopic. It does not allocate.
+// the topics whose records are in its response. The connection keeps name, which must not alias the frame. Only the
+// goroutine that handles the request may call NoteTopic, before the reply. It does not allocate.
 func (r *Request) NoteTopic(name string) {
 	t := &r.topics
 	repeatsLast := t.n > 0 && t.names[t.n-1] == name

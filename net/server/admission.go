@@ -23,6 +23,7 @@ import (
 // that is over a limit is therefore not refused at once, but takes one of Options.MaxReserve places in the reserve. It keeps
 // that place until its first request, at most for LoginTimeout, and a newer connection displaces it when the reserve is full.
 // A client is never served from the reserve: it gets a client's place if one has become free, and is closed otherwise.
+// This reserve of connections is unrelated to the reserve of memory in account.go.
 
 // The reasons for a refusal. They name the limit for the log.
 var (
@@ -103,7 +104,7 @@ func (m *limits) init(s *Server) {
 func (m *limits) enter(c *Conn, fd int) bool {
 	m.mu.Lock()
 	// The kernel assigns the lowest free descriptor, so a high one means that the process is near its open file limit.
-	err := errFileLimit
+	err := errFileLimit // the result if fd is too high
 	if m.s.o.MaxFile == 0 || fd < m.s.o.MaxFile {
 		err = m.takeClientPlace(c)
 	}
@@ -152,7 +153,7 @@ func (m *limits) leaveReserve(c *Conn) bool {
 	was := c.admission.place
 	if was == reservePlace {
 		m.release(c)
-		err = errFileLimit
+		err = errFileLimit // the result if c.fd is too high
 		if m.s.o.MaxFile == 0 || c.fd < m.s.o.MaxFile {
 			err = m.takeClientPlace(c)
 		}
@@ -188,7 +189,8 @@ func (m *limits) takeClientPlace(c *Conn) error {
 		total, errTotal = int64(o.MaxClients), errFileLimit
 	}
 	user, bytes := c.User(), c.idleBytes()
-	// A fair.Limit can be exceeded by a quarter, so four fifths of MaxConnMemory keep the total within it. 0 means no limit.
+	// A fair.Limit lets the total reach five quarters of its size, so the size is four fifths of MaxConnMemory. A
+	// MaxConnMemory of 0 means no limit.
 	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64)
 	switch {
 	case m.byAddress[address] >= perIP:
@@ -233,7 +235,7 @@ func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
 	if m.reserve.Len() >= o.MaxReserve {
 		// The victim is the oldest connection of a source that has unusually many, or else the oldest of all.
 		victim := m.reserve.Victim()
-		m.reserve.Remove(victim)
+		m.reserve.Remove(victim) // makes room now; evict does the rest, and its second Remove has no effect
 		displaced = victim.Value
 	}
 	c.admission = admission{
@@ -249,14 +251,14 @@ func (m *limits) evict(c *Conn) {
 		return
 	}
 	m.mu.Lock()
-	a := c.admission
-	if a.place == reservePlace {
+	before := c.admission // a copy, because release clears c.admission
+	if before.place == reservePlace {
 		m.release(c)
 		c.admission.place = evictedPlace
 	}
 	m.mu.Unlock()
-	if a.place == reservePlace {
-		m.s.refusedConn(c, a.refusal)
+	if before.place == reservePlace {
+		m.s.refusedConn(c, before.refusal)
 		c.closeSoon(errOverLimit)
 	}
 }

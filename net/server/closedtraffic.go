@@ -58,11 +58,11 @@ func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 		client.user = Others
 	}
 	sum := t.current[client]
-	last := a.window(now)
+	current := a.window(now) // also brings a.previous up to date
 	sum.connections++
-	sum.requests += last.requests + a.previous.requests
-	sum.bytesIn += last.bytesIn + a.previous.bytesIn
-	sum.bytesOut += last.bytesOut + a.previous.bytesOut
+	sum.requests += current.requests + a.previous.requests
+	sum.bytesIn += current.bytesIn + a.previous.bytesIn
+	sum.bytesOut += current.bytesOut + a.previous.bytesOut
 	t.current[client] = sum
 }
 

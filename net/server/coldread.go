@@ -166,7 +166,7 @@ func (p *readers) run() {
 		// The job is a prefetch. Its error is ignored, because nothing waits for it.
 		job.f.Release()
 		p.mu.Lock()
-		p.prefetching--
+		p.prefetching-- // needs no Signal, because this goroutine looks for work next
 		p.mu.Unlock()
 	}
 }
@@ -178,35 +178,36 @@ func (p *readers) close() {
 	dropped := p.prefetches
 	p.prefetches = nil
 	p.mu.Unlock()
-	p.nonEmpty.Broadcast()
+	p.nonEmpty.Broadcast() // the idle readers see p.stop and exit
 	for _, job := range dropped {
 		job.f.Release()
 	}
 	p.wg.Wait()
 }
 
-// readCold starts a demand read of n bytes of r.parts[i], beginning after the part's first sent bytes, and prefetches the
-// following parts. r is the request whose response c is sending.
+// readCold starts a demand read of n bytes at position pos of r.parts[i], and prefetches the following parts. r is the
+// request whose response c is sending, and the part has been sent up to pos.
 //
 // c.warm records up to which position the part is known to be in the page cache. readCold notes in c.warm.next where this
 // read ends, and readDone then advances c.warm.end to there.
-func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
+func (l *loop) readCold(c *Conn, r *Request, i, pos, n int) {
 	if c.warm.reading { // a connection has one demand read at a time
 		return
 	}
 	p := &r.parts[i]
 	if c.warm.part != p {
-		c.warm = warmRange{part: p, end: sent}
+		c.warm = warmRange{part: p, end: pos}
 	}
 	c.warm.reading = true
-	c.warm.next = sent + n
+	c.warm.next = pos + n
 	l.n.coldReads.Add(1)
 	c.head.Enter(PhaseDisk) // the request's time now counts as waiting for the disk
-	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})
+	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(pos), n: n})
+	// Prefetch the following parts. c.cold records which ones have been requested.
 	if c.cold == nil {
 		c.cold = new(coldStreams)
 	}
-	l.readParts(c, r, i) // prefetches; c.cold keeps track of what has been requested
+	l.readParts(c, r, i)
 }
 
 // readDone handles a completed demand read on the loop. After a disk error it closes the connection, because sendfile
@@ -215,7 +216,8 @@ func (l *loop) readDone(c *Conn, err error) {
 	c.warm.reading = false
 	switch {
 	case c.closed.Load():
-		// c closed during the read. Its unsent responses were kept in c.orphans, because the reader was using one's file.
+		// c closed during the read. Its unsent responses were kept in c.orphans, because the reader was using the file of
+		// one of them.
 		l.discard(c.orphans)
 		c.orphans = nil
 	case errors.Is(err, errDisk):
@@ -225,7 +227,7 @@ func (l *loop) readDone(c *Conn, err error) {
 		c.warm.end = c.warm.next
 		l.markDirty(c) // schedules a flush, which resumes sending
 		if r := c.head; r != nil && r.ready {
-			r.Enter(PhaseSend)
+			r.Enter(PhaseSend) // ends the PhaseDisk that readCold began
 		}
 	}
 }

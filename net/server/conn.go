@@ -70,7 +70,7 @@ type Conn struct {
 	inBytes    int        // bytes charged for unanswered requests
 	queued     int        // bytes of unsent in-memory responses
 	unsent     int        // answered requests in the queue
-	backlog    int        // bytes charged for the unsent requests; see chargeBacklog
+	backlog    int        // bytes charged for the Request structs of those answered requests; see chargeBacklog
 	mayWait    int        // unanswered requests other than Produce, which may be long polls
 	accountOf  *Principal // the value of principal for which account was chosen
 
@@ -135,7 +135,7 @@ func (c *Conn) Post(t Task) { c.loop.postFor(c, t) }
 
 // PostShort is Post for a task that only completes a small reply. The task always runs in the loop's next pass, whereas a
 // task from Post may have to wait behind the long tasks of other users.
-func (c *Conn) PostShort(t Task) { c.loop.postFor(nil, t) }
+func (c *Conn) PostShort(t Task) { c.loop.postFor(nil, t) } // without a connection, t waits for no user's turn
 
 // SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {
@@ -208,7 +208,7 @@ func (c *Conn) clientID(view []byte) string {
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
 	r.account = c.account.Load()
-	r.connCharge = r.charge
+	r.connCharge = r.charge // kept apart, because Request.Hold later changes only r.charge
 	// Guard turns a panic of the parser into an error, so that a hostile header costs only its own connection.
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
@@ -286,7 +286,7 @@ func (l *loop) reply(r *Request) {
 // pop removes the head of the queue, whose response has been sent.
 func (c *Conn) pop() {
 	r := c.head
-	c.loop.endSend(r)
+	c.loop.endSend(r) // records the request's latency
 	c.head = r.next
 	if c.head == nil {
 		c.tail = nil

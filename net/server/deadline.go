@@ -31,8 +31,8 @@ func (s *stall) wait(now time.Time) {
 	}
 }
 
-// slow reports whether the client reads too slowly: either no bytes have been sent for longer than limit, or the stall has
-// lasted more than limit longer than the bytes sent during it would take at rate bytes per second.
+// slow reports whether the client reads too slowly. It does if no bytes have been sent for longer than limit. It also does
+// if, since the stall began, it has fallen more than limit behind a client that reads rate bytes per second.
 func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
 	if s.since.IsZero() {
 		return false
@@ -56,7 +56,7 @@ func (l *loop) sweep() {
 	for range min(n, len(l.conns)) {
 		if l.sweepAt >= len(l.conns) {
 			l.sweepAt = 0
-			if len(l.conns) == 0 {
+			if len(l.conns) == 0 { // this sweep has closed them all
 				return
 			}
 		}
@@ -95,7 +95,7 @@ func (l *loop) overdue(c *Conn) error {
 		// The server is not reading, so the client cannot be blamed for sending slowly or for being idle.
 		return l.checkPaused(c)
 	case !c.in.between():
-		// A frame has arrived in part.
+		// c is not between two frames: a frame has arrived in part.
 		if l.blocksOthers(c) {
 			l.n.slowSenders.Add(1)
 			return errBlocksOthers

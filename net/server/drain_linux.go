@@ -86,6 +86,7 @@ func (l *loop) sweepDrained() {
 			}
 			continue
 		}
+		// Half-close c, or close it if the wait for its client is over.
 		if err := l.halfClose(c); err != nil {
 			l.close(c, err)
 		}

@@ -25,7 +25,7 @@ type events struct {
 func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
-		// The wakeup socket reveals which of gnet's loops belongs to this loop struct.
+		// g is a wakeup socket, and c is its loop. Record which of gnet's event loops has received g, for loopOf.
 		c.ev = g.EventLoop()
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
@@ -61,8 +61,9 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *loop:
-		// The bytes on a wakeup socket have no meaning. They only ask for a pass.
-		if _, err := g.Discard(-1); err != nil {
+		// g is a wakeup socket, and c is its loop. The bytes have no meaning, and only ask for a pass.
+		const allBytes = -1
+		if _, err := g.Discard(allBytes); err != nil {
 			return gnet.Close
 		}
 		scope := handoff.Begin()

@@ -79,8 +79,10 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	// (which cancels c.ctx), and eviction from the login budget.
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
+	// Each AfterFunc below is registered now. Only the call that unregisters it is deferred.
 	defer time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) }).Stop()
-	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() }) // keepOpen returns false if nc is already being closed
+	// Calling keepOpen stops ctx from closing nc. It returns false if that is too late.
+	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer keepOpen()
 	defer context.AfterFunc(c.ctx, func() { cancel(errOverLimit) })()
 
@@ -88,7 +90,7 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	h.memory.source = c.source()
 	h.memory.evict = func() { cancel(errLoginMemory) }
 	h.charge()
-	defer s.logins.set(&h.memory, 0)
+	defer s.logins.set(&h.memory, 0) // removes the charge
 
 	err := h.run(c)
 	if err == nil && keepOpen() {
@@ -138,13 +140,13 @@ func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 // ClientHello.
 func serverConfig(c *tlsconf.Context) *tls.Config {
 	config := c.Server()
-	current := config.GetConfigForClient
+	getConfig := config.GetConfigForClient
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		// hello.Conn is the transport that handshake.run has passed to tls.Server.
 		if err := hello.Conn.(*tlsconf.Socket).Conn.(*handshake).beginKeyExchange(); err != nil {
 			return nil, err
 		}
-		return current(hello)
+		return getConfig(hello)
 	}
 	return config
 }
@@ -183,7 +185,8 @@ func (h *handshake) Read(b []byte) (int, error) {
 		return 0, tlsconf.ErrHandshakeTooLarge
 	}
 	n, err := h.Conn.Read(b)
-	h.first = append(h.first, b[:min(n, 8-len(h.first))]...)
+	const maxFirst = 8 // bytes kept in h.first
+	h.first = append(h.first, b[:min(n, maxFirst-len(h.first))]...)
 	h.received += n
 	h.charge()
 	return n, err

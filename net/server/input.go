@@ -32,7 +32,7 @@ type input struct {
 	charged int       // bytes charged for frame
 	began   time.Time // when the first byte of the prefix arrived
 	rest    *buffer   // input held until the connection is resumed
-	restN   int
+	restN   int       // bytes in rest
 	// shortener is nil unless the frame exceeds Options.MaxFrameBytes. It drops the records of the batches that do not fit
 	// while they arrive, so that the producer can be answered instead of disconnected. need and fill exclude the dropped
 	// bytes.
@@ -107,7 +107,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 		}
 		data = rest
 	}
-	// For a TLS connection, loop.decrypt does the equivalent.
+	// If much of a frame is missing, read it now. For a TLS connection, loop.decrypt does that.
 	if in.wantsDirectRead() && c.tls == nil {
 		return l.readDirect(c)
 	}
@@ -132,7 +132,8 @@ func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
 	}
-	if t.requests++; t.requests == 2 {
+	t.requests++
+	if t.requests == 2 {
 		t.began = time.Now()
 	}
 	return t.requests > 2 && time.Since(t.began) > beginTime
@@ -166,13 +167,15 @@ func (l *loop) refuse(c *Conn, err error) error {
 	return l.pause(c)
 }
 
-// frameLength validates the length prefix before any memory is allocated for the frame. data follows the prefix.
+// frameLength validates the complete length prefix, before any memory is allocated for the frame, and sets c.in.need to
+// the length. data follows the prefix, and is used only to log a bad frame.
 func (l *loop) frameLength(c *Conn, data []byte) error {
 	in := &c.in
 	n := int(int32(binary.BigEndian.Uint32(in.prefix[:])))
-	limit, config := max(l.s.o.MaxFrameBytes, l.s.o.MaxProduceBytes), "socket.request.max.bytes"
+	// configName is the setting behind limit, for the log.
+	limit, configName := max(l.s.o.MaxFrameBytes, l.s.o.MaxProduceBytes), "socket.request.max.bytes"
 	if c.restricted() && l.s.o.MaxLoginBytes < limit { // the client has yet to authenticate
-		limit, config = l.s.o.MaxLoginBytes, "sasl.server.max.receive.size, before authentication"
+		limit, configName = l.s.o.MaxLoginBytes, "sasl.server.max.receive.size, before authentication"
 	}
 	switch {
 	case n < 0, n == 0 && !c.unframed: // only a bare SASL message may be empty, as one of GSSAPI can be
@@ -190,7 +193,7 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 	}
 	// The length is invalid or too large.
 	first := append(in.prefix[:], data[:min(len(data), badFrameBytes-prefixBytes)]...)
-	l.s.logBadFrame(c, first, fmt.Sprintf("frame length %d is not between 1 and %d (%s)", n, limit, config))
+	l.s.logBadFrame(c, first, fmt.Sprintf("frame length %d is not between 1 and %d (%s)", n, limit, configName))
 	return errFrame
 }
 
@@ -214,11 +217,11 @@ func isProduce(frame []byte) bool { return int16(binary.BigEndian.Uint16(frame))
 // frame.
 func (l *loop) frameBytes(c *Conn, data []byte) (rest []byte, err error) {
 	in := &c.in
-	if in.fill == 0 && len(data) >= in.need {
+	if in.fill == 0 && len(data) >= in.need { // data has the whole frame
 		return data[in.need:], l.beginCopy(c, data[:in.need])
 	}
 	n := min(in.need-in.fill, len(data))
-	if n == 0 {
+	if n == 0 { // the input ended with the length prefix
 		return data, nil
 	}
 	if err := l.growFrame(c, in.fill+n); err != nil {
@@ -295,6 +298,7 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	}
 	want := max(size, frameCapacity(in.need, size))
 	if in.shortener != nil {
+		// A shortened frame does not reach its claimed length. Allocate no more than its bound and room for one read.
 		want = max(size, min(want, in.shortener.MaxBytes()+directRead))
 	}
 	// Charge first, so that the checks below include the new buffer.
@@ -329,7 +333,8 @@ func (l *loop) growFrame(c *Conn, size int) error {
 // complete or readTurn bytes have been read. epoll is level-triggered, so it reports any remaining input.
 func (l *loop) readDirect(c *Conn) error {
 	in := &c.in
-	for turn := 0; in.need > 0 && in.fill < in.need && turn < readTurn; {
+	// frameFilled resets in.need to 0 when the frame is complete.
+	for total := 0; in.need > 0 && in.fill < in.need && total < readTurn; {
 		into, err := l.frameSpace(c)
 		if err != nil {
 			return err
@@ -338,7 +343,7 @@ func (l *loop) readDirect(c *Conn) error {
 		if n == 0 {
 			return err // nil if the socket is merely empty
 		}
-		turn += n
+		total += n
 		// A short read means that the socket is empty.
 		if err := l.frameFilled(c, n); err != nil || n < len(into) {
 			return err
@@ -370,13 +375,13 @@ func (l *loop) readSocket(c *Conn, into []byte) (int, error) {
 // frameSpace returns the memory for the next piece of the current frame.
 func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	in := &c.in
-	room := 1
+	minFree := 1 // the buffer grows if it has fewer free bytes
 	if in.shortener != nil {
 		// The shortener frees the space of the bytes that it drops, so the buffer may never fill up and grow. If only a few
 		// bytes of it were free, every read would stay that small.
-		room = directRead
+		minFree = directRead
 	}
-	if err := l.growFrame(c, in.fill+room); err != nil {
+	if err := l.growFrame(c, in.fill+minFree); err != nil {
 		return nil, err
 	}
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil
@@ -389,14 +394,14 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 func (l *loop) hold(c *Conn, data []byte) error {
 	in := &c.in
 	all := getBuffer(in.restN + len(data))
-	old, n := c.takeHeld()
+	old, n := c.takeHeld() // also removes its charge
 	if old != nil {
 		copy(all.b, old.b[:n])
 		old.Release()
 	}
 	in.rest = all
 	in.restN = n + copy(all.b[n:], data)
-	c.chargeHeld(1)
+	c.chargeHeld(+1) // adds the charge for all of the held input
 	if in.restN > smallHeld && l.s.overShare(c, frameShare) {
 		return l.shed(c, errShed)
 	}
@@ -424,7 +429,7 @@ func (c *Conn) chargeHeld(sign int) {
 
 // takeHeld removes the held input from the connection and the budgets. The caller frees rest, which may be nil.
 func (c *Conn) takeHeld() (rest *buffer, n int) {
-	c.chargeHeld(-1)
+	c.chargeHeld(-1) // subtracts the charge
 	rest, n = c.in.rest, c.in.restN
 	c.in.rest, c.in.restN = nil, 0
 	return rest, n
@@ -444,7 +449,7 @@ func (l *loop) consumeHeld(c *Conn) error {
 // discard frees the partial frame and the held input.
 func (in *input) discard(c *Conn) {
 	c.loop.s.charge(c, -in.charged)
-	c.chargeHeld(-1)
+	c.chargeHeld(-1) // subtracts the charge
 	in.frame.Release()
 	in.rest.Release()
 	*in = input{}

@@ -53,11 +53,12 @@ func (r *Request) recharge(n int) {
 func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	counter.Add(int64(n))
 	total := s.inputBytes.Add(int64(n))
-	if n > 0 {
+	if n > 0 { // no memory was freed
 		return
 	}
 	low := s.inputLow()
-	fellBelowLow := total < low && total-int64(n) >= low
+	before := total - int64(n)
+	fellBelowLow := total < low && before >= low
 	if fellBelowLow || s.hasResumableWaiters(a) {
 		for _, l := range s.loops {
 			if l.numMemoryWaiters.Load() > 0 {
@@ -144,10 +145,10 @@ func (l *loop) overBudget(c *Conn, next []byte) bool {
 // of the budget. Clients cannot depend on pipelining, because Kafka never begins a request before it has answered the
 // previous one.
 func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
-	if c.mayWait == 0 {
+	if c.mayWait == 0 { // every unanswered request is a Produce
 		return false
 	}
-	const typicalProduceBytes = 1<<20 + 64<<10
+	const typicalProduceBytes = 1<<20 + 64<<10 // 1 MiB of records, and a margin
 	veryLarge := len(next) >= prefixBytes && binary.BigEndian.Uint32(next) > typicalProduceBytes
 	return veryLarge || l.s.holdsHalfOfBudget(c.account.Load())
 }

@@ -19,7 +19,7 @@ var errDisconnected = errors.New("closed by an administrator")
 
 // ConnInfo describes an open connection.
 type ConnInfo struct {
-	Client            // ID is that of the latest request
+	Client            // Client.ID is the client ID of the latest request
 	Age, Idle         time.Duration
 	Rates             Rates
 	Produced, Fetched []string      // the recent topics; see Request.NoteTopic
@@ -105,7 +105,7 @@ func (l *loop) describe(c *Conn) ConnInfo {
 	}
 	info.Software, info.SoftwareVersion = c.Software()
 	info.Produced, info.Fetched = c.activity.recentTopics(l.now)
-	// A mute had time left one RateWindow ago if it ended since then, or has not ended yet.
+	// This is true if the latest mute has not ended, or ended less than a RateWindow ago.
 	info.Throttled = c.mute.left(l.now.Add(-RateWindow)) > 0
 	// mute.total includes the part of the current mute that is still to come.
 	info.ThrottledFor = max(time.Duration(c.mute.total.Load())-c.mute.left(l.now), 0)

@@ -54,7 +54,8 @@ func listen(c ListenerConfig) (*Listener, error) {
 	if l.AdvertisedHost == "" {
 		l.AdvertisedHost = host
 		if host == "" || bound.Addr().IsUnspecified() {
-			if l.AdvertisedHost, err = os.Hostname(); err != nil {
+			l.AdvertisedHost, err = os.Hostname()
+			if err != nil {
 				_ = ln.Close()
 				return nil, fmt.Errorf("listener %s has no advertised host, and the host name is unavailable: %w", c.Name, err)
 			}
@@ -154,7 +155,7 @@ func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 // the value is also a lower bound on the number in use, and is compared with Options.MaxFile.
 func fileOf(nc net.Conn) (fd int) {
 	if raw, err := nc.(*net.TCPConn).SyscallConn(); err == nil {
-		_ = raw.Control(func(x uintptr) { fd = int(x) })
+		_ = raw.Control(func(x uintptr) { fd = int(x) }) // after an error, fd stays 0
 	}
 	return fd
 }

@@ -13,7 +13,7 @@ import (
 // (SASL), and ends the restriction with Conn.SetPrincipal.
 //
 // A client may send a large request right behind the last step of its login. That request waits until the step has been
-// answered, so MaxLoginBytes no longer applies to it.
+// answered. The client is then logged in, so the request is not limited to MaxLoginBytes.
 
 var (
 	errLoginTimeout = errors.New("client took too long to authenticate")
@@ -99,11 +99,11 @@ func (b *loginBudget) set(c *loginCharge, n int) {
 		b.add(c, n)
 	}
 	for b.used > b.limit {
-		oldest := b.large.Victim()
-		if oldest == nil {
-			oldest = b.small.Victim()
+		entry := b.large.Victim()
+		if entry == nil {
+			entry = b.small.Victim()
 		}
-		victim := oldest.Value
+		victim := entry.Value
 		b.remove(victim)
 		victim.evicted = true
 		b.evictions++

@@ -39,7 +39,7 @@ type loop struct {
 
 	n         counters
 	durations [apiKeys]wait.HistogramCounters
-	phases    [timedAPIs][PhaseIdle]wait.HistogramCounters
+	phases    [timedAPIs][PhaseIdle]wait.HistogramCounters // by API key and Phase; PhaseIdle is last and not recorded
 
 	// Loop only.
 	now           time.Time // when the current pass or input began
@@ -104,7 +104,8 @@ func (l *loop) pass() {
 	}
 }
 
-// hasPendingWork reports whether another pass is needed. No wakeup is sent during a pass, so this must cover every reason for notify.
+// hasPendingWork reports whether another pass is needed. notify has no effect during a pass, so hasPendingWork must cover
+// every reason for calling it. l.empty covers the answers and the posted tasks.
 func (l *loop) hasPendingWork() bool {
 	return len(l.requeued) > 0 || len(l.dirty) > 0 || l.sockets.due || l.ticked.Load() || l.canResumeWaiters() || !l.empty()
 }
@@ -155,11 +156,12 @@ func (l *loop) serveInPass(c *Conn) {
 // resumeAndFlush resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
-		// resume consumes the held input, so it can fail like any input; see consumeAndFlush.
+		// resume consumes the held input, so its result goes through refuse, as in consumeAndFlush.
 		c.consuming = true
 		err = l.resume(c)
 		c.consuming = false
-		if err = l.refuse(c, err); err != nil {
+		err = l.refuse(c, err)
+		if err != nil {
 			return err
 		}
 	}
@@ -169,7 +171,8 @@ func (l *loop) resumeAndFlush(c *Conn) (err error) {
 // traffic consumes everything that gnet has read from c, and then flushes the responses that are ready.
 func (l *loop) traffic(c *Conn) gnet.Action {
 	l.now = time.Now()
-	data, _ := c.g.Next(-1)
+	const allBytes = -1
+	data, _ := c.g.Next(allBytes) // Next fails only if asked for more than gnet has
 	l.n.bytesIn.Add(int64(len(data)))
 	c.activity.window(l.now).bytesIn += int64(len(data))
 	c.lastActive = l.now
@@ -200,8 +203,10 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 		err = l.consumeOrHold(c, data)
 	}
 	c.consuming = false
-	// If only the next frame is at fault, refuse clears err, and c is closed after the earlier responses have been sent.
-	if err = l.refuse(c, err); err != nil {
+	// refuse does nothing if err is nil. If only the next frame is at fault, it clears err, and c is closed after the
+	// earlier responses have been sent.
+	err = l.refuse(c, err)
+	if err != nil {
 		return err
 	}
 	return l.flush(c)

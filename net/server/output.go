@@ -68,11 +68,12 @@ func (g *gather) add(b []byte) {
 // range must be loaded first, or turnBytes have been sent; in the last three cases another flush is scheduled. An error
 // means that c should be closed.
 func (l *loop) flush(c *Conn) error {
+	// While c is armed, its socket is full and nothing can be sent.
 	for left := turnBytes; !c.armed; {
 		l.popSent(c)
 		r := c.head
 		if r == nil || !r.ready {
-			c.stall = stall{}
+			c.stall = stall{} // nothing is waiting to be sent, so the client is not slow
 			break
 		}
 		if c.detached {
@@ -145,7 +146,7 @@ func (l *loop) sendSome(c *Conn, left int) (n int, wait bool, err error) {
 	if err == nil && g.n > 0 {
 		n, wait, err = l.sendGathered(c)
 	} else if err == nil {
-		wait = true // the first piece is a small range that is being loaded
+		wait = true // nothing was gathered, because the first piece is a small range that is being loaded
 	}
 	return n, wait, err
 }
@@ -166,7 +167,8 @@ func (l *loop) collect(c *Conn, left int) error {
 			switch {
 			case p.Fd == 0:
 				b := p.Bytes[sent:]
-				if b = b[:min(len(b), left-g.bytes)]; len(b) > 0 {
+				b = b[:min(len(b), left-g.bytes)]
+				if len(b) > 0 {
 					g.add(b)
 				}
 			case p.Len-sent > smallRange && c.tls != nil:
@@ -197,22 +199,23 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	p := &r.parts[i]
 	n := p.Len - sent
 	if c.warm.reading && c.warm.part == p {
-		return false, nil // the part's file must not be released while a reader goroutine uses it
+		return false, nil // sending the part would release its file, which a reader goroutine is still using
 	}
 	if n > scratchSize-g.used {
 		return false, nil
 	}
 	into := g.space(n)
-	// A warm range gets an ordinary, blocking read. It was recently loaded or found in the page cache, or it has no File
-	// with which a reader goroutine could load it. Any other range gets a non-blocking read, unless cachestat has already
-	// shown that pages are missing. In that case no read is attempted, and err stays EAGAIN.
-	warm := c.warm.covers(p, sent, n) || p.file() == nil
+	// The read may block if the range was recently loaded or found in the page cache, or if it has no File with which a
+	// reader goroutine could load it.
+	mayBlock := c.warm.covers(p, sent, n) || p.file() == nil
+	// Any other range gets a non-blocking read, which fails with EAGAIN if the data is not cached. If the system call
+	// cachestat (prober.has) already shows that pages are missing, the read is skipped, with the same result.
 	got, err := 0, error(unix.EAGAIN)
-	if off := p.Off + int64(sent); warm || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
-		got, err = l.prober.readNow(p.Fd, into, off, warm)
+	if off := p.Off + int64(sent); mayBlock || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
+		got, err = l.prober.readNow(p.Fd, into, off, mayBlock)
 	}
 	notCached := err == unix.EAGAIN
-	partlyCached := err == nil && got > 0 && got < n && !warm
+	partlyCached := err == nil && got > 0 && got < n && !mayBlock
 	switch {
 	case notCached || partlyCached:
 		// Load the range only if it is the next thing to send. Otherwise the gather is sent first, and a later call returns
@@ -276,7 +279,7 @@ func (l *loop) advanceOutput(c *Conn, n int) {
 	l.n.bytesOut.Add(int64(n))
 	c.activity.window(l.now).bytesOut += int64(n)
 	l.passSent += n
-	l.noteSent(c, n)
+	l.noteSent(c, n) // for the limit on socket memory
 	c.stall.sent += n
 	if n > 0 {
 		c.stall.moved = l.now

@@ -74,7 +74,7 @@ func (l *loop) overOutputShare(c *Conn) bool {
 	}
 	u := l.s.outputUsage()
 	own := c.account.Load().output.Load()
-	if c.head.ready {
+	if c.head.ready { // leave out the response that is being sent
 		u.total -= int64(c.head.output)
 		own -= int64(c.head.output)
 	}
@@ -190,8 +190,8 @@ func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
 //     reads.
 func (l *loop) exceedsFairShare(c *Conn) bool {
 	s := l.s
-	low := s.o.MaxOutputBytes / 4 * 3
-	if s.outBytes.Load() >= low && c.outBytes.Load() >= max(low/max(s.limits.open.Load(), 1), minFairShare) {
+	threshold := s.o.MaxOutputBytes / 4 * 3
+	if s.outBytes.Load() >= threshold && c.outBytes.Load() >= max(threshold/max(s.limits.open.Load(), 1), minFairShare) {
 		return true
 	}
 	return c.outputBlocked.Load() && s.userShort(c)

@@ -130,7 +130,8 @@ func (r *Request) FreeFrame() {
 
 // Hold frees the frame of a request that is about to wait. From then on the input budgets of the user and the process are
 // charged for the n bytes that the handler keeps, instead of for the frame. Body becomes invalid, and so does whatever
-// aliases it, but Header stays valid. Hold must be called before the reply, and does not allocate.
+// aliases it. Header stays valid, but its ClientID is cut to inlineFrame bytes. Hold must be called before the reply, and
+// does not allocate.
 func (r *Request) Hold(n int) {
 	if r.frame != nil {
 		// ClientID aliases the frame. inline is unused when there is a separate frame, so it can take the copy.
@@ -200,12 +201,13 @@ func (r *Request) releaseParts() {
 
 // recycle returns the request to its pool.
 func (r *Request) recycle() {
-	r.frame.Release()
+	r.frame.Release() // r.frame may be nil
 	parts := r.parts[:0]
 	if cap(parts) > keepParts {
 		parts = nil
 	}
 	// The fields are reset one by one, because assigning a whole Request would also clear the bytes of inline.
+	// loop.takeTopics has already cleared topics, and newRequest sets Arrived.
 	r.Header, r.Body = wire.RequestHeader{}, nil
 	r.Conn = nil
 	r.State = nil

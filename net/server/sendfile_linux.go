@@ -24,8 +24,9 @@ type warmRange struct {
 
 func (w *warmRange) covers(p *Part, sent, n int) bool { return w.part == p && sent+n <= w.end }
 
-// sendFile sends the next piece of the file range p, at most left bytes. wait reports that the piece must be loaded first
-// or that the socket is full. In both cases the connection is flushed again when it can continue.
+// sendFile sends at most left bytes of the file range p, which is the current part of the response at the head of c's
+// queue. wait reports that the bytes must be loaded first or that the socket is full. In both cases the connection is
+// flushed again when it can continue.
 func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error) {
 	r := c.head
 	want := l.cachedBytes(c, p, r.sent, left)
@@ -62,7 +63,7 @@ func (l *loop) cachedBytes(c *Conn, p *Part, sent, limit int) int {
 	}
 	l.readAhead(c, p, sent)
 	n := min(p.Len-sent, limit)
-	if c.warm.part == p && c.warm.end > sent {
+	if c.warm.part == p && c.warm.end > sent { // stop where the bytes that are known to be cached end
 		n = min(n, c.warm.end-sent)
 	}
 	return n
@@ -99,7 +100,7 @@ func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 		}
 	}
 	off := p.Off + int64(sent)
-	n := min(p.Len-sent, turnBytes, int(blockAfter(off)-off))
+	n := min(p.Len-sent, turnBytes, int(blockAfter(off)-off)) // turnBytes is the most that c sends in one turn
 	if !l.prober.resident(p.Fd, off, n) {
 		return false
 	}

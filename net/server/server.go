@@ -122,8 +122,8 @@ func (s *Server) startLoops() error {
 		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
-		// OnOpen has set l.ev by now. If an earlier loop has the same value, gnet has put two wakeup sockets on one of its
-		// loops.
+		// OnOpen has set l.ev to the gnet loop that got the socket. If loopOf finds an earlier loop with the same value,
+		// gnet has put two wakeup sockets on one of its loops.
 		if l.ev == nil || s.loopOf(l.ev) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
@@ -174,22 +174,21 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		l.post(TaskFunc(l.drain))
 	}
 	err := s.awaitDrained(ctx)
-	// Stop the goroutines. That closes the connections that are still open if ctx has ended.
-	s.wg.Wait()
-	s.stopAll()
+	s.wg.Wait() // for tickLoops, which ends once s.stop is closed
+	s.stopAll() // also closes the connections that are still open because ctx has ended
 	return err
 }
 
 // stopAll stops the loops, the readers and the auxiliary epoll, and then does the work left in the loops' lists.
 func (s *Server) stopAll() {
 	if s.gnet != nil {
-		s.stopping.Store(true)
+		s.stopping.Store(true) // from here on, a failure to wake a loop is expected
 		if err := s.gnet.Stop(); err != nil {
 			s.log.Debug("failed to stop the event loops", "err", err)
 		}
 	}
 	for _, l := range s.loops {
-		l.stopped.Store(true)
+		l.stopped.Store(true) // from here on, a goroutine that hands work to l does that work itself
 		_ = l.wakeupSocket.Close()
 	}
 	s.readers.close()

@@ -55,7 +55,7 @@ func (l *loop) noteSent(c *Conn, n int) {
 	// Together, the loops send about a quarter of the limit between two measurements.
 	if !w.due && w.sent > limit/4/int64(len(l.s.loops)) {
 		w.due = true
-		l.notify()
+		l.notify() // schedules a pass, which calls limitSockets
 	}
 }
 
@@ -97,7 +97,7 @@ func (l *loop) chargeSocket(c *Conn, bytes int64) {
 	l.s.socketBytes.Add(bytes - m.bytes)
 	m.bytes = bytes
 	m.account = c.account.Load()
-	m.sent = 0
+	m.sent = 0 // the new charge covers what was written so far
 	if m.account != nil {
 		m.account.socket.Add(bytes)
 	}

@@ -26,14 +26,15 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 			return 0, true, err // if err is nil, the next bytes are being loaded from the disk
 		}
 		if err := t.seal(g, l.tlsScratch()); err != nil {
-			t.buffers.out = nil
+			t.buffers.out = nil // it points into the scratch memory, which the next connection overwrites
 			return 0, false, fmt.Errorf("encrypt: %w", err)
 		}
 		// Count only the overhead of TLS here. advanceOutput counts the plaintext.
 		l.n.bytesOut.Add(int64(len(t.buffers.out) - t.sealed))
 	}
 	wasHeld := t.heldBytes()
-	sent, err := t.transmit(c.fd, c.head.unsentExceeds(t.sealed))
+	more := c.head.unsentExceeds(t.sealed) // the response continues after this piece
+	sent, err := t.transmit(c.fd, more)
 	if err != nil {
 		return 0, false, err
 	}
@@ -72,7 +73,8 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 	}
 	into := g.space(n)
 	off := p.Off + int64(sent)
-	got, err := l.prober.readNow(p.Fd, into, off, true) // true: the bytes are known to be cached
+	const knownCached = true
+	got, err := l.prober.readNow(p.Fd, into, off, knownCached)
 	switch {
 	case err != nil:
 		p.reportDiskError(err)
@@ -87,14 +89,15 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 
 // unsentExceeds reports whether more than n bytes of the response remain to be sent.
 func (r *Request) unsentExceeds(n int) bool {
-	n += r.sent
+	n += r.sent // r.sent bytes of the current part, r.part, have been sent
 	for i := r.part; i < len(r.parts) && n >= 0; i++ {
 		n -= r.parts[i].size()
 	}
 	return n < 0
 }
 
-// seal encrypts the gather into the loop's scratch memory.
+// seal encrypts the gather into the loop's scratch memory. Afterwards t.buffers.out is the ciphertext, and t.sealed is the
+// size of the plaintext.
 //
 // crypto/tls copies each record into a buffer of its own, to append the content type, and encrypts it there. That buffer is
 // valid only during memoryConn.Write, which therefore copies the record again. Both copies write to the CPU cache. Sending
@@ -103,7 +106,7 @@ func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
 	m.out = append(scratch.cipherOut[:0], m.out...) // what crypto/tls has already written, such as a key update, comes first
 	m.sealing = true
-	m.control = 0
+	m.control = 0 // the alerts and key updates leave with this piece, so their limit starts anew
 	defer func() { m.sealing = false }()
 	t.sealed = g.bytes
 	scratch.plainOut.Reset(t.conn)
@@ -169,7 +172,8 @@ func (t *tlsSession) end(fd int) {
 	if t.sealed == 0 {
 		_ = t.conn.CloseWrite() // queues the alert; if it fails, an earlier alert is in the buffer and is sent instead
 		if len(t.buffers.out) > 0 {
-			_, _ = t.transmit(fd, false)
+			const more = false
+			_, _ = t.transmit(fd, more) // the connection is ending, so an error changes nothing
 		}
 	}
 	t.dropOutput()

@@ -32,7 +32,7 @@ type tlsSession struct {
 	conn    *tls.Conn
 	socket  *tlsconf.Socket // the transport of conn; it wraps the field buffers, or a real socket after Detach
 	buffers memoryConn
-	unread  []byte // plaintext that was read from conn before Adopt
+	unread  []byte // plaintext that another component read from conn before Server.Adopt; it is the first input
 
 	// sealed is the number of plaintext bytes at the head of the connection's queue whose ciphertext is in buffers.out.
 	// They count as sent only when the socket has all of that ciphertext. So, as on a plaintext connection, an empty queue
@@ -89,7 +89,8 @@ func (m *memoryConn) Read(b []byte) (int, error) {
 // otherwise grow the buffer without limit by requesting key updates.
 func (m *memoryConn) Write(b []byte) (int, error) {
 	if !m.sealing {
-		if m.control += len(b); m.control > maxControlOutput {
+		m.control += len(b)
+		if m.control > maxControlOutput {
 			return 0, errCiphertextFull
 		}
 	}
