@@ -26,7 +26,7 @@ func (p *Partition) AppendAsLeader(
 	b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int,
 ) (segment.AppendInfo, error) {
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	// An elected replica is about to lead, so the caller should wait rather than send the client to another broker.
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
@@ -39,7 +39,7 @@ func (p *Partition) AppendAsLeader(
 	if b.IsControl() || rules.FromBroker {
 		wait = isr.AcksAll
 	}
-	rules.FollowersFull = p.replica.FollowersAreFull() // if their disks are full, the log refuses a producer's batch
+	rules.FollowersFull = p.replica.FollowersAreFull() // if the followers' disks are full, the log refuses a producer's batch
 	return p.append(b, rules, int32(epoch), wait, pendingAck{ack: ack, token: token})
 }
 
@@ -56,7 +56,7 @@ func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch i
 }
 
 // checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. If a storage error has
-// stopped the replica, refusal makes that the result. p.mu must be held.
+// stopped the replica, it returns that error. p.mu must be held.
 func (p *Partition) checkCommits(epoch int32) error {
 	err := p.checkLeads(epoch)
 	if err == nil {
@@ -68,9 +68,10 @@ func (p *Partition) checkCommits(epoch int32) error {
 	return nil
 }
 
-// append appends a batch and queues a for its acknowledgement. p.mu must have been held since the check of the role.
+// append appends a batch and queues its acknowledgement, pending. wait selects the queue: isr.AcksAll waits for the high
+// watermark, and any other value for the leader's own log. p.mu must have been held since the check of the role.
 func (p *Partition) append(
-	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, a pendingAck,
+	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, pending pendingAck,
 ) (segment.AppendInfo, error) {
 	if p.swapping {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
@@ -79,9 +80,9 @@ func (p *Partition) append(
 	// not take the lock, and leaves its work to endAppend.
 	p.appending.begin()
 	info, err := p.Log().TryAppendInTxn(b, epoch, rules)
-	if err == nil && a.ack != nil {
-		a.end = info.LastOffset + 1
-		p.waiters.queue(wait).push(a)
+	if err == nil && pending.ack != nil {
+		pending.end = info.LastOffset + 1
+		p.waiters.queue(wait).push(pending)
 		// The original batch may be acknowledged already, and then no later event would end this wait.
 		if info.Duplicate {
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
@@ -95,7 +96,8 @@ func (p *Partition) append(
 // OnDurable during the append, or if records count as stored before their flush. Otherwise the replica has nothing to
 // do until the flush, and only the senders to the followers are woken. p.mu must be held.
 func (p *Partition) endAppend() {
-	if p.appending.end() || p.replica.CountsUnflushed() {
+	calledOnDurable := p.appending.end()
+	if calledOnDurable || p.replica.CountsUnflushed() {
 		e := p.newEvent()
 		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 	} else {

@@ -59,7 +59,8 @@ type copyReply struct {
 // requesting broker to report.
 func (n *Node) serveCopies(c *peer.Conn) {
 	defer c.Close()
-	defer context.AfterFunc(n.repairs.ctx, func() { c.Close() })()
+	stop := context.AfterFunc(n.repairs.ctx, func() { c.Close() }) // interrupts a read or write when the node is closed
+	defer stop()
 	for {
 		var q copyRequest
 		if c.SetDeadline(time.Now().Add(2*copyTimeout)) != nil || binary.Read(c, binary.BigEndian, &q) != nil {
@@ -86,7 +87,8 @@ func (n *Node) readCopy(q copyRequest) (body []byte, next int64, err error) {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
 	log := p.Log()
-	// Only a leader's state counts. The role is checked after the state has been read, and an error replaces the body.
+	// Only a leader may supply the producer state and the epochs. checkReplicates runs after they have been read, and if it
+	// fails, serveCopies sends its error instead of the body.
 	switch q.Want {
 	case wantProducers:
 		return log.ProducersBelow(q.Offset), q.Offset, p.checkReplicates()
@@ -134,7 +136,8 @@ func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, w
 		return nil, err
 	}
 	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
+	stop := context.AfterFunc(ctx, func() { c.Close() }) // interrupts the request when ctx ends
+	defer stop()
 	state, _, err := requestCopy(c, copyRequest{
 		Topic: p.ID().Topic, Partition: p.ID().Index, Offset: offset, End: offset, Want: want,
 	})
@@ -150,7 +153,8 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 		return offset, err
 	}
 	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
+	stop := context.AfterFunc(ctx, func() { c.Close() }) // interrupts the request when ctx ends
+	defer stop()
 	want := wantNothing
 	if each != nil {
 		want = wantBatches
@@ -181,7 +185,8 @@ func requestCopy(c *peer.Conn, q copyRequest) (body []byte, next int64, err erro
 	if err := binary.Read(c, binary.BigEndian, &reply); err != nil {
 		return nil, 0, err
 	}
-	body, err = peer.ReadFrame(c, nil, math.MaxInt32)
+	const noSizeLimit = math.MaxInt32
+	body, err = peer.ReadFrame(c, nil, noSizeLimit)
 	if err == nil && reply.Failed {
 		err = fmt.Errorf("read at offset %d: %.500s", q.Offset, body)
 	}

@@ -23,14 +23,15 @@ import (
 // the truncation itself. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
-	c := cut{kind: kind, leader: s.Leader}
+	c := cut{kind: kind, leader: s.Leader} // describes the truncation; prepareDiscard supplies its offset
 	following := newStatus(isr.Follower, s.LeaderEpoch)
 	go func() {
 		ctx, cancel := p.whileStatus(following)
 		defer cancel()
 		var err error
-		// The verification counts only if the replica still follows in the same leader epoch afterwards.
-		if c.offset, err = p.prepareDiscard(ctx, kind, s.Leader); err == nil && p.loadStatus() != following {
+		c.offset, err = p.prepareDiscard(ctx, kind, s.Leader)
+		// The leader's verification counts only if the replica still follows in the same leader epoch.
+		if err == nil && p.loadStatus() != following {
 			err = isr.ErrFencedLeaderEpoch
 		}
 		if err != nil {
@@ -71,8 +72,8 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {
-		// The leader must be able to read its own copy of the records. Its log may be shorter, which is no error:
-		// records beyond the leader's log were never committed.
+		// Have the leader verify its own copy of the records. With a nil callback, it does not send them. Its log may be
+		// shorter, which is no error: records beyond the leader's log were never committed.
 		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil {
 			return 0, fmt.Errorf("broker %d: %w", leader, err)
 		}
@@ -104,7 +105,7 @@ func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) 
 // DistrustLog marks the whole log as damaged, so that the replica copies it again once it follows a leader. It must be
 // called before the first Update.
 func (p *Partition) DistrustLog() {
-	p.Log().MarkDamaged(0)
+	p.Log().MarkDamaged(0) // from the first offset on
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.replica.MarkDamaged()

@@ -49,7 +49,7 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 			p.carryOut(a, e)
 		}
 	}
-	clear(actions)
+	clear(actions) // the pooled buffer must not keep what the actions point to
 	e.actions = actions[:0]
 	eventPool.Put(e)
 	// Tell readers and the senders to the followers what the event has changed.
@@ -134,7 +134,7 @@ func (p *Partition) refuseToLead(err error) {
 		return
 	}
 	p.offlineErr.Store(&err)
-	p.stop(offline, err)
+	p.stop(offline, err) // sets p.life, and fails the waiting appends
 	p.waiters.callLater(func() {
 		p.logFailure(slog.LevelError, "the replica cannot lead, and is offline until the broker restarts", err)
 	})
@@ -163,7 +163,7 @@ func (p *Partition) logFailure(level slog.Level, msg string, err error) {
 	p.node.failureLog.log(p.node.opts.Logger, level, msg, "partition", p.String(), "err", err)
 }
 
-// logAdvanced tells the replica that the log's end, durable or start offset has risen.
+// logAdvanced tells the replica that the log end offset, the durable offset or the log start offset has risen.
 func (p *Partition) logAdvanced() {
 	p.mu.Lock()
 	defer p.unlock()

@@ -62,6 +62,7 @@ func (s *appendState) deferReport() bool {
 
 // onDurable raises l.reported to offset, and tells the replica unless an append in progress will do so.
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
+	// Calls may be concurrent and out of order, so l.reported becomes the maximum of their offsets.
 	for seen := l.reported.Load(); offset > seen && !l.reported.CompareAndSwap(seen, offset); {
 		seen = l.reported.Load()
 	}
@@ -72,7 +73,7 @@ func (p *Partition) onDurable(l *partitionLog, offset int64) {
 
 func (p *Partition) onFailed(l *partitionLog) {
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	if p.log.Load() == l {
 		p.stopIfLogFailed()
 	}

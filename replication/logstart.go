@@ -16,17 +16,19 @@ import (
 // the first record that a hold keeps. (A hold marks records that its owner still needs; see segment.Log.Held.) It returns
 // the new log start offset once that is durable on this broker. See AwaitLowWatermark for the followers.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
+	const anyEpoch = -1
 	if offset == -1 {
 		offset = p.HighWatermark()
 	}
 	if offset > p.HighWatermark() {
-		// Only a leader may call the offset out of range. The epoch -1 matches any epoch.
-		return -1, cmp.Or(p.CheckLeaderEpoch(-1), segment.ErrOffsetOutOfRange)
+		// A replica that does not lead reports that instead, because its high watermark may be behind.
+		return -1, cmp.Or(p.CheckLeaderEpoch(anyEpoch), segment.ErrOffsetOutOfRange)
 	}
-	held, _ := p.Log().Held("") // the empty name stands for all holds
+	const allHolds = ""
+	held, _ := p.Log().Held(allHolds)
 	offset = min(offset, held)
 	oldStart := p.LogStartOffset()
-	if err := p.AdvanceLogStart(offset, -1); err != nil {
+	if err := p.AdvanceLogStart(offset, anyEpoch); err != nil {
 		return -1, err
 	}
 	if offset > oldStart {
@@ -41,9 +43,10 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 // It first waits until the records are flushed, because otherwise a crash could lose their producer state. A full disk can
 // block that flush, so after a second it deletes only the flushed records and returns context.DeadlineExceeded.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
-	// An offset that is out of range is refused further down, so it need not wait.
+	// Do not wait for an offset above the high watermark, which commitStart or advanceLocalStart will refuse.
 	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
-	if !wait.ForTrue(time.Second, time.Millisecond, flushedOrOutOfRange) {
+	const flushTimeout, pollInterval = time.Second, time.Millisecond
+	if !wait.ForTrue(flushTimeout, pollInterval, flushedOrOutOfRange) {
 		err := p.AdvanceLogStart(min(offset, p.Log().DurableOffset()), epoch)
 		return cmp.Or(err, fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded))
 	}
@@ -142,7 +145,7 @@ func (p *Partition) queueStartSync() { p.node.workers.submit(p.Log().Dir(), p.sy
 func (p *Partition) syncLogStart() {
 	durable, err := p.Log().SyncStartOffset()
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	switch {
 	case p.life != running:
 		p.unsyncedStart = nil

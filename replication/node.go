@@ -150,7 +150,7 @@ func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cf
 	if earlier := n.lookup(p.ID()); earlier != nil {
 		earlier.Stop()
 	}
-	// Stop has added the earlier partition's subscriptions to n.subscriptions, so that is read only now.
+	// n.subscriptions must be read after Stop, which raises it to the earlier partition's highest number.
 	n.mu.RLock()
 	subscriptions := n.subscriptions
 	n.mu.RUnlock()
@@ -202,7 +202,7 @@ func (n *Node) Close() {
 	for _, p := range partitions {
 		p.Stop()
 	}
-	n.repairs.cancel()
+	n.repairs.cancel() // ends repairs, restores and the other requests to brokers or to the remote store
 	n.transport.Close()
 	n.timers.close()
 }

@@ -64,7 +64,7 @@ type lifecycle uint8
 const (
 	running   lifecycle = iota
 	logFailed           // a Swap may still replace the log
-	offline             // a Swap has failed, or the log is ahead of its leader epoch
+	offline             // a Swap has failed, or the replica was elected in an epoch older than its log's
 	closed              // Stop was called
 )
 
@@ -75,15 +75,15 @@ var lifecycleTransitions = invariant.Transitions[lifecycle]{
 	offline:   {closed},
 }
 
-// start gives a new partition its log and its replica. The replica numbers its subscriptions to leaders above
-// subscriptions, so that it reuses no number of an earlier Partition with the same ID.
-func (p *Partition) start(l *partitionLog, subscriptions uint64) {
+// start gives a new partition its log and its replica. A follower numbers the subscriptions that it sends to its leader.
+// The numbers begin above lastSubscription, so that none repeats a number of an earlier Partition with the same ID.
+func (p *Partition) start(l *partitionLog, lastSubscription uint64) {
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	p.log.Store(l)
 	p.keptFrom.Store(isr.KeepNothing)
 	p.replica = isr.New(&p.node.config, currentLog{p}, l.Log.CheckpointedHighWatermark())
-	p.replica.NumberSubscriptionsAfter(subscriptions)
+	p.replica.NumberSubscriptionsAfter(lastSubscription)
 	if l.Log.Damaged() { // recovery has found that records may be missing
 		p.replica.MarkDamaged()
 	}
@@ -91,7 +91,7 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
 	// The log's callbacks are ignored until it is the current log, so look for a failure or corruption that came earlier.
 	p.stopIfLogFailed()
-	p.startRepair()
+	p.startRepair() // does nothing unless the log is corrupt
 }
 
 // String returns the partition's name, TOPIC-N.
@@ -135,9 +135,9 @@ func Delete(ps []*Partition) []error {
 	for i, p := range ps {
 		logs[i] = p.finalLog()
 	}
-	// BeginDelete closes the logs, and finish deletes them. The wait for truncations and appends in progress comes in
-	// between, because one of them may be waiting for the space that the deletion frees, and only closing its log ends
-	// that wait.
+	// BeginDelete closes the logs, and finish deletes them. In between, wait for the truncations and appends in progress.
+	// Waiting before the close could hang: a truncation or append that is stalled by a full disk waits for the space that
+	// this deletion frees, and gives up only when its log is closed.
 	finish := segment.BeginDelete(logs)
 	for _, p := range ps {
 		p.settledLog() // called only to wait

@@ -62,7 +62,7 @@ func (p *Partition) Corrupt() bool { return p.corrupt.Load() }
 // onCorrupt is called by a log that has become corrupt. It ignores a log that is not the current one, as during a Swap.
 func (p *Partition) onCorrupt(l *partitionLog) {
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	if p.log.Load() == l {
 		p.startRepair()
 	}
@@ -70,7 +70,8 @@ func (p *Partition) onCorrupt(l *partitionLog) {
 
 // startRepair starts the repair of a corrupt log, unless that is under way. p.mu must be held.
 func (p *Partition) startRepair() {
-	if underWay := p.Corrupt(); underWay || !p.Log().Corrupt() {
+	underWay := p.Corrupt() // unlike the log's Corrupt, this is true only once a repair has started
+	if underWay || !p.Log().Corrupt() {
 		return
 	}
 	p.setCorruption(isr.Patching)
@@ -91,8 +92,8 @@ func (p *Partition) setCorruption(c isr.Corruption) {
 // or make a patch possible: a scrub, a truncation, retention, or a broker that returns.
 func (p *Partition) repair() {
 	logged := "" // the last error that was logged
-	for n := 0; ; n++ {
-		pause := repairBackoff.Delay(n)
+	for attempt := 0; ; attempt++ {
+		pause := repairBackoff.Delay(attempt)
 		state, err := p.patchAll()
 		// Log an error only when the pauses have reached their maximum, and not twice in a row.
 		keepsFailing := err != nil && state == isr.Patching && pause == repairBackoff.Max
@@ -118,8 +119,8 @@ func (p *Partition) endAttempt(state isr.Corruption) (over bool) {
 }
 
 // patchAll tries to patch each corrupt range. state is what to tell the replica if the log is still corrupt afterwards.
-// first holds the errors of the first range that no replica could supply.
-func (p *Partition) patchAll() (state isr.Corruption, first error) {
+// firstErr holds the errors of the first range that no replica could supply.
+func (p *Partition) patchAll() (state isr.Corruption, firstErr error) {
 	state = isr.Patching
 	s := p.State()
 	log := p.Log()
@@ -128,8 +129,8 @@ func (p *Partition) patchAll() (state isr.Corruption, first error) {
 	}
 	follows := s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID
 	if log.Damaged() && follows {
-		// The log was already corrupt when it was opened. Recovery has derived the log's state without the corrupt
-		// batches, and a patch would not correct that state.
+		// A damaged log was already corrupt when it was opened. Recovery has derived the log's state without the
+		// corrupt batches, and a patch would not correct that state.
 		return isr.Unpatchable, nil
 	}
 	// List the other replicas, each once. The leader and the ISR come first, because they are the most likely to answer.
@@ -159,11 +160,11 @@ func (p *Partition) patchAll() (state isr.Corruption, first error) {
 		if unpatchable {
 			state = isr.Unpatchable
 		}
-		if first == nil {
-			first = errors.Join(failures...)
+		if firstErr == nil {
+			firstErr = errors.Join(failures...)
 		}
 	}
-	return state, first
+	return state, firstErr
 }
 
 // cannotPatch reports whether another attempt with the same source would fail too. That includes EIO: a disk that
@@ -186,7 +187,8 @@ func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32
 	defer repairs.slots.Release(1)
 	var batches []byte
 	reached, err := p.readReplica(repairs.ctx, source, r.FromOffset, r.ToOffset, func(more []byte) error {
-		if batches = append(batches, more...); int64(len(batches)) > size {
+		batches = append(batches, more...)
+		if int64(len(batches)) > size {
 			return fmt.Errorf("%w: more than %d bytes", segment.ErrPatchMismatch, size)
 		}
 		return nil

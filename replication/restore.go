@@ -34,7 +34,7 @@ func (p *Partition) startRestore() {
 		err := p.node.repairs.restores.Acquire(ctx, 1)
 		if err == nil {
 			err = p.restore(ctx, s.Tier, int32(s.LeaderEpoch))
-			p.restoreFailure.Store(&err)
+			p.restoreFailure.Store(&err) // also after a success, which clears an earlier failure
 			p.node.repairs.restores.Release(1)
 		}
 		if err != nil && ctx.Err() == nil {
@@ -53,7 +53,8 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 			"partition", p.String(), "old_log_start_offset", start, "old_log_end_offset", end, "tiered_end_offset", t.End)
 	}
 	// Discard the local records, unless they are what an earlier attempt has restored of the backup.
-	if !t.Restoring || end < t.LocalFrom {
+	resumesBackup := t.Restoring && end >= t.LocalFrom
+	if !resumesBackup {
 		if err := p.cutLog(cut{kind: isr.Restart, offset: t.LocalFrom, restores: true}); err != nil {
 			return err
 		}
@@ -135,7 +136,7 @@ func (r *restoredBatches) endTransaction(x segment.ProducerInfo, commit bool) {
 	r.add(m.Batch(time.Now().UnixMilli()))
 }
 
-// fillUpTo adds a batch without records, so that the log end offset becomes end.
+// fillUpTo adds a batch without records at the single offset end-1, so that the log end offset becomes end.
 func (r *restoredBatches) fillUpTo(end int64) {
 	r.next = end - 1
 	r.add(batch.Filler(nil, r.next, r.next, r.epoch))
@@ -151,11 +152,12 @@ func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause
 		// The log must end in the store's last epoch, or the next leader would conclude that it has diverged from the store.
 		r.epoch = max(r.epoch, int32(t.LastEpoch))
 	}
+	const commit = false
 	for _, x := range p.Log().Producers() {
 		// A start offset of -1 means no open transaction. Each marker takes one of the lost offsets, as long as any is
 		// left.
 		if x.CurrentTxnStartOffset >= 0 && r.next < next {
-			r.endTransaction(x, false)
+			r.endTransaction(x, commit)
 		}
 	}
 	if r.next < next {
@@ -188,8 +190,9 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 		switch first := x.CurrentTxnStartOffset; {
 		case first < 0 || first >= end: // no transaction is open in the restored records
 		case t.Restoring:
-			r.endTransaction(x, false)
-		default:
+			const commit = false
+			r.endTransaction(x, commit)
+		default: // ask the store which aborted transactions include this transaction's first record
 			aborted, err := p.tierAborted(t, first, first+1)
 			if err != nil {
 				return err
@@ -198,6 +201,7 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 			r.endTransaction(x, !wasAborted)
 		}
 	}
+	// The reset marker is needed only if some producer's last batch is among the restored records.
 	isRestoredProducer := func(last segment.LastRecord) bool { return 0 <= last.LastOffset && last.LastOffset < end }
 	if t.Restoring && slices.ContainsFunc(p.Log().LastRecords(nil), isRestoredProducer) {
 		r.add(batch.ResetMarker(time.Now().UnixMilli()))

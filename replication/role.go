@@ -51,7 +51,8 @@ func (p *Partition) publishStatus() {
 	}
 	p.status.Store(uint64(is))
 	p.waiters.wakeWatchers()
-	// A leader that leads on in a new epoch gets both calls.
+	// Report the end of the old leadership (false), and then the start of the new one (true). A replica that remains the
+	// leader in a new epoch causes both calls.
 	notify := p.node.opts.OnLeadership
 	if notify != nil && was.role() == isr.Leader {
 		p.waiters.callLater(func() { notify(p, was.epoch(), false) })
@@ -72,10 +73,11 @@ func (p *Partition) Update(s isr.PartitionState) {
 		return
 	}
 	p.mu.Lock()
-	defer p.unlock()
+	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	was := p.loadStatus()
 	old := p.replica.State()
-	p.Log().SetReplicated(len(s.Replicas) > 1) // a replicated log verifies its reads; set before the role allows any
+	// A replicated log verifies what it reads. It must know that before the new role lets anyone read.
+	p.Log().SetReplicated(len(s.Replicas) > 1)
 	p.setTier(s.Tier)
 	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))

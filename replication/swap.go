@@ -96,8 +96,8 @@ func (s *Swap) Abort() {
 // end ends the swap. p.mu must be held, and is released.
 func (s *Swap) end() {
 	s.p.swapping = false
-	s.p.changes.unlock()
-	s.p.unlock()
+	s.p.changes.unlock() // locked by BeginSwap
+	s.p.unlock()         // releases p.mu, and then runs the callbacks that were queued under it
 }
 
 // Fail takes the partition offline until it is opened again. Use it when the valid log is unknown or cannot be opened.
@@ -125,13 +125,14 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	}
 	// Make the new log current, and give it the state that the old one had only in memory or has gained since the copy.
 	p.mu.Lock()
-	defer s.end()
+	defer s.end() // releases p.mu too
+
 	next.Log.SetHighWatermark(p.highWatermark.Load()) // before readers see it, so that the last stable offset does not go back
 	p.log.Store(next)
 	p.limitRetention()
 	next.Log.SetReplicated(len(p.replica.State().Replicas) > 1)
 	if start := old.LogStartOffset(); start > next.Log.LogStartOffset() {
-		p.followLogStart(start) // raised after the copy was sealed
+		p.followLogStart(start) // the old log's start offset has risen since the copy was sealed
 	}
 	if p.replica.Role() == isr.Leader {
 		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.

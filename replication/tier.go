@@ -50,9 +50,9 @@ type TierReader interface {
 	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch from o.Offset on.
 	Read(p *Partition, u fair.User, t *isr.Tier, dst []segment.Range, o segment.ReadOptions) (
 		_ []segment.Range, _ []segment.AbortedTxn, found bool, _ error)
-	// FindTime returns the offsets [from, upTo) of the first chunk, from offset on, that has a timestamp of at least the
-	// given one. A chunk is a run of batches that the store indexes as a unit. The range is empty if there is no such
-	// chunk.
+	// FindTime returns the offsets [from, upTo) of the first chunk that has a timestamp of at least the given one. The
+	// search begins at offset. A chunk is a run of batches that the store indexes as a unit. The range is empty if there is
+	// no such chunk.
 	FindTime(p *Partition, u fair.User, t *isr.Tier, offset, timestamp int64) (from, upTo int64, _ error)
 	// EndOfEpoch returns the largest leader epoch in the store that is at most epoch, and the offset at which it ends. It
 	// is epoch.Cache.EndOffsetFor, for a log that ends at t.End.
@@ -78,7 +78,7 @@ func (p *Partition) limitRetention() {
 	if t := p.Tier(); t != nil && t.Serves && !p.storeIntact.Load() {
 		limit = 0 // keep everything; see SetStoreIntact
 	} else if t != nil {
-		limit = t.KeepFrom
+		limit = t.KeepFrom // the first offset that tiered storage wants kept locally
 	}
 	p.Log().LimitRetention(min(limit, p.KeptFrom()))
 }
@@ -89,7 +89,7 @@ func (p *Partition) limitRetention() {
 func (p *Partition) SetStoreIntact(intact bool) {
 	if p.storeIntact.Swap(intact) != intact {
 		p.mu.Lock()
-		defer p.unlock()
+		defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 		p.limitRetention()
 	}
 }
@@ -103,7 +103,7 @@ func (p *Partition) logStart(localStart int64) int64 {
 		return localStart
 	case t.Start < t.End: // the store has records
 		return t.Start
-	default:
+	default: // the store is empty, but the records below t.Start still count as deleted
 		return max(localStart, t.Start)
 	}
 }
@@ -115,26 +115,29 @@ func (p *Partition) Wake() {
 	p.waiters.wakeWatchers()
 }
 
-// readTier reads from the remote store, at an offset below local, the start of the local log. The third result is usually
-// -1, which means that the other results are the answer to the read. If the store has nothing from o.Offset on, the third
-// result is instead the offset at which the caller must read the local log.
-func (p *Partition) readTier(u fair.User, dst []segment.Range, o segment.ReadOptions, local int64) ([]segment.Range, []segment.AbortedTxn, int64, error) {
+// readTier reads from the remote store, at an offset below localStart, the start of the local log. Usually continueAt is
+// -1, and the other results are the answer to the read. If the store has nothing from o.Offset on, continueAt is the offset
+// at which the caller must read the local log.
+func (p *Partition) readTier(
+	u fair.User, dst []segment.Range, o segment.ReadOptions, localStart int64,
+) (_ []segment.Range, _ []segment.AbortedTxn, continueAt int64, _ error) {
+	const answered = -1
 	t := p.Tier()
-	if t == nil || o.Offset < p.logStart(local) {
-		return dst, nil, -1, segment.ErrOffsetOutOfRange
+	if t == nil || o.Offset < p.logStart(localStart) {
+		return dst, nil, answered, segment.ErrOffsetOutOfRange
 	}
 	if o.Offset < t.End {
 		if out, aborted, found, err := p.node.opts.Tier.Read(p, u, t, dst, o); found || err != nil {
-			return out, aborted, -1, err
+			return out, aborted, answered, err
 		}
 	}
 	// The records are in neither place. A follower cannot conclude that they are gone, because it may delete its local
 	// records before its metadata shows their upload.
 	if !p.IsLeader() {
-		return dst, nil, -1, isr.ErrOffsetNotAvailable
+		return dst, nil, answered, isr.ErrOffsetNotAvailable
 	}
-	// The offsets from o.Offset to local are a gap: retention deleted them before they were uploaded.
-	return dst, nil, local, nil
+	// The offsets from o.Offset to localStart are a gap: retention deleted them before they were uploaded.
+	return dst, nil, localStart, nil
 }
 
 // tierTimeout bounds a wait for the remote store, because the waiting caller may hold resources that other requests
@@ -219,10 +222,10 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 	}
 	for {
 		log := p.Log()
-		local := log.LogStartOffset()
+		localStart := log.LogStartOffset()
 		t := p.Tier()
 		// Read the local log, if it has the offset.
-		if o.Offset >= local {
+		if o.Offset >= localStart {
 			from := o.Offset
 			err := log.Batches(o, func(b batch.Batch) error {
 				o.Offset = b.NextOffset()
@@ -236,7 +239,7 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 			return err
 		}
 		// Otherwise read once from the store, and decide where to continue.
-		if t == nil || o.Offset < p.logStart(local) {
+		if t == nil || o.Offset < p.logStart(localStart) {
 			return segment.ErrOffsetOutOfRange
 		}
 		next, err := p.tierBatches(t, o, f)
@@ -252,7 +255,7 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 		case !p.IsLeader(): // a follower's metadata may not show the upload yet, as in readTier
 			return isr.ErrOffsetNotAvailable
 		default: // skip the gap between the remote store and the local log
-			o.Offset = local
+			o.Offset = localStart
 		}
 	}
 }
@@ -270,7 +273,8 @@ func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.Ab
 		all = append(all, aborted...)
 		// Continue after the last batch, or end the loop if there is none. The batches were verified, so EachHeader cannot fail.
 		from = math.MaxInt64
-		_ = segment.EachHeader(ranges, true, func(h batch.Batch) bool {
+		const block = true // may wait for the disk
+		_ = segment.EachHeader(ranges, block, func(h batch.Batch) bool {
 			from = h.NextOffset()
 			return true
 		})
@@ -313,18 +317,19 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	if t == nil || offset <= t.Start {
 		return nil
 	}
-	current := p.LeaderEpoch()
+	currentEpoch := p.LeaderEpoch() // CommitStart needs a definite epoch, and the parameter may be -1 for any
 	if err := p.CheckLeaderEpoch(epoch); err != nil {
 		return err
 	}
 	if offset > p.HighWatermark() {
 		return segment.ErrOffsetOutOfRange
 	}
-	if err := p.node.opts.CommitStart(p, current, offset); err != nil {
+	if err := p.node.opts.CommitStart(p, currentEpoch, offset); err != nil {
 		return err
 	}
 	// CommitStart has no effect if the leader epoch has ended.
-	if t = p.Tier(); t != nil && t.Start < offset {
+	t = p.Tier()
+	if t != nil && t.Start < offset {
 		return isr.ErrNotLeader
 	}
 	return nil
@@ -344,7 +349,9 @@ func (p *Partition) DropTiered(offset int64) {
 		return
 	}
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())
-	if held, _ := p.Log().Held(""); offset > held { // the empty name stands for all holds
+	const allHolds = ""
+	if held, _ := p.Log().Held(allHolds); offset > held {
+		// Stop at the hold or at t.Start, whichever is higher. LimitToHolds also tells the hold's owner the wanted offset.
 		offset = max(p.Log().LimitToHolds(offset), min(offset, t.Start))
 	}
 	if offset > p.Log().LogStartOffset() {

@@ -35,8 +35,8 @@ func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 	return s.combine(func(l segment.TimeSearch) (segment.TimestampOffset, int64, error) {
 		found, err := l.MaxTimestamp()
 		t := s.p.Tier()
-		// Find the largest timestamp of both places. combine then looks for its first record in the store. The local
-		// result has the timestamp -1 if no record has one, so 0 is the lower bound.
+		// The second result is the largest timestamp of both places, for which combine then searches the store. It is at
+		// least 0, because found.Timestamp is -1 if no local record has a timestamp.
 		if err != nil || t == nil || !t.Serves || t.MaxTimestamp <= found.Timestamp {
 			return found, max(found.Timestamp, 0), err
 		}
@@ -55,7 +55,8 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 	atMost := t.MaxTimestamp
 	// The result is between atLeast and atMost. The middle is rounded up, so that each probe narrows the range.
 	for probe := atMost; atLeast < atMost; probe = atMost - (atMost-atLeast)/2 {
-		found, err := s.findTiered(l, t, t.End, probe, false)
+		const exact = false // it matters only whether a record exists
+		found, err := s.findTiered(l, t, t.End, probe, exact)
 		switch {
 		case err != nil:
 			return 0, err
@@ -74,12 +75,14 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
 	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
 	found, timestamp, err := local(search)
-	logStart := search.LogStartOffset()
+	localStart := search.LogStartOffset()
 	t := s.p.Tier()
 	if err != nil || t == nil || !t.Serves || t.MaxTimestamp < timestamp {
 		return found, err
 	}
-	earlier, err := s.findTiered(search, t, min(t.End, logStart), timestamp, true)
+	// Search the store only below the local log, because the first search has covered the rest.
+	const exact = true
+	earlier, err := s.findTiered(search, t, min(t.End, localStart), timestamp, exact)
 	switch {
 	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > t.Start:
 		return s.combine(local) // records were deleted during the search, so start again
@@ -92,7 +95,7 @@ func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOff
 // findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there is
 // none. The store is searched in chunks, the runs of batches that it indexes, and only the chunks that begin below end
 // count. If exact is false, the caller only asks whether such a record exists, and the offset may be that of its chunk,
-// which saves reading the chunk.
+// which saves reading the chunk. l is used only to search within a batch.
 func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp int64, exact bool) (segment.TimestampOffset, error) {
 	found := segment.TimestampOffset{Offset: -1}
 	for offset := t.Start; offset < end; {
@@ -111,7 +114,8 @@ func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp
 		// Find the record in the chunk. Records below t.Start are deleted and do not count, so the chunk may turn out to
 		// have none.
 		err = s.p.Batches(segment.BatchOptions{Offset: max(from, offset), UpTo: upTo, Slot: s.slot}, func(b batch.Batch) (err error) {
-			if found, err = l.FindInBatch(b, t.Start, timestamp); err == nil && found.Offset >= 0 {
+			found, err = l.FindInBatch(b, t.Start, timestamp)
+			if err == nil && found.Offset >= 0 {
 				return errFound
 			}
 			return err

@@ -47,7 +47,7 @@ func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
 			e := p.newEvent()
 			p.act(e, p.replica.StreamLost(e.actions, e.now, peer))
 		}
-		p.unlock()
+		p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
 	}
 }
 
@@ -74,7 +74,7 @@ func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func([]byt
 		return nil
 	}
 	rest, err := p.appendAsFollower(&m, batches)
-	if rest == nil {
+	if rest == nil { // the append has ended without waiting
 		p.logOperationDone(err)
 		return nil
 	}
@@ -138,7 +138,7 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	}
 	left, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
-		// left is the end of the batches, which is not appended yet. b may be a copy, so only the length of left is used.
+		// left is the suffix of batches that is not appended yet. b may be a copy, so only the length of left is used.
 		return func(b []byte) error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(b[len(b)-len(left):])) }, nil
 	}
 	return nil, p.endFollowerAppend(end, err)
@@ -165,18 +165,18 @@ func (p *Partition) endFollowerAppend(end int64, err error) error {
 // errStaleFrame means that the batches of a frame are not those that its header describes.
 var errStaleFrame = errors.New("the leader's log changed while a frame was being sent")
 
-// scanHeaders returns the highest leader epoch of the batches, which should begin at the offset next. hasGap reports
-// signs of compaction: a batch begins after the expected offset, or has no records. The scan stops at a malformed
-// batch, which the log refuses.
-func scanHeaders(batches []byte, next int64) (epoch int32, hasGap bool) {
+// scanHeaders returns the highest leader epoch of the batches, which should begin at expectedOffset. hasGap reports
+// signs of compaction: a batch begins later than expected, or has no records. The scan stops at a malformed batch, which
+// the log refuses.
+func scanHeaders(batches []byte, expectedOffset int64) (epoch int32, hasGap bool) {
 	epoch = -1
 	for b := batch.Batch(batches); len(b) >= batch.HeaderSize; b = b[b.Size():] {
 		if b.Size() < batch.HeaderSize || b.Size() > len(b) {
 			break
 		}
 		epoch = max(epoch, b.LeaderEpoch())
-		hasGap = hasGap || b.BaseOffset() > next || b.Count() == 0
-		next = b.NextOffset()
+		hasGap = hasGap || b.BaseOffset() > expectedOffset || b.Count() == 0
+		expectedOffset = b.NextOffset()
 	}
 	return epoch, hasGap
 }
@@ -187,14 +187,14 @@ func scanHeaders(batches []byte, next int64) (epoch int32, hasGap bool) {
 func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
 	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
 	defer cancel()
-	text, err := p.askLeader(ctx, leader, p.LogEndOffset(), wantEpochs)
+	encodedEpochs, err := p.askLeader(ctx, leader, p.LogEndOffset(), wantEpochs)
 	if err != nil {
 		return err
 	}
-	if len(text) == 0 { // a leader of version 1.0 does not send its epochs
+	if len(encodedEpochs) == 0 { // a leader of version 1.0 does not send its epochs
 		return p.Log().AppendAsFollower(batches)
 	}
-	epochs, err := epochcache.Parse(text)
+	epochs, err := epochcache.Parse(encodedEpochs)
 	if err != nil || epochs.Latest() != int32(epoch) { // the answer must be from the frame's leader epoch
 		return cmp.Or(err, errStaleFrame)
 	}

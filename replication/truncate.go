@@ -38,7 +38,7 @@ type cut struct {
 func (p *Partition) startCut(a *isr.Action, e *event) {
 	s := p.replica.State()
 	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
-	// A log that begins above offset 0 needs the producer state of the records before it.
+	// A log that restarts above offset 0 needs the producer state of the records before it.
 	if a.Kind == isr.Restart && a.Offset > 0 {
 		go p.restartAsFollower(c, s.LeaderEpoch)
 		return
@@ -114,7 +114,7 @@ func (p *Partition) cutLog(c cut) (err error) {
 	case isr.Restart:
 		err = log.RestartWith(c.offset, c.producers)
 	case isr.DiscardDamaged, isr.DiscardCorrupt:
-		log.MarkDamaged(c.offset)
+		log.MarkDamaged(c.offset) // DiscardDamaged removes the records from the first damaged offset on
 		err = log.DiscardDamaged()
 	default: // Truncate and DiscardCopy
 		err = log.Truncate(c.offset)
@@ -128,10 +128,12 @@ func (p *Partition) cutLog(c cut) (err error) {
 		return nil // no record was removed
 	}
 	p.changes.truncations.Add(1) // invalidates the copies of the log that are being made
-	// New records will reuse the removed offsets, and must not count as purged from a queue.
+	// The records below p.purged count as purged from a queue. New records will reuse the removed offsets, and must not
+	// count as purged.
 	if newEnd := log.LogEndOffset(); p.purged.Load() > newEnd {
 		p.purged.Store(newEnd)
 	}
+	// Log the outcome, unless the cut has only moved an empty log forward, or a restore logs it.
 	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
 	if err == nil && !c.restores && !onlyAdvancesEmptyLog {
 		p.logCut(c, start, end)

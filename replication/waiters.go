@@ -62,7 +62,7 @@ type notifications struct {
 	outcomes []outcome
 	calls    []func()
 	wake     bool      // the watchers must be notified
-	watchers []Watcher // returned by triggers; if wake is set, waiters.watchers are added just before the delivery
+	watchers []Watcher // the watchers of fired triggers; if wake is set, unlock adds waiters.watchers
 }
 
 // outcome holds the receiver and the arguments of one call to Acker.Appended.

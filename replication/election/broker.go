@@ -55,7 +55,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	old, known := st.Broker(r.ID)
 	switch {
 	case !known:
-		old.ID = r.ID
+		old.ID = r.ID // old is otherwise zero, like an unregistered broker; onLogDirs needs the ID
 	case old.Incarnation == r.Incarnation:
 		return old.Epoch, Decision{}, nil
 	case old.Epoch != r.Replaces:
@@ -68,12 +68,12 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	d := c.draft(st, now)
 	if old.Status.Running() {
 		// The old process has died without being fenced. Brokers that fail together must leave the ISRs together, so
-		// wait until it is known who else has failed, and fence those too. This broker is changed below instead.
+		// wait until it is known which other brokers have failed, and fence them too.
 		d.session(r.ID).presumeDead(now, reasonRestarted)
 		if d.awaitsOthers() {
 			return isr.NoBrokerEpoch, Decision{}, ErrAwaitingBrokers
 		}
-		d.fenceLost(r.ID)
+		d.fenceLost(r.ID) // fences all that are presumed dead except r.ID, which gets its new registration below
 	}
 	b := Broker{ID: r.ID, Incarnation: r.Incarnation, Status: Fenced, LogDirs: r.LogDirs}
 	if staysActive(st, old, r) {
@@ -92,7 +92,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
 		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed {
 			// The replica may have lost records, so it must be in neither the ISR nor the ELR.
-			d.removeUnavailable(&e)
+			d.removeUnavailable(&e) // first, so that the brokers that have failed together leave the ISR in one step
 			e.disqualify(r.ID)
 		} else if !cleanShutdown && len(p.Replicas) > 1 &&
 			slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
@@ -106,7 +106,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	// The broker epoch is the offset that the RegisterBroker record will have in the metadata log.
 	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)+len(d.brokerRecords)))
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
-	*d.session(r.ID) = session{lastHeartbeat: now, heard: true}
+	*d.session(r.ID) = session{lastHeartbeat: now, heard: true} // the registration counts as a heartbeat
 	return b.Epoch, d.finish(), nil
 }
 
@@ -149,7 +149,7 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 	}
 	d.brokerRecords = append(d.brokerRecords, UnregisterBroker{id, b.Epoch})
 	decision := d.finish()
-	delete(c.sessions, id)
+	delete(c.sessions, id) // after finish, which would create the session again
 	return decision, nil
 }
 
@@ -194,17 +194,18 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	d.renew(now, h)
 	// The broker is caught up if it has applied the last Decision that changed its registration.
 	caughtUp := h.NextMetadataOffset >= d.session(h.ID).changedBefore
+	var sameLogDirs []UUID // for changeBroker, nil means that the log dirs are unchanged
 	switch {
 	case h.failsLogDir(b):
 		d.failLogDirs(b, without(b.LogDirs, h.FailedLogDirs...))
 	case h.WantShutdown && b.Status == Active:
-		d.changeBroker(b, Stopping, nil, reasonShutdown)
+		d.changeBroker(b, Stopping, sameLogDirs, reasonShutdown)
 		d.reviewEach(d.affected(), reasonShutdown)
 	case h.WantShutdown && b.Status == Fenced, b.Status == Stopping && caughtUp:
-		d.changeBroker(b, Stopped, nil, reasonShutdown)
+		d.changeBroker(b, Stopped, sameLogDirs, reasonShutdown)
 	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
 		// The lag must be well below the limit at which Tick would fence the broker again.
-		d.changeBroker(b, Active, nil, reasonUnfenced)
+		d.changeBroker(b, Active, sameLogDirs, reasonUnfenced)
 		d.reviewEach(d.affected(), reasonUnfenced)
 	}
 	return d.broker(h.ID).Status, d.finish(), nil

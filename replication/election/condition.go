@@ -50,9 +50,9 @@ type connectivity struct {
 	// demoted has at least one end of each cut link. If these brokers lead nothing, all leaders and coordinators reach
 	// each other, which transactions and share groups need.
 	demoted []isr.BrokerID
-	// collecting is set while a link is reported that does not count as cut yet. newSince is when that began.
-	newSince   time.Duration
-	collecting bool
+
+	newSince   time.Duration // when collecting was set
+	collecting bool          // some reported link does not count as cut yet
 }
 
 // reportedLinks returns the links between active brokers that one of their ends reports as cut.
@@ -61,8 +61,8 @@ func (d *draft) reportedLinks() map[link]bool {
 	for b := range d.st.Brokers() {
 		s := d.session(b.ID)
 		for _, id := range s.condition.Unreachable {
-			// The last condition skips an outdated report: b had not applied the latest change to the other broker's
-			// registration, so the report may be about the time before that broker became active.
+			// The last condition skips an outdated report: b had not yet applied the metadata log up to the latest change
+			// to the other broker's registration, so the report may be about the time before that broker became active.
 			if b.Status != Active || id == b.ID || d.broker(id).Status != Active || s.nextOffset < d.session(id).changedBefore {
 				continue
 			}
@@ -84,22 +84,23 @@ func (d *draft) updateConnectivity() bool {
 	isNew := func(l link, _ bool) bool { return !c.cut[l] }
 	known := maps.Clone(reported) // the reported links that already count as cut
 	maps.DeleteFunc(known, isNew)
+	cut := reported // the links that count as cut from now on
 	switch {
 	case len(known) == len(reported): // no link is new
 		c.collecting = false
 	case !c.collecting: // the first new link starts the wait
 		c.collecting, c.newSince = true, d.now
-		reported = known
+		cut = known
 	case d.now-c.newSince < d.timeouts.Session/3: // still waiting
-		reported = known
+		cut = known
 	default: // the wait is over, so the new links count too
 		c.collecting = false
 	}
-	if maps.Equal(c.cut, reported) {
+	if maps.Equal(c.cut, cut) {
 		return false
 	}
-	c.cut = reported
-	c.demoted = d.coverLinks(reported)
+	c.cut = cut
+	c.demoted = d.coverLinks(cut)
 	return true
 }
 

@@ -7,7 +7,7 @@ import (
 	"millrace/replication/isr"
 )
 
-// Reasons for refusing a request. Each corresponds to the Kafka error code of the same name.
+// Reasons for refusing a request. Each corresponds to the Kafka error code of the same name, unless it names another.
 var (
 	ErrStaleBrokerEpoch            = errors.New("stale broker epoch")
 	ErrDuplicateBrokerRegistration = errors.New("a broker with this node.id and other log dirs is still running")
@@ -97,7 +97,7 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	// A controller that was paused has not read the heartbeats that came meanwhile. Ticks are due every quarter of the
 	// session timeout, so the time by which this tick is late is credited to every session. The sessions do not start
 	// anew, or a controller whose commits are slow would never fence a broker.
-	delay := max(now-c.lastTick-c.timeouts.Session/4, 0)
+	lateness := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
 	timeout := c.timeouts.Session
 	if c.HasOwnBroker && d.allSilentSince(now-timeout/2) {
@@ -105,14 +105,14 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	}
 	for b := range st.Brokers() {
 		s := d.session(b.ID)
-		s.lastHeartbeat = min(s.lastHeartbeat+delay, now)
+		s.lastHeartbeat = min(s.lastHeartbeat+lateness, now)
 		if b.Status.Running() && now-s.lastHeartbeat >= timeout {
 			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
 
 	// Fence the brokers that are presumed dead. If none is fenced, fence at most one whose metadata stands still.
-	reason := d.fenceLost(noBroker) // "" if no broker was fenced
+	reason := d.fenceLost(noBroker) // exempts no broker; reason stays "" until a broker is fenced
 	for b := range st.Brokers() {
 		if reason == "" && d.lagsAlone(b) {
 			reason = reasonMetadataLag

@@ -19,7 +19,7 @@ type edit struct {
 	kind      editKind
 }
 
-// editKind says whether an edit needs a record even if no field has changed.
+// editKind says whether an edit needs a record even if no field has changed, as all kinds but ifChanged do.
 type editKind uint8
 
 const (
@@ -116,7 +116,7 @@ func (d *draft) review(e *edit) {
 		delete(d.pending, e.ID) // ends an election that was waiting for log reports
 	}
 	if len(e.Unverified) > 0 {
-		// Only members of the ELR can be unverified.
+		// Unverified marks the members of the ELR whose brokers have crashed. Drop the replicas that have left the ELR.
 		notInELR := without(e.Unverified, e.ELR...)
 		e.Unverified = without(e.Unverified, notInELR...)
 	}
@@ -148,7 +148,7 @@ func (d *draft) review(e *edit) {
 		c.Leader = e.Leader // starts a new leader epoch, even with the same leader
 	}
 	reassigns := c.Replicas != nil || c.Adding != nil || c.Removing != nil
-	c.Reassigned = reassigns && !e.Reassigning()
+	c.Reassigned = reassigns && !e.Reassigning() // a reassignment ends with this change
 	changesISROrELR := c.ISR != nil || c.ELR != nil || c.Unverified != nil
 	if e.kind == always || reassigns || changesISROrELR || c.Leader != LeaderUnchanged || c.Directories != nil {
 		d.decision.Records = append(d.decision.Records, c)

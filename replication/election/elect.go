@@ -37,23 +37,23 @@ type pendingElection struct {
 // elect chooses a leader from the ISR, or else from the ELR, or else, if that is allowed, from all replicas. It leaves
 // the partition without a leader if there is no candidate, or if it has to wait for reports.
 func (d *draft) elect(e *edit) {
-	e.Leader, _ = d.fittest(&e.Partition, e.ISR)
+	e.Leader, _ = d.fittest(&e.Partition, e.ISR) // even an unfit leader is better than none
 	if e.Leader != isr.NoLeader {
 		return
 	}
 	available := func(id isr.BrokerID) bool { return d.available(&e.Partition, id) }
 	pending := d.pendingFor(e)
 	uncleanRequested := pending != nil && pending.uncleanRequested
-	mayLose := e.UncleanElection || uncleanRequested
+	uncleanAllowed := e.UncleanElection || uncleanRequested
 	switch {
 	case slices.ContainsFunc(e.ELR, available):
-		d.electEligible(e, mayLose)
+		d.electEligible(e, uncleanAllowed)
 	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]):
 		// The partition's only replica is back, but may have lost records. No other complete copy exists, so waiting
 		// cannot bring them back. The logs are still compared, because a replica that a reassignment is adding may have
 		// copied more than the original has left.
 		d.electLongest(e, reasonSole)
-	case mayLose && slices.ContainsFunc(e.Replicas, available):
+	case uncleanAllowed && slices.ContainsFunc(e.Replicas, available):
 		d.electLongest(e, reasonUnclean)
 	default:
 		// There is no candidate. A later event, such as the return of a broker, starts a new election.
@@ -62,17 +62,17 @@ func (d *draft) elect(e *edit) {
 }
 
 // electEligible elects a replica that has every committed record. If the reports show no such replica, the election
-// stays pending, unless mayLose allows an unclean one, which may lose committed records.
-func (d *draft) electEligible(e *edit, mayLose bool) {
+// stays pending, unless an unclean election is allowed, which may lose committed records.
+func (d *draft) electEligible(e *edit, uncleanAllowed bool) {
 	leader := e.ELR[0] // a partition's only replica needs no comparison
 	if len(e.Replicas) > 1 {
-		reports, complete := d.gather(e, e.ELR)
+		reports, complete := d.gather(e, e.ELR) // asks all available replicas, and waits for ELR members that are down
 		if !complete {
 			return
 		}
 		safe := reports.safeLeaders(&e.Partition)
 		if len(safe) == 0 {
-			d.lackSafeLeader(e, mayLose)
+			d.lackSafeLeader(e, uncleanAllowed)
 			return
 		}
 		leader = d.safestLeader(&e.Partition, safe)
@@ -83,10 +83,10 @@ func (d *draft) electEligible(e *edit, mayLose bool) {
 }
 
 // lackSafeLeader handles an election in which no replica is proven to have every committed record. It holds an unclean
-// election if mayLose is set, and otherwise reports the partition as blocked, once.
-func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
+// election if that is allowed, and otherwise reports the partition as blocked, once.
+func (d *draft) lackSafeLeader(e *edit, uncleanAllowed bool) {
 	p := d.pendingFor(e) // not nil, because the caller has gathered reports
-	if mayLose {
+	if uncleanAllowed {
 		d.electLongest(e, reasonUnclean)
 	} else if !p.blocked {
 		p.blocked = true
@@ -95,7 +95,7 @@ func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
 }
 
 // electLongest holds an unclean election among all replicas. Once the reports are complete, it takes the log with the
-// highest last epoch and end offset among those that reach every high watermark that still counts (evidence.unrefuted).
+// highest last epoch and end offset. Logs that end below another replica's high watermark are left out (evidence.unrefuted).
 func (d *draft) electLongest(e *edit, reason string) {
 	if len(e.Replicas) == 1 {
 		e.electUnclean(e.Replicas[0], reason)
@@ -171,7 +171,7 @@ func (d *draft) reviewPending() {
 		}
 		e := newEdit(p, reasonWaiting)
 		d.review(&e)
-		d.pendingOrder = append(d.pendingOrder, pending)
+		d.pendingOrder = append(d.pendingOrder, pending) // if the review has ended it, its next turn drops it
 		reviewed++
 	}
 }

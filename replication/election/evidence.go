@@ -28,7 +28,7 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
 	}
 	complete = true
-	answered := true // whether all available replicas have reported
+	allAnswered := true // like complete, but ignores the replicas that are down
 	for _, id := range e.Replicas {
 		if !d.available(&e.Partition, id) {
 			complete = complete && !slices.Contains(awaited, id)
@@ -38,14 +38,14 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 			reports = append(reports, r)
 			continue
 		}
-		complete, answered = false, false
+		complete, allAnswered = false, false
 		if !slices.Contains(p.queried, id) {
 			p.queried = append(p.queried, id)
 			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
 		}
 	}
 	deadline := p.deadline
-	if answered && len(reports.safeLeaders(&e.Partition)) > 0 {
+	if allAnswered && len(reports.safeLeaders(&e.Partition)) > 0 {
 		// A safe leader is known, and only replicas that are down are missing. Their logs would matter only if more
 		// replicas had lost records than the ELR tolerates, so wait for a third of the usual time.
 		deadline -= d.timeouts.CandidateWait * 2 / 3
@@ -82,15 +82,17 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	var committed int64
 	for _, r := range v {
 		if afterUncleanElections(p, r) {
+			// The limit of EndOffset keeps a report from refuting itself, so at least one report remains.
 			committed = max(committed, min(r.HighWatermark, r.EndOffset))
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
-// comparableWith handles a trusted log that retention has emptied. Such a log has no last epoch, so any log with a
-// record would count as more recent, even one that has diverged. An untrusted report is therefore removed unless its
-// high watermark has reached the end of the emptied log. comparableWith modifies v.
+// comparableWith returns the reports that can be compared with the trusted ones (see safeLeaders), and modifies v. It
+// removes reports only if retention has emptied a trusted log. Such a log has no last epoch, so any log with a record
+// would count as more recent, even one that has diverged. An untrusted report then stays only if its high watermark has
+// reached the end of the emptied log.
 func (v evidence) comparableWith(trusted evidence) evidence {
 	var emptiedAt int64
 	for _, r := range trusted {
@@ -114,8 +116,8 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
 
-	// Check that the ELR has given enough evidence.
-	neededWithoutTrusted := min(len(p.ELR), max(2, p.EffectiveMinISR())) // reports from members of the ELR
+	// Without a trusted report, enough members of the ELR must have reported. Those dropped above count too.
+	neededWithoutTrusted := min(len(p.ELR), max(2, p.EffectiveMinISR()))
 	if len(trusted) == 0 && len(v.from(p.ELR)) < neededWithoutTrusted {
 		return nil
 	}
@@ -123,10 +125,12 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 		return nil
 	}
 
-	// The longest eligible log is the reference. It fails to contain itself if its records are not all stored yet.
+	// The longest eligible log is the reference. contains counts only stored records, so containBest lacks best itself
+	// if best has not stored all of its records yet.
 	best := eligible.longest()
 	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
-	if proven := slices.Contains(trusted, best) || slices.Contains(containBest, best); !proven && len(containBest) > 0 {
+	bestIsProven := slices.Contains(trusted, best) || slices.Contains(containBest, best)
+	if !bestIsProven && len(containBest) > 0 {
 		return containBest // best may not be flushed yet, so prefer the replicas that have stored the same records
 	}
 	// Keep best, the trusted replicas, and the replicas that contain best.

@@ -20,7 +20,7 @@ const (
 	unwritable fitness = iota // its log dir is stalled, slow or full
 	lagging                   // it may not learn of its election, because its metadata does not advance
 	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
-	demoted                   // it can commit records, but its broker is the end of a cut link that was chosen to lead nothing
+	demoted                   // it can commit records, but its broker has a cut link and was chosen to lead nothing
 	avoiding                  // its broker is in maintenance or draining
 	fit
 )
@@ -52,14 +52,15 @@ func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
 }
 
 // writable reports whether the replica of p on a broker is certainly outside the log dirs that are stalled, slow or
-// full.
+// full. A replica that is not assigned to a log dir yet may be in any of them.
 func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
 	s := d.sessions[id]
 	if s == nil || len(s.condition.UnwritableDirs) == 0 {
 		return true
 	}
 	b := d.broker(id)
-	return onLogDirs(p, &b, without(b.LogDirs, s.condition.UnwritableDirs...))
+	writableDirs := without(b.LogDirs, s.condition.UnwritableDirs...)
+	return onLogDirs(p, &b, writableDirs)
 }
 
 // lacksFollowers reports whether cut links would keep a leader below the minimum ISR. If fewer replicas than the minimum
@@ -170,9 +171,10 @@ func (d *draft) moveLeader(p Partition) {
 		return
 	}
 	// No member of the ISR is fitter. Below the minimum ISR nothing is committed, so a replica outside the ISR may have
-	// every committed record, but only an election can tell. Hold one if the leader is unwritable or cut off, and some
-	// replica is neither. The election may return the same leader, so the attempts are spaced out.
-	if current > cutOff || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
+	// every committed record, but only an election can tell. Hold one if the leader cannot commit records, another
+	// replica could, and the ELR is not empty. The election may return the same leader, so the attempts are spaced out.
+	leaderCanCommit := current > cutOff
+	if leaderCanCommit || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
 		return
 	}
 	if _, f := d.fittest(&p, p.Replicas); f > cutOff && len(p.ELR) > 0 {

@@ -9,7 +9,7 @@ import (
 
 // This file moves a partition to other brokers. During a reassignment, Replicas lists both the original replicas and the
 // target. Adding lists those that are not original, and Removing those that are not in the target. Every review of the
-// partition checks targetInSync, and then calls completeReassignment.
+// partition calls completeReassignment if targetInSync is true.
 
 // Reasons for the changes of a reassignment.
 const (
@@ -49,6 +49,7 @@ func (c *Controller) CancelReassignment(st State, now time.Duration, id Partitio
 	d := c.draft(st, now)
 	e := newEdit(p, reasonCancelled)
 	d.setTarget(&e, p.original())
+	// If added replicas are in the ISR or ELR, setTarget has only marked them for removal. That must complete at once.
 	if e.Reassigning() && !e.targetInSync() {
 		return Decision{}, ErrOriginalReplicasBehind
 	}
@@ -62,14 +63,15 @@ func (p *Partition) original() []isr.BrokerID { return without(p.Replicas, p.Add
 // setTarget makes target the goal of the reassignment. Replicas then lists the target first, followed by the replicas to
 // be removed.
 //
-// If this replaces a reassignment in progress, a replica that the earlier one added may not be in the new target. Such a
+// If this replaces a reassignment in progress, the new target may lack a replica that the earlier one added. Such a
 // replica is dropped at once, unless it is in the ISR or ELR. The partition may then depend on it, so it stays, and is
 // listed in both Adding and Removing.
 func (d *draft) setTarget(e *edit, target []isr.BrokerID) {
 	original := e.original()
-	removing := slices.DeleteFunc(without(e.Replicas, target...), func(id isr.BrokerID) bool {
+	droppedAtOnce := func(id isr.BrokerID) bool {
 		return !slices.Contains(original, id) && !slices.Contains(e.ISR, id) && !slices.Contains(e.ELR, id)
-	})
+	}
+	removing := slices.DeleteFunc(without(e.Replicas, target...), droppedAtOnce)
 	slices.Sort(removing)
 	d.setReplicas(e, slices.Concat(target, removing))
 	e.Adding, e.Removing = without(e.Replicas, original...), removing

@@ -22,8 +22,8 @@ type session struct {
 	lastHeartbeat time.Duration
 	heard         bool // a heartbeat has arrived in this term
 	refusals      int  // refused connections since the last heartbeat
-	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration. A
-	// broker that has applied the log up to this offset has seen that change.
+	// changedBefore is an offset in the metadata log. The last change to the broker's registration lies before it, so
+	// any broker that has applied the log up to this offset has seen that change.
 	changedBefore int64
 
 	// From the latest heartbeat.
@@ -148,5 +148,5 @@ func (d *draft) fence(b Broker, reason string) {
 	if b.Status == Stopping {
 		status = Stopped
 	}
-	d.changeBroker(b, status, nil, reason)
+	d.changeBroker(b, status, nil, reason) // nil: the log dirs are unchanged
 }

@@ -9,7 +9,7 @@ import (
 	"millrace/replication/isr"
 )
 
-// UUID is a topic, directory or incarnation ID. It is an alias, so that a single meta.ID can be assigned to it.
+// UUID is a topic, directory or incarnation ID. It is an alias, so that a meta.ID can be assigned to it without a conversion.
 type UUID = [16]byte
 
 // PartitionID names a partition by the ID of its topic.

@@ -40,7 +40,7 @@ func (r *Replica) advanceFollower() {
 		r.adoptLeaderOffsets()
 	}
 	switch {
-	case r.follow.phase == streaming && r.corruption != Intact:
+	case r.follow.phase == streaming && r.corruption != Intact: // reports no progress, and so cannot join the ISR
 		r.advanceRepair()
 	case r.follow.phase == streaming:
 		r.report()
@@ -112,7 +112,9 @@ func (r *Replica) copying() bool {
 // learned of its election. A repetition keeps its number, so that a slow answer is still valid.
 func (r *Replica) subscribe() {
 	if r.follow.phase == unsubscribed {
-		r.damaged = false // the leader is about to count on this log, so it is too late to discard any of it
+		// A log that is still damaged here belongs to a member of the ISR; see advanceFollower. The leader is about to
+		// count on it, so it is too late to discard any of it.
+		r.damaged = false
 		r.subscriptions++
 		r.follow = following{
 			phase:          subscribing,
@@ -174,7 +176,7 @@ func (r *Replica) stepFollower(m *Message) {
 	case m.Kind == Diverged && r.follow.phase == subscribing:
 		r.truncateDiverged(m)
 	case m.Kind == OutOfRange && r.follow.phase == subscribing:
-		r.restart(m.LogStartOffset, 0)
+		r.restart(m.LogStartOffset, 0) // 0: no committed offsets count as lost
 	case m.Kind == OutOfRange:
 		// Subscribe again instead of restarting now. Only when the leader refuses a subscription does it begin to keep its
 		// records for this follower (KeepFrom).
@@ -210,12 +212,13 @@ func (r *Replica) adoptLeaderOffsets() {
 	f := &r.follow
 	end := r.log.LogEndOffset()
 	start := min(f.leaderLogStart, r.log.DurableOffset())
-	committed := f.leaderHighWatermark
-	if r.copying() && end < committed {
-		committed = start // marks the copy as incomplete; see copying
+	highWatermark := f.leaderHighWatermark
+	if r.copying() && end < highWatermark {
+		highWatermark = start // a high watermark at the log start offset marks the copy as incomplete; see copying
 	}
-	r.setHighWatermark(max(r.highWatermark, min(committed, end)))
-	if start = min(start, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
+	r.setHighWatermark(max(r.highWatermark, min(highWatermark, end)))
+	start = min(start, r.highWatermark)
+	if start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start
 		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
 	}
@@ -224,9 +227,9 @@ func (r *Replica) adoptLeaderOffsets() {
 // truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
 // the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
 func (r *Replica) truncateDiverged(m *Message) {
-	// lost is the number of committed offsets that the truncation would remove, without those below either log start
-	// offset. It is measured from where the named epoch ends on the leader (m.EndOffset), not on the follower, because
-	// compaction may have removed later epochs from the leader.
+	// lost is the number of committed offsets that the leader lacks: those between the end of the named epoch on the leader
+	// (m.EndOffset) and the follower's high watermark. Offsets below either log start offset do not count. The end of the
+	// epoch on the follower would be the wrong bound, because compaction may have removed later epochs from the leader.
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
 	// Committed records may be given up only if the topic allows unclean elections, or if the last of those records is
 	// older than the latest unclean election. Otherwise the follower keeps them, and refuses to follow this leader.

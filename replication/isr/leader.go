@@ -136,7 +136,7 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 		// begins anew only for a new offset, so a follower that fails to restart cannot hold the same records for ever.
 		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
 			f.restartAt = answer.LogStartOffset
-			f.behindSince = never // its lag counts from now
+			f.behindSince = never // forgets the old lag; trackLag starts a new one at the end of this event
 		}
 		answer.Kind = OutOfRange
 		r.emit(Action{Kind: Send, Message: answer})
@@ -212,13 +212,13 @@ func (r *Replica) advanceLeader() {
 		r.lead.acknowledged = stored
 		r.emit(Action{Kind: AcknowledgeLocal, Offset: stored})
 	}
-	least := stored       // the least stored offset in the maximal ISR
+	minStored := stored   // the lowest stored offset in the maximal ISR
 	needed := KeepNothing // the first offset that a follower which is catching up still needs
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
 		f.trackLag(r.now, stored)
 		if f.membership != outOfSync {
-			least = min(least, f.offset) // an unknown offset is -1, which holds the high watermark back
+			minStored = min(minStored, f.offset) // an unknown offset is -1, which holds the high watermark back
 		} else if r.isCatchingUp(f) {
 			needed = min(needed, max(f.restartAt, f.offset))
 		}
@@ -226,8 +226,8 @@ func (r *Replica) advanceLeader() {
 	r.keepFrom(needed)
 	// Only the committed ISR counts towards the minimum. While it is too small, the controller relies on the former
 	// members having every committed record (KIP-966).
-	if least > r.highWatermark && !r.state.UnderMinISR() {
-		r.setHighWatermark(least)
+	if minStored > r.highWatermark && !r.state.UnderMinISR() {
+		r.setHighWatermark(minStored)
 	}
 	r.reviewISR()
 	r.reviewSuspension()
@@ -243,6 +243,7 @@ func (r *Replica) isCatchingUp(f *follower) bool {
 	return f.behindSince == never || !r.reached(f.behindSince+2*r.cfg.MaxLag)
 }
 
+// keepFrom tells the caller not to delete the records at and above offset. KeepNothing lifts that restriction.
 func (r *Replica) keepFrom(offset int64) {
 	if offset != r.lead.keptFrom {
 		r.lead.keptFrom = offset

@@ -14,15 +14,15 @@ const (
 	// Unconfirmed means that there is no recent confirmation, but also no sign of a newer version. The cluster may have no
 	// controller.
 	Unconfirmed
-	// Isolated is Unconfirmed while most brokers are out of reach. They may have gone on without this one, or be down.
+	// Isolated is like Unconfirmed, but most brokers are out of reach. They may have gone on without this one, or be down.
 	Isolated
-	// Outdated is Unconfirmed while another node has a newer version, or while so many brokers are out of reach that
+	// Outdated is like Unconfirmed, but another node has a newer version, or so many brokers are out of reach that
 	// this one is probably cut off from the network (see maxLikelyDown).
 	Outdated
-	// Paused is Unconfirmed just after the process has not run for a session timeout. Its followers may have left
+	// Paused is like Unconfirmed, but the process has just stood still for a session timeout. Its followers may have left
 	// meanwhile, although their streams still seem open. A Lease never returns it, because only its caller sees pauses.
 	Paused
-	// Fenced means that a version which the broker has not applied yet takes all its leaderships away.
+	// Fenced means that the controller has fenced the broker, in a version that the broker has not applied yet.
 	Fenced
 )
 
@@ -38,7 +38,7 @@ func (s Standing) String() string {
 // Versions are offsets in the metadata log, and times come from a monotonic clock.
 type Lease struct {
 	duration time.Duration
-	renewed  time.Duration // when the newest heartbeat was sent whose answer's version is applied
+	renewed  time.Duration // the send time of the newest heartbeat whose answer has renewed the lease
 	pending  []answer      // the answers that wait for their versions to be applied; oldest first, with rising versions
 
 	applied  int64 // the version that the broker's replicas act on
@@ -63,24 +63,24 @@ func NewLease(now, duration time.Duration) *Lease {
 	return &Lease{duration: duration, renewed: now}
 }
 
-// Answered takes the answer to a heartbeat that was sent at the time sent. version is the controller's version of the
-// metadata, and fenced says whether that version shows this broker as fenced. The lease is renewed from sent, but only
+// Answered takes the answer to the heartbeat that was sent at sentAt. version is the controller's version of the
+// metadata, and fenced says whether that version shows this broker as fenced. The lease is renewed from sentAt, but only
 // once the broker has applied that version.
-func (l *Lease) Answered(now, sent time.Duration, version int64, fenced bool) {
+func (l *Lease) Answered(now, sentAt time.Duration, version int64, fenced bool) {
 	l.Heard(version, fenced)
 	last := len(l.pending) - 1
 	alreadyPending := last >= 0 && version <= l.pending[last].version
 	pendingIsFull := len(l.pending) == maxPendingAnswers
 	switch {
 	case version <= l.applied:
-		l.renewed = max(l.renewed, sent)
+		l.renewed = max(l.renewed, sentAt)
 	case alreadyPending || pendingIsFull:
-		// Merge the answer into the newest pending one. That keeps its time of receipt, from which MetadataLag is
-		// measured.
-		l.pending[last].sent = sent
+		// Merge the answer into the newest pending one. The earlier time of receipt stays, because MetadataLag is
+		// measured from it.
+		l.pending[last].sent = sentAt
 		l.pending[last].version = max(version, l.pending[last].version)
 	default:
-		l.pending = append(l.pending, answer{sent: sent, received: now, version: version})
+		l.pending = append(l.pending, answer{sent: sentAt, received: now, version: version})
 	}
 }
 

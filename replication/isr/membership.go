@@ -41,8 +41,8 @@ type follower struct {
 	// restartAt is the offset at which a follower that is out of sync was told to begin, or unknownOffset.
 	restartAt int64
 
-	// target and behindSince measure the lag. At the time behindSince the leader had stored the records below target,
-	// and the follower still lacks some of them. Under steady load a follower is always a little behind, but it keeps
+	// target and behindSince measure the lag. target is the stored offset that the leader had at the time behindSince,
+	// and the follower has not reached it yet. Under steady load a follower is always a little behind, but it keeps
 	// reaching its target and getting a new one. If the follower has caught up, behindSince is the constant never.
 	target      int64
 	behindSince time.Duration
@@ -183,11 +183,11 @@ func (r *Replica) propose(reason string, level redundancy) {
 	members := []Member{self}
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
-		changes := r.reasonToChange(f, level) != ""
-		if changes && f.membership == outOfSync {
+		changeDue := r.reasonToChange(f, level) != "" // f joins if it is out of sync, and leaves if it is in sync
+		if changeDue && f.membership == outOfSync {
 			f.membership = joining
 		}
-		staysInSync := f.membership == inSync && !changes
+		staysInSync := f.membership == inSync && !changeDue
 		if f.membership == joining || staysInSync {
 			members = append(members, Member{f.id, f.subscription.BrokerEpoch})
 		}
@@ -213,15 +213,15 @@ func (r *Replica) sendProposal() {
 // so it must store all earlier records before it gets a record that lets it free space.
 func (r *Replica) FollowersAreFull() bool {
 	full := 0
-	others := 1 // members of the ISR with room, beginning with the leader
+	withRoom := 1 // members of the ISR with room, beginning with the leader
 	for i := range r.lead.followers {
 		if f := &r.lead.followers[i]; f.disk.NearlyFull {
 			full++
 		} else if f.membership == inSync {
-			others++
+			withRoom++
 		}
 	}
-	return full > 0 && others < r.state.EffectiveMinISR()
+	return full > 0 && withRoom < r.state.EffectiveMinISR()
 }
 
 // WaitsFor reports whether the replica leads, and its high watermark waits for a follower.

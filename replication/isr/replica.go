@@ -210,7 +210,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 		// Whether or not the discard has succeeded, the caller tries to patch what is still corrupt. If that fails, it
 		// reports Unpatchable again.
 		r.corruption = min(r.corruption, Patching) // turns Unpatchable into Patching
-		r.matchedIn = NoLeaderEpoch
+		r.matchedIn = NoLeaderEpoch                // the log may have been cut, so it must be checked again
 	}
 	switch {
 	case done == superseded:
@@ -239,7 +239,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 // harm.
 func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 	r.begin(dst, now)
-	r.timer = never
+	r.timer = never // finish sets the timer again if a deadline remains
 	return r.finish()
 }
 
@@ -257,7 +257,7 @@ func (r *Replica) Stop(dst []Action, now time.Duration, err error) []Action {
 func (r *Replica) Resume(dst []Action, now time.Duration) []Action {
 	roleTransitions.Move(&r.role, Inactive)
 	if r.state.Leader == NoLeader {
-		return dst
+		return dst // there is no role to take, so the replica stays inactive until the next Update
 	}
 	return r.Update(dst, now, r.state)
 }
@@ -289,8 +289,8 @@ func (r *Replica) finish() []Action {
 }
 
 // prepareToLead starts the next log operation of an elected replica. The steps are a Restore from tiered storage if the
-// log needs one, the cut that the failback of a mirror has ordered, if any, and finally BeginEpoch. The first two change
-// the log, so they clear r.led, which describes the log as it was.
+// log needs one, a truncation if PartitionState.CutTo orders one, and finally BeginEpoch. The first two change the log,
+// so they clear r.led, which says where the committed records ended when this replica last led.
 func (r *Replica) prepareToLead() {
 	if r.mustRestore() {
 		r.led = endedLeadership{epoch: NoLeaderEpoch}
@@ -302,7 +302,7 @@ func (r *Replica) prepareToLead() {
 		r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
 		return
 	}
-	// The failback of a mirror has given up the records from CutTo on.
+	// The topic goes back to mirroring another cluster, and an operator has given up the records at and above CutTo.
 	cut := Action{Kind: Truncate, Offset: *cutTo, Lost: max(r.highWatermark-*cutTo, 0)}
 	if *cutTo < r.log.LogStartOffset() { // no record remains, so the log begins again at offset 0
 		cut.Kind = Restart

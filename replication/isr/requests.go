@@ -12,8 +12,8 @@ import (
 // CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
 //
-// It checks the proof of leadership itself, and not only the flag suspended. The flag is updated by the Tick that
-// follows a change of the Standing, and a request can come before that Tick.
+// It calls provenUntil as well as reading r.lead.suspended. That flag is updated only by the Tick that follows a change
+// of the Standing, and a request can come before that Tick.
 func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	switch {
 	case known >= 0 && known < r.state.LeaderEpoch:
@@ -46,19 +46,19 @@ func (r *Replica) reviewSuspension() {
 }
 
 // provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
-// first. It returns never if the proof has no time limit, and 0 if there is no proof.
+// first. It returns never, the largest time, if the proof does not expire, and 0 if there is no proof.
 //
 // The proof is the broker's lease, or else the followers. A successor from the maximal ISR unsubscribes before it leads,
 // so followers that keep up have not taken over. A successor from the ELR need not be subscribed, so the followers prove
 // nothing while the ISR is below the minimum.
 func (r *Replica) provenUntil() time.Duration {
-	maySucceed := func(f follower) bool { return f.membership != outOfSync }
+	mayTakeOver := func(f follower) bool { return f.membership != outOfSync }
 	switch standing := r.cfg.Cluster.Standing(); {
 	case standing == Current:
 		return never
 	case standing == Fenced || r.state.UnderMinISR():
 		return 0
-	case standing == Paused && slices.ContainsFunc(r.lead.followers, maySucceed):
+	case standing == Paused && slices.ContainsFunc(r.lead.followers, mayTakeOver):
 		// The process has just been paused. A follower may have taken over meanwhile, although its stream still seems
 		// open.
 		return 0

@@ -16,6 +16,7 @@ import (
 // then holds. This node must be configured as the only voter. The old records stay on disk until the next snapshot. The
 // state file is written last, so after a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
+	// The two refusals differ only in their advice: the first is for a node that has no configured voters.
 	if len(cfg.Voters) == 0 {
 		return Stored{}, fmt.Errorf("the log has records but no %s; if it is that of a single node, start once with node %d as the only "+
 			"entry of controller.quorum.voters; otherwise remove %s and start the node again, and it copies the metadata from the voters",
@@ -41,7 +42,8 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 
 	// Found the quorum on that snapshot. The term must be at least 1, because the raft library cannot refuse a vote in term 0.
 	id := newRaftID(cfg.NodeID)
-	first := firstSnapshot(id, []raftID{id}, end.term, end.offset, data)
+	voters := []raftID{id}
+	first := firstSnapshot(id, voters, end.term, end.offset, data)
 	st := state{id: id, term: max(end.term, 1), commit: first.index, snapshot: first.snapshotMeta}
 	if err := s.commitSnapshot(st, data); err != nil {
 		return Stored{}, err
@@ -55,10 +57,12 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 // CorruptionError.
 func (s *storage) replay(sm StateMachine) (at position, err error) {
 	if s.log.LogStartOffset() > 0 {
-		if at, err = s.restoreOldest(sm); err != nil {
+		at, err = s.restoreOldest(sm)
+		if err != nil {
 			return at, err
 		}
 	}
+	// A log that has lost its end still reads as valid, so first ask whether the log dir has marked it as damaged.
 	if err := s.checkComplete(at.offset); err != nil {
 		return at, err
 	}
@@ -87,12 +91,12 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 // end within the log, so that no record is missing between the two. Of those it takes the oldest, so that the replay
 // reads and checks as much of the log as possible.
 func (s *storage) restoreOldest(sm StateMachine) (position, error) {
-	const unknownPosition = -1      // CorruptionError.Position: no byte position in a file is known
-	files, err := s.snapshotFiles() // oldest first
+	const unknownPosition = -1     // CorruptionError.Position: no byte position in a file is known
+	ends, err := s.snapshotFiles() // the position at which each snapshot ends, oldest first
 	if err != nil {
 		return position{}, err
 	}
-	for _, at := range files {
+	for _, at := range ends {
 		if at.offset < s.log.LogStartOffset() || at.offset > s.log.LogEndOffset() {
 			continue
 		}

@@ -132,9 +132,8 @@ func (c *Core) queueApply(m *pb.Message) {
 		c.saveState()
 		t.afterWrites = c.writes.issued
 	case c.hasOtherMembers() && c.state.commit > c.writes.commit:
-		// No write so far has this commit index. It is stored first, so that after a restart the node notices a leader
-		// that lacks batches which this node has applied. Unlike saveState, a writeCommit is left out if the disk is
-		// full.
+		// No write so far has this commit index. It is stored before the batches are applied, so that even after a restart
+		// this node notices if a leader lacks them. Unlike saveState, a writeCommit is skipped if the disk is full.
 		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}
@@ -205,12 +204,13 @@ func (c *Core) Applied(r TaskResult) {
 // applyChange applies e if it is a membership change.
 func (c *Core) applyChange(e *pb.Entry) {
 	ch, ok := changeInEntry(e)
-	if !ok || e.GetIndex() <= c.state.snapshot.index { // a snapshot with a later membership has arrived meanwhile
-		return
+	if !ok || e.GetIndex() <= c.state.snapshot.index {
+		return // e is no change, or a snapshot that already includes e has arrived meanwhile
 	}
-	// A change that is impossible in the current membership is skipped, because the raft library panics on some of
-	// those.
-	if c.members, ok = c.members.with(ch); ok {
+	// A change that is impossible in the current membership leaves c.members as it is. The raft library does not get
+	// such a change, because it panics on some of them.
+	c.members, ok = c.members.with(ch)
+	if ok {
 		c.out.MembersChanged = true
 		c.raft.ApplyConfChange(ch.confChange())
 		if e.GetIndex() > c.loadedCommit { // a change that is only replayed after a restart is not logged again

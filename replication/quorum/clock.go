@@ -37,7 +37,7 @@ type clock struct {
 	pace     pace
 	tickedAt time.Time // when the last tick was due
 	wakeAt   time.Time // zero if no wake-up is planned
-	lateAt   time.Time // of the last wake-up that was late
+	lateAt   time.Time // when a wake-up was last late by more than maxLateness
 }
 
 // plan chooses the pace after an event. If it reports a change, the caller must set its timer to wakeAt, or stop the
@@ -49,7 +49,7 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	} else if c.steady() && now.Sub(k.lateAt) >= recoveryTime {
 		next = paceGrid
 	}
-	needsWakeUp := next != paceStopped && k.wakeAt.IsZero()
+	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // advance clears wakeAt when its time has come
 	if next == k.pace && !needsWakeUp {
 		return false
 	}
@@ -93,8 +93,8 @@ func (k *clock) advance(c *Core, now time.Time) {
 	if late {
 		k.lateAt = now
 	}
-	// The number of ticks is capped, and the rest are dropped. Otherwise the peers would seem silent after a
-	// pause of this process.
+	// tickedAt has moved past all due ticks, but each case runs only a limited number and drops the rest. Otherwise the
+	// peers would seem silent after a pause of this process.
 	switch {
 	case k.pace == paceTick:
 		c.Tick()
@@ -114,7 +114,8 @@ func (c *Core) idle() bool {
 }
 
 // steady reports whether the ticks of the next gridTicks may come all at once: the leader and its majority have just heard
-// from each other, and no election, hand-over, snapshot transfer or change of members is under way.
+// from each other, and no election, hand-over, snapshot transfer or change of members is under way. A node is not steady
+// while its storage is stalled, or while it restricts its votes after a start (c.restart).
 func (c *Core) steady() bool {
 	if c.phase != phaseRunning || c.leadership.Leader == NoNode || c.restart != nil || c.stalled() {
 		return false
@@ -125,8 +126,9 @@ func (c *Core) steady() bool {
 	}
 	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // since the election and the last change of members
 	// A majority must have answered within one grid interval, plus one heartbeat interval as a margin.
+	const excludeNoVoter raftID = 0
 	return c.acceptsProposals() && len(l.transfers) == 0 && settled &&
-		c.hasMajorityWithin(gridTicks+heartbeatTicks, 0) // 0: no voter is left out
+		c.hasMajorityWithin(gridTicks+heartbeatTicks, excludeNoVoter)
 }
 
 // catchUp runs n ticks of a steady Core at once. While ticksLeft is set, the Core sends only the last round of heartbeats
@@ -134,7 +136,8 @@ func (c *Core) steady() bool {
 // first reads the frames that may be waiting.
 func (c *Core) catchUp(n ticks) {
 	if c.leader == nil {
-		n = min(n, c.heartbeatAt+electionTicks-1-c.now)
+		untilElection := c.heartbeatAt + electionTicks - c.now
+		n = min(n, untilElection-1)
 	}
 	for c.ticksLeft = n; c.ticksLeft > 0; c.ticksLeft-- {
 		c.Tick()

@@ -50,16 +50,16 @@ func (c change) appendTo(b []byte) []byte {
 func decodeChange(b []byte) (change, error) {
 	d := decoder{Reader: kbin.Reader{Src: b}}
 	c := change{kind: changeKind(d.Int8()), id: d.id()}
-	d.require(c.kind >= addLearner && c.kind <= listVoters, "kind of change")
+	d.require(c.kind >= addLearner && c.kind <= listVoters, "kind of change") // the first and the last changeKind
 	if len(d.Src) > 0 {
 		c.listed = d.voters()
 	}
 	return c, d.finish()
 }
 
-// appendMembership appends the raft IDs of the voters, learners and retired members. If m has a recorded list of voters
-// with their addresses (m.listed), they are preceded by an empty list of IDs and by m.listed. The empty list tells the
-// decoder which form follows, because a membership always has a voter.
+// appendMembership appends the raft IDs of the voters, learners and retired (removed) members. If m has a recorded list of
+// voters with their addresses, it first appends an empty list of IDs and then that list, m.listed. The empty list tells the
+// decoder which form follows, because the other form begins with the voters, of which there is always one.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
 		b = appendVoters(appendIDs(b, nil), m.listed)
@@ -154,7 +154,8 @@ func (d *decoder) voters() (voters []Voter) {
 }
 
 func (d *decoder) membership() (m membership) {
-	if m.voters = d.ids(); len(m.voters) == 0 { // the form with a recorded list; see appendMembership
+	m.voters = d.ids()
+	if len(m.voters) == 0 { // the form with a recorded list; see appendMembership
 		m.listed, m.voters = d.voters(), d.ids()
 	}
 	m.learners, m.retired = d.ids(), d.ids()
@@ -184,7 +185,7 @@ func (d *decoder) size() int {
 func (d *decoder) snapshotMeta() snapshotMeta {
 	s := snapshotMeta{
 		position: position{index: d.index(), term: d.epoch(), offset: int64(d.index())},
-		quorum:   quorumID(d.id()),
+		quorum:   quorumID(d.id()), // a quorum's ID is the raft ID of its founder
 		members:  d.membership(),
 		size:     d.size(),
 		crc:      d.Uint32(),

@@ -94,7 +94,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	case c.state.excluded != notExcluded: // an earlier run has found that this log must never be used again
 		return nil, c.state.excluded.err()
 	case c.state.id == 0: // storage is empty
-		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1
+		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1 // the raft library cannot refuse a vote in term 0
 		c.saveState()
 	case c.state.id.node() != cfg.NodeID:
 		return nil, fmt.Errorf("the metadata log belongs to node %d, but this is node %d", c.state.id.node(), cfg.NodeID)
@@ -119,15 +119,15 @@ func (c *Core) load(from Stored) error {
 	for _, b := range from.batches {
 		e := entryOf(b, c.log.last()+1)
 		end := c.log.endOffset(c.log.last())
-		// Batches are contiguous, the term is stored before its batches, and only a node that has joined a quorum has
-		// any.
+		// Three things must hold: the batches are contiguous, no batch is newer than the stored term, and the node has
+		// joined a quorum.
 		if b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
 			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
 		}
 		ch, isChange := changeInEntry(e)
 		if isChange {
-			latest, _ = latest.with(ch)
+			latest, _ = latest.with(ch) // an impossible change leaves latest as it is
 			// The previous change is committed, because a leader proposes a change only after it has applied the one before.
 			c.state.commit = max(c.state.commit, lastChange)
 			lastChange = e.GetIndex()
@@ -145,7 +145,7 @@ func (c *Core) load(from Stored) error {
 			return loss
 		}
 		c.state.commit = c.log.last()
-		c.replaceID(writeRollback, "reason", loss)
+		c.replaceID(writeRollback, "reason", loss) // stores the new ID, and logs a warning with this reason
 	}
 	c.loadedCommit, c.writes.commit = c.state.commit, c.state.commit
 	return c.log.Append(entries)
@@ -230,7 +230,7 @@ func (c *Core) Tick() {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()
 		}
-		c.advance()
+		c.advance() // brings c.leader up to date with the ticks above
 		if c.leader != nil {
 			c.tickLeader()
 		}
@@ -255,7 +255,7 @@ func (c *Core) tickRaft() {
 // c.state agree with the RawNode.
 func (c *Core) advance() {
 	for c.phase != phaseStopped {
-		c.releaseStored()
+		c.releaseStored() // sends the messages that have waited for writes which are now durable
 		if c.phase == phaseRunning && c.raft.HasReady() {
 			c.handleReady(c.raft.Ready())
 			continue
@@ -263,12 +263,13 @@ func (c *Core) advance() {
 		c.observeLeadership()
 		c.startTasks()
 		switch {
-		case c.writes.failure != nil && !c.canHandOver():
+		case c.writes.failure != nil && !c.canHandOver(): // a leader first gets some time to hand over
 			c.stop(c.writes.failure)
 		case c.phase == phaseStarting && c.writes.idle() && len(c.tasks.tasks) == 0:
 			c.start()
 		case !c.campaignIfAlone():
-			// Nothing is left to do. The other cases, and a campaign that has begun, go round the loop again.
+			// The only voter starts its campaign at once, and the loop then goes on, as after the cases above. Here no
+			// campaign was started, so nothing is left to do.
 			return
 		}
 	}

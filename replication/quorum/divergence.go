@@ -127,6 +127,7 @@ const conflictTicks = 2 * silenceTicks
 // contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The raft
 // library does not check that: it would acknowledge this node's entries as if they were the leader's.
 func (c *Core) contradictsCommits(m *pb.Message) bool {
+	const unknownCRC = 0 // matches any CRC
 	kind, term := m.GetType(), Epoch(m.GetTerm())
 	fromLeader := kind == pb.MsgApp || kind == pb.MsgHeartbeat
 	switch {
@@ -134,13 +135,15 @@ func (c *Core) contradictsCommits(m *pb.Message) bool {
 		return false
 	case c.inConflictWith(raftID(m.GetFrom()), term):
 		return true
-	case kind == pb.MsgApp && m.GetIndex() <= c.state.commit && c.log.differs(m.GetIndex(), Epoch(m.GetLogTerm()), 0):
-		// The entry just before those in m differs. The message has only its term, so the CRC is given as 0, for unknown.
+	case kind == pb.MsgApp && m.GetIndex() <= c.state.commit && c.log.differs(m.GetIndex(), Epoch(m.GetLogTerm()), unknownCRC):
+		// The entry just before those in m differs. The message has only the term of that entry.
 		return true
 	}
-	// Compare the entries themselves. A batch's CRC does not cover its base offset, so any offset will do.
+	// Compare the entries themselves, by the CRC that each has as a batch. The CRC does not cover the base offset.
+	const anyBaseOffset = 0
+	crcOf := func(e *pb.Entry) uint32 { return batch.Batch(appendEntry(nil, e, anyBaseOffset)).CRC() }
 	for _, e := range m.GetEntries() {
-		if e.GetIndex() <= c.state.commit && c.log.differs(e.GetIndex(), Epoch(e.GetTerm()), batch.Batch(appendEntry(nil, e, 0)).CRC()) {
+		if e.GetIndex() <= c.state.commit && c.log.differs(e.GetIndex(), Epoch(e.GetTerm()), crcOf(e)) {
 			return true
 		}
 	}
@@ -184,11 +187,12 @@ func (c *Core) refusedAsLeader(by raftID) {
 
 func (c *Core) hasOtherMembers() bool { return len(c.members.voters)+len(c.members.learners) > 1 }
 
-// tickMarks stores the other voters' marks soon after they have moved, so that a rollback is also recognized after a
-// crash. The write delays the next batch, so it waits for a pause in the writes, but at most for silenceTicks.
+// tickMarks stores the other voters' marks soon after they have moved. A mark is the term, vote and last acknowledged entry
+// that a voter has shown in its frames. With stored marks, this node recognizes a rolled-back voter even after a crash of
+// its own. The write delays the next batch, so it waits for a pause in the writes, but at most for silenceTicks.
 func (c *Core) tickMarks() {
-	paused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
-	due := paused || c.now%silenceTicks == 0
+	writesPaused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
+	due := writesPaused || c.now%silenceTicks == 0
 	if c.hasOtherMembers() && !c.stalled() && due {
 		c.storeMarks()
 	}

@@ -96,8 +96,8 @@ func appendEntry(dst []byte, e *pb.Entry, baseOffset int64) []byte {
 	return dst
 }
 
-// entryOf is the inverse of appendEntry, except that the batch of an empty entry stays a batch: it becomes the data of a
-// normal entry. The entry may alias b.
+// entryOf is the inverse of appendEntry, except that noOpBatch does not become an empty entry again, but the data of a
+// normal entry. appendEntry stores both forms as the same bytes. The entry may alias b.
 func entryOf(b batch.Batch, index uint64) *pb.Entry {
 	e := &pb.Entry{Index: new(index), Term: new(uint64(b.LeaderEpoch())), Type: pb.EntryNormal.Enum(), Data: b}
 	if c, ok := changeInBatch(b); ok {
@@ -121,6 +121,7 @@ func checkBatch(b batch.Batch) error {
 	case !b.ValidCRC():
 		return batch.ErrCorrupt
 	case b.Count() < 1 || b.Count() > MaxBatchBytes || b.LastOffsetDelta() != b.Count()-1:
+		// The limit in bytes also serves as a loose limit on the number of records.
 		return fmt.Errorf("batch of %d records has last offset delta %d", b.Count(), b.LastOffsetDelta())
 	case b.ProducerID() != batch.NoProducerID || b.IsTransactional() || b.IsControl():
 		return errors.New("batch has a producer ID, or is a transactional or control batch")

@@ -10,7 +10,10 @@ import (
 )
 
 // This file defines the wire format of frames, the messages between the nodes of a quorum. Every frame has the same
-// header, with the identities and the marks that reveal a rolled-back disk, and one of five bodies.
+// header, with identities and marks, and one of five bodies.
+//
+// A mark sums up a node's durable term, vote and acknowledged entries, and decreases only if the node's disk is rolled
+// back. A runMark is a mark together with the run, that is, the start of the node, in which the node had that mark.
 
 // Frame is a message for another node. The receiver of an Output owns Data.
 type Frame struct {
@@ -29,7 +32,7 @@ type frame struct {
 	from   raftID
 	to     raftID     // 0 in a hello to a node from which the sender has not heard
 	mark   runMark    // the sender's
-	seen   [2]runMark // the highest marks that the sender has seen of the receiver, from two of the receiver's starts
+	seen   [2]runMark // the highest marks that the sender has seen of the receiver, in two of the receiver's runs
 	body   body
 }
 
@@ -89,7 +92,7 @@ type chunkAckBody struct {
 const transferContext = "CampaignTransfer"
 
 func (f frame) encode() []byte {
-	b := append(make([]byte, 0, 160), frameVersion)
+	b := append(make([]byte, 0, 160), frameVersion) // room for most frames without entries or a chunk
 	b = appendUint64(appendUint64(appendUint64(b, f.quorum), f.from), f.to)
 	for _, m := range []runMark{f.mark, f.seen[0], f.seen[1]} {
 		b = appendMark(b, m)
@@ -178,7 +181,7 @@ func decodeFrame(data []byte) (frame, error) {
 // should refuse a frame whose sender is not the node at the other end of the connection.
 func Sender(data []byte) NodeID {
 	d := decoder{Reader: kbin.Reader{Src: data}}
-	d.Int8()
+	d.Int8()       // skip the version
 	d.optionalID() // skip the quorum ID
 	from := d.id()
 	if d.Ok() {
@@ -209,7 +212,7 @@ func (d *decoder) raft(from, to raftID) raftBody {
 		Term: new(uint64(d.epoch())), LogTerm: new(uint64(d.epoch())),
 		Index: new(d.index()), Commit: new(d.index()), RejectHint: new(d.index()), Reject: new(d.Bool()),
 	}
-	d.require(m.GetTerm() > 0, "term") // the library would take a message of term 0 for one of this node's own
+	d.require(m.GetTerm() > 0, "term") // to the library, term 0 marks a message that this node has made itself
 	if d.Bool() {
 		d.require(m.GetType() == pb.MsgVote, "transfer flag")
 		m.Context = []byte(transferContext)
@@ -220,6 +223,7 @@ func (d *decoder) raft(from, to raftID) raftBody {
 		d.entries(m)
 	case pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow,
 		pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgVoteResp:
+		// These types have no further fields.
 	default:
 		d.require(false, "message type")
 	}

@@ -62,10 +62,12 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 		// This node has no configured list that counts, so there is nothing to disagree about.
 		p.hello = helloAgreed
 	case len(h.voters) == 0:
+		// The sender is configured with no voters, so the leader has to record the list in the log for it.
 		p.hello = helloNeedsList
 	case !slices.Equal(h.voters, c.cfg.Voters):
 		p.hello = helloOtherVoters
-		if !c.members.isMember(p.id) { // a member is only warned of, because the list is changed one node at a time
+		// Refuse a new node. For a member only log a warning, because operators change the list one node at a time.
+		if !c.members.isMember(p.id) {
 			c.send(p.id, refusedOtherVoters)
 			c.warn("refused a node that tried to join the metadata quorum", "node", p.id.node(),
 				"reason", refusalReasons[refusedOtherVoters], "its_voters", h.voters, "own_voters", c.cfg.Voters)
@@ -75,22 +77,24 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 			"node", p.id.node(), "its_voters", h.voters, "own_voters", c.cfg.Voters)
 		return
 	case f.quorum == 0 && f.to == c.state.id:
-		// The sender has no quorum. It addresses this node's current raft ID, so the hello is not older than that ID.
+		// The sender has no quorum, which founding one requires of every voter. The hello addresses this node's current
+		// raft ID, so it cannot be a delayed one from before this node had that ID.
 		p.hello = helloUnjoined
 	default:
 		p.hello = helloAgreed
 	}
-	// The sender's node may have a member with another raft ID. After a wipe, that member falls silent. If it is still
-	// heard well after the sender has appeared, two processes have one node ID.
-	if old := c.peers.find(c.members.memberOn(p.id.node())); old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
+	// The quorum may have a member with the sender's node ID, but an older raft ID. If the node was wiped, the old raft ID
+	// falls silent. If it is still heard well after the sender has appeared, two processes have one node ID.
+	old := c.peers.find(c.members.memberOn(p.id.node()))
+	if old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
 		c.refuse(p.id, refusedDuplicate)
 	}
-	// Answer a first hello at once. A sender that the full peer table has left out gets no answer, because each of its
-	// hellos would look like the first.
+	// Answer a first hello at once. If c.peers was too full to keep p, do not answer, because each of the sender's hellos
+	// would look like the first.
 	if first && c.peers.find(p.id) != nil {
 		c.send(p.id, c.hello())
 	}
-	c.found()
+	c.found() // this hello may be the last one that was needed to found a quorum
 }
 
 // refusalReasons has the text for the operator, for each refusal that the operator has to resolve.
@@ -130,6 +134,7 @@ func (c *Core) recentRefusals() (recent []Refusal) {
 // may have to stop. Any other refusal needs the operator, so it is logged and kept for Status.
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
+		// The new raft ID is stored with a plain writeState, because storage has lost nothing.
 		c.renewID(writeState, "the quorum has removed this member", from)
 		return
 	}
@@ -162,12 +167,14 @@ func (c *Core) found() {
 		return
 	}
 	c.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
-	s := firstSnapshot(c.state.id, voters, 0, 0, nil) // at epoch 0 and offset 0, without data
+	const epoch, offset = 0, 0 // the log is empty, so the snapshot has no data either
+	s := firstSnapshot(c.state.id, voters, epoch, offset, nil)
 	c.members = s.members
 	c.log = newMemoryLog(s)
 	c.saveSnapshot(writeSnapshot, s)
 	c.queueRestore(s)
-	phaseTransitions.Move(&c.phase, phaseStarting) // to create a RawNode with these voters, once the snapshot is durable
+	// Restart the raft library with these voters. phaseStarting does so once the snapshot is durable.
+	phaseTransitions.Move(&c.phase, phaseStarting)
 }
 
 // nextChange returns the next membership change that the leader should make, if there is one. A new list of voters comes
@@ -179,6 +186,7 @@ func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 	}
 	listed := c.listedVoters()
 	for _, p := range c.peers {
+		// A peer agrees if it has said hello, and is not configured with other voters than this node.
 		if !p.present(c.now) || !p.agrees() || c.members.isVoter(p.id) || c.members.isRetired(p.id) {
 			continue
 		}

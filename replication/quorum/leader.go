@@ -10,19 +10,20 @@ import (
 
 // This file has what the Core adds to Raft's leadership: reporting changes of the leader, the leader's periodic work,
 // handing over to another voter, and an early election when the leader's process is gone. A peer counts as present if a
-// frame has come from it within silenceTicks.
+// frame has come from it within silenceTicks. Each exported method ends with c.advance, which turns the raft library's
+// output into frames, writes and calls of the StateMachine.
 
 // leaderState exists for the duration of one leadership.
 type leaderState struct {
 	epoch  Epoch
 	since  ticks  // when the leadership began
 	commit uint64 // the commit index after the last event
-	// recentCommit is the commit index at the previous heartbeat. A member that has reached it counts as caught up;
-	// under load, hardly any member is ever at the very end of the log.
+	// recentCommit is the commit index at the previous heartbeat, but at least the last index at the election. A member
+	// that has reached it counts as caught up; under load, hardly any member is ever at the very end of the log.
 	recentCommit uint64
 	caughtUpAt   map[raftID]ticks // when each member was last heard while it was caught up; for Status
 	changeIndex  uint64           // of the last membership change that this leader has proposed
-	changedAt    ticks            // when nextChange last returned a membership change
+	changedAt    ticks            // when a membership change was last due; the Node's clock ticks fast for a while after
 	transfers    []*transfer      // the snapshots that are being sent
 	lastTarget   raftID           // of the last attempt to hand over
 	last         uint64           // the last index at the previous heartbeat
@@ -53,7 +54,8 @@ func (c *Core) observeLeadership() {
 		c.leader.commit = status.GetCommit()
 		current.Active = c.tasks.applied.term == current.Epoch
 	}
-	// The restriction on votes after a start ends when this node has applied an entry of the current leader.
+	// After a start, c.restart restricts this node's votes, because its disk may have been rolled back. The restriction
+	// ends when this node has applied an entry of the current leader.
 	if current.Leader != NoNode && c.tasks.applied.term == current.Epoch {
 		c.restart = nil
 	}
@@ -82,8 +84,8 @@ func (c *Core) whyLeaderLost(status raft.BasicStatus) string {
 	case c.leadership.Leader == c.cfg.NodeID:
 		return "no majority of the voters follows this node"
 	case status.RaftState == raft.StateFollower || c.now < c.failover.until:
-		// PeerClosed has made raft forget the leader, or is campaigning. A voter that times out becomes a candidate
-		// instead.
+		// A voter that times out becomes a candidate. A node that is still a follower has thus forgotten the leader in
+		// PeerClosed. Until c.failover.until, a candidate too is campaigning because of PeerClosed.
 		return "leader's port is closed"
 	default:
 		return "leader missed its heartbeats"
@@ -115,14 +117,15 @@ func (c *Core) tickLeader() {
 	c.tickTransfers(progress)
 	if ch, ok := c.nextChange(progress); ok {
 		c.leader.changedAt = c.now
-		_ = c.proposeChange(ch) // a change that is rejected now comes up again
+		_ = c.proposeChange(ch) // if the change is rejected, the next heartbeat tries again
 	}
 	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commit)
 	c.appendIfIdle()
 }
 
-// appendIfIdle appends an empty entry after idleEntryTicks without any, so that the members' marks rise. Otherwise an old
-// copy of a member's disk could not be told from the current disk until the metadata next changes.
+// appendIfIdle appends an empty entry if the log has not grown for idleEntryTicks. That raises each member's mark, the
+// summary of its acknowledgements that its peers remember. Otherwise an old copy of a member's disk would have the same
+// mark as the current disk until the metadata next changes.
 func (c *Core) appendIfIdle() {
 	l := c.leader
 	if l.last != c.log.last() {
@@ -155,6 +158,7 @@ func (c *Core) HandOverTo(node NodeID, reason string) {
 	c.advance()
 }
 
+// transferTo asks raft to transfer the leadership to target.
 func (c *Core) transferTo(target raftID, reason string) {
 	c.cfg.Logger.Info("quorum leader is handing over", "to", target.node(), "reason", reason)
 	c.leader.lastTarget = target
@@ -201,7 +205,7 @@ func (c *Core) campaignIfAlone() bool {
 		return false
 	}
 	must(c.raft.Campaign())
-	return c.raft.HasReady()
+	return c.raft.HasReady() // false if raft has ignored the request
 }
 
 // failover schedules the early campaigns of a voter that has found the leader's port closed.
@@ -224,12 +228,13 @@ func (c *Core) PeerClosed(node NodeID) {
 		c.raft.ReportUnreachable(uint64(c.members.memberOn(node)))
 	} else if node == c.leadership.Leader {
 		must(c.raft.ForgetLeader())
-		others := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
-		if rank := slices.Index(others, c.state.id); rank >= 0 { // the voters take turns, so that they do not split the vote
+		survivors := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
+		// The surviving voters take turns, so that they do not split the vote. A learner has no rank.
+		if rank := slices.Index(survivors, c.state.id); rank >= 0 {
 			c.failover = failover{epoch: c.state.term, next: c.now + ticks(rank*campaignTicks), until: c.now + electionTicks}
 			if rank == 0 {
-				// After this many refusals, the surviving voters can no longer give this voter a majority.
-				c.failover.refusalsLeft = len(others) - len(c.members.voters)/2
+				// A majority is len(voters)/2+1. After this many refusals, too few survivors are left to form one.
+				c.failover.refusalsLeft = len(survivors) - len(c.members.voters)/2
 			}
 			c.tickFailover()
 		}

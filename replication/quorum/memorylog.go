@@ -99,7 +99,9 @@ func (l *memoryLog) batchOf(e *pb.Entry) batch.Batch {
 // is appended to MemoryStorage when it is durable.
 func (l *memoryLog) put(index uint64, b batch.Batch) {
 	l.ends = l.ends[:index-l.base]
-	l.ends = append(l.ends, entryEnd{b.NextOffset(), l.ends[len(l.ends)-1].bytes + int64(len(b)), Epoch(b.LeaderEpoch()), b.CRC()})
+	l.ends = append(l.ends, entryEnd{
+		offset: b.NextOffset(), bytes: l.ends[len(l.ends)-1].bytes + int64(len(b)), term: Epoch(b.LeaderEpoch()), crc: b.CRC(),
+	})
 }
 
 // compact drops the entries up to and including index.
@@ -107,7 +109,7 @@ func (l *memoryLog) compact(index uint64) {
 	if index <= l.base {
 		return
 	}
-	must(l.Compact(index))
+	must(l.Compact(index)) // MemoryStorage's method
 	l.ends, l.base = slices.Clone(l.ends[index-l.base:]), index
 }
 

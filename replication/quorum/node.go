@@ -81,7 +81,8 @@ func Open(o Options) (*Node, error) {
 	}
 	// Load storage and create the Core from it. Each step runs only if the earlier ones have succeeded.
 	disk, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, n.done)
-	if err == nil && o.CheckEmpty != nil && stored.state.snapshot.offset == 0 && len(stored.batches) == 0 {
+	hasNoRecords := stored.state.snapshot.offset == 0 && len(stored.batches) == 0
+	if err == nil && o.CheckEmpty != nil && hasNoRecords {
 		err = o.CheckEmpty()
 	}
 	if err == nil {
@@ -105,7 +106,7 @@ func Open(o Options) (*Node, error) {
 // loop owns the Core. It never waits for the disk or the StateMachine, so heartbeats continue when those are slow.
 func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 	defer close(n.done)
-	defer close(toStateMachine)
+	defer close(toStateMachine) // ends runTasks; runWrites watches n.done instead
 	var clock clock
 	timer := time.NewTimer(math.MaxInt64) // does not fire until clock.plan has chosen a time
 	defer timer.Stop()
@@ -121,7 +122,7 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		writes = append(writes, out.Writes...)
 		tasks = append(tasks, out.Tasks...)
 		// Plan the next wake-up, and wait for the next event. The clock wakes a Core less often while it has little to
-		// do.
+		// do, and not at all while it is idle. clock.plan reports whether the timer must be changed.
 		if now := time.Now(); clock.plan(n.core, now) {
 			timer.Stop()
 			if clock.pace != paceStopped {
@@ -139,7 +140,7 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		case unlessEmpty(toStateMachine, tasks) <- tasks:
 			tasks = nil
 		case <-n.closing:
-			n.core.stop(ErrClosed)
+			n.core.stop(ErrClosed) // the next iteration delivers the last results and returns
 		}
 	}
 }
@@ -175,9 +176,10 @@ func (n *Node) deliver(out Output) {
 	}
 }
 
-// runWrites is the goroutine that writes to storage and reports the outcome to the Core. It ends at the first error. It
-// also calls write without new writes, which retries the writes that are held in memory and returns any failure of the
-// log.
+// runWrites is the goroutine that writes to storage and reports the outcome to the Core. It ends at the first error.
+//
+// Two cases of the select leave writes empty. disk.write then only retries the writes that are held in memory, and returns
+// any failure of the log.
 func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 	for {
 		var writes []Write
@@ -201,7 +203,7 @@ func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
 	defer func() {
 		<-n.done
-		// A stopped Core issues no more tasks, so tell the StateMachine here that there is no leader.
+		// A Core that stops sets its leadership to "no leader", but issues no task for that. So report it here.
 		sm.LeaderChanged(n.core.leadership)
 	}()
 	for tasks := range queue {
@@ -323,6 +325,7 @@ func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (b
 	if err != nil {
 		return 0, err
 	}
+	// There is no case for n.done, because a Core that stops gives every pending proposal a Result.
 	select {
 	case r := <-result:
 		return r.BaseOffset, r.Err

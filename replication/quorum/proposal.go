@@ -39,7 +39,7 @@ func (c *Core) Propose(epoch Epoch, b batch.Batch) (ProposalID, error) {
 	if err := checkBatch(b); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
-	// A membership change is stored as a batch too, so a node that receives or loads this batch would take it for one.
+	// Membership changes are stored as batches too. Any node would read a batch of that form as a membership change.
 	if _, ok := changeInBatch(b); ok {
 		return 0, fmt.Errorf("%w: the batch has the form of a membership change", ErrRejected)
 	}
@@ -76,17 +76,17 @@ func (c *Core) hasMajorityWithout(removed raftID) bool {
 	return c.hasMajorityWithin(silenceTicks, removed)
 }
 
-// hasMajorityWithin reports whether a majority of the voters has sent a frame within the last silence ticks. This node
-// always counts as heard. The voter whose ID is given as removed is not counted at all; 0 leaves out none.
-func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
+// hasMajorityWithin reports whether a majority of the voters has sent a frame less than maxAge ago. This node always
+// counts as heard. The voter removedID is not counted at all; if removedID is 0, all voters count.
+func (c *Core) hasMajorityWithin(maxAge ticks, removedID raftID) bool {
 	var voters, present int
 	for _, id := range c.members.voters {
-		if id == removed {
+		if id == removedID {
 			continue
 		}
 		voters++
 		p := c.peers.find(id)
-		heard := p != nil && c.now-p.heardAt < silence
+		heard := p != nil && c.now-p.heardAt < maxAge
 		if id == c.state.id || heard {
 			present++
 		}
@@ -95,7 +95,7 @@ func (c *Core) hasMajorityWithin(silence ticks, removed raftID) bool {
 }
 
 // acceptsProposals reports whether this node is the active leader, its storage has not failed, and it is not handing
-// over.
+// over. LeadTransferee is the successor during a handover, and otherwise 0.
 func (c *Core) acceptsProposals() bool {
 	return c.leadership.Active && c.writes.failure == nil && c.raft.BasicStatus().LeadTransferee == 0
 }
@@ -116,12 +116,12 @@ func (c *Core) proposeChange(ch change) error {
 	if err := c.raft.ProposeConfChange(ch.confChange()); err != nil {
 		return fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
 	}
-	c.leader.changeIndex = c.log.last() + 1 // the entry reaches c.log only at the next advance
+	c.leader.changeIndex = c.log.last() + 1 // the new entry, which the next c.advance adds to c.log
 	return nil
 }
 
 // track registers the entry that raft has just accepted as a pending proposal, and returns its ID. The entry is not in
-// c.log until advance has run, so its index and base offset are those that follow the end of c.log.
+// c.log until c.advance has processed raft's output, so its index and base offset are those that follow the end of c.log.
 func (c *Core) track() ProposalID {
 	q, last := &c.proposals, c.log.last()
 	q.lastID++

@@ -105,7 +105,8 @@ type Config struct {
 	Logger          *slog.Logger // nil: slog.Default
 }
 
-// normalized checks c and returns it with defaults and sorted voters.
+// normalized checks c and returns it with sorted voters, and with the defaults of SnapshotBytes and Logger. The other
+// defaults are applied where the fields are used.
 func (c Config) normalized() (Config, error) {
 	c.Voters = slices.Sorted(slices.Values(c.Voters))
 	hasNegativeVoter := len(c.Voters) > 0 && c.Voters[0] < 0

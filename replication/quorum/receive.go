@@ -4,6 +4,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
+// This file checks and dispatches the frames that arrive. Several checks look for a disk that was rolled back. They use
+// marks: a mark sums up a node's durable term, vote and acknowledged entries, and never decreases on an intact disk. A node
+// that finds that it has lost state calls renewID, which gives up its raft ID and joins the quorum again.
+
 // Receive handles a frame from another node. The Core keeps data, which must not be modified afterwards. The only
 // error is ErrMalformedFrame.
 func (c *Core) Receive(data []byte) error {
@@ -20,8 +24,8 @@ func (c *Core) receive(f frame) {
 		return
 	}
 	if c.accept(f) {
-		// Note the sender's presence and its mark. marksAgainst supplies what storage has of a sender that is new to
-		// c.peers.
+		// Note the sender's presence and its mark. A sender that is new to c.peers begins with the marks that this node
+		// has stored for it, which marksAgainst looks up.
 		p := c.peers.heard(f, c.now, c.members, c.marksAgainst(f))
 		switch b := f.body.(type) {
 		case raftBody:
@@ -71,7 +75,7 @@ func (c *Core) accept(f frame) bool {
 	case f.to != c.state.id: // the frame is for an earlier raft ID of this node, or the sender knows none yet
 		return isHello
 	case c.run.hasForgotten(f.seen):
-		// This node's storage was rolled back.
+		// The sender has seen a mark of this node beyond what storage had at the start, so storage was rolled back.
 		c.renewID(writeRollback, "a peer has seen later state of this node than its storage holds", f.from)
 		return false
 	}
@@ -92,9 +96,9 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		// The library would panic on m.
 		c.renewID(writeRollback, "the leader has an acknowledgement for entries that this node lacks", from)
 	case t == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
-		// m acknowledges entries beyond the end of this node's log. A follower can get such an answer to a probe that it
-		// sent as the leader of an earlier term, and just drops it. On a leader, m shows that committed entries are
-		// missing.
+		// m acknowledges entries beyond the end of this node's log. If this node is a follower, m may answer a probe that
+		// it sent as the leader of an earlier term, and is just dropped. If this node leads, it lacks committed entries.
+		// That does not prove a rollback of its own storage, so the write is not a writeRollback.
 		if c.leader != nil {
 			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}
@@ -111,11 +115,11 @@ func (c *Core) receiveRaft(m *pb.Message) {
 	}
 }
 
-// onlyWaitsForStorage reports whether all that a message could cause, on a node in ownTerm, is a write or an answer that
-// waits for the earlier writes. A node with stalled storage drops such messages. It still handles the heartbeats of its
-// leader, and learns of higher terms.
+// onlyWaitsForStorage reports whether a node in ownTerm may drop a message while its storage is stalled. That is so if the
+// message could only cause a write, or an answer that is sent after the earlier writes. Such a node still handles the
+// heartbeats of its leader, and learns of higher terms.
 func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
-	if t == pb.MsgPreVote || term < ownTerm {
+	if t == pb.MsgPreVote || term < ownTerm { // at most answered; neither changes this node's term
 		return true
 	}
 	needsWrite := t == pb.MsgApp || t == pb.MsgVote || t == pb.MsgTimeoutNow
@@ -125,7 +129,7 @@ func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
 func (c *Core) send(to raftID, b body) { c.sendTo(to.node(), to, b) }
 
 // sendTo queues a frame for a node. to is the receiver's raft ID, or 0 if that is not known. The frame carries this
-// node's mark, and returns the marks that this node has seen of the receiver.
+// node's mark, and also the marks that this node has seen of the receiver.
 func (c *Core) sendTo(node NodeID, to raftID, b body) {
 	f := frame{quorum: c.state.snapshot.quorum, from: c.state.id, to: to, mark: runMark{c.run.id, c.run.current}, body: b}
 	if p := c.peers.find(to); p != nil {

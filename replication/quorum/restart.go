@@ -9,14 +9,15 @@ import (
 // DefaultRestartWait is a Config.RestartWait that covers machines which are switched on together.
 const DefaultRestartWait = 10 * time.Second
 
-// lateVoterTicks is the time that a voter which appears at the end of the wait gets to campaign.
+// lateVoterTicks is how long the wait lasts at least after a voter is first heard. A voter that appears just before the
+// deadline thus has time to campaign.
 const lateVoterTicks = 6 * electionTicks
 
 // restartWait restricts the votes of a node that has started and has not followed a leader yet. The node's storage may
 // have been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter
 // that lags, the node could then elect a leader that lacks committed entries. So it supports only a candidate whose log
-// is as recent as that of every voter. It learns the ends of those logs from vote requests, which every voter without a
-// leader sends sooner or later.
+// is as recent as those of the voters. It learns the ends of those logs from vote requests, which every voter without a
+// leader sends sooner or later. With more than three voters, some of the ends may stay unknown; see isMostRecent.
 //
 // The wait for absent voters expires, because nothing shows that their logs are more recent. The wait for a candidate
 // with an entry that another node has reported as committed, through Core.Compare, never expires.
@@ -85,8 +86,8 @@ func (c *Core) lacksCommitted() bool {
 // rollbackRemedy ends the warnings about a wait that does not expire.
 const rollbackRemedy = "start the absent voters; if they are lost for good, run millrace recover-quorum on the node with the most recent metadata"
 
-// warnOfVotersThatLostState explains why a node that has no leader does not count some running voters: they have taken a
-// new raft ID, which has no vote until a leader has admitted it.
+// warnOfVotersThatLostState is called while there is no leader. It logs the voters that are running but cannot vote: they
+// have taken a new raft ID, which has no vote until a leader has admitted it. absent is only logged.
 func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
@@ -126,8 +127,9 @@ func (c *Core) tickRestart() {
 	if w == nil {
 		return
 	}
-	// The time runs only on a voter, and only while a majority is present. The 0 leaves no voter out of the count.
-	if !c.members.isVoter(c.state.id) || !c.hasMajorityWithout(0) {
+	// The time runs only on a voter, and only while a majority of all voters is present.
+	const nobody raftID = 0
+	if !c.members.isVoter(c.state.id) || !c.hasMajorityWithout(nobody) {
 		w.until = 0
 		return
 	}
@@ -152,7 +154,8 @@ func (c *Core) tickRestart() {
 		// The expiry has been logged already.
 	case c.now >= w.until:
 		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
-		w.expired, c.mayLackCommits = true, true
+		w.expired = true
+		c.mayLackCommits = true // for Status: an absent voter may have commits that the next leader lacks
 	case len(absent) > 0 && c.now >= silenceTicks && c.leadership.Leader == NoNode:
 		c.warn("waiting for the other voters before an election, because they may have newer metadata", "nodes", absent,
 			"at_most", c.cfg.RestartWait)

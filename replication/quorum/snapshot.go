@@ -45,14 +45,14 @@ func (c *Core) neededAfter() uint64 {
 	}
 	limit := cmp.Or(c.cfg.RetainedBytes, defaultRetainedBytes)
 	for id, p := range c.progress() {
-		has := p.Match // the last index that the member has, or will have after its transfer
+		reached := p.Match // the last index that the member has, or will have after its transfer
 		if t := c.leader.transferTo(id); t != nil {
-			has = max(has, t.snapshot.index)
+			reached = max(reached, t.snapshot.index)
 		}
 		// Keep entries for the member only if none that it needs is gone yet, it was heard lately, and they fit the
 		// limit.
-		if has >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(has) <= limit {
-			needed = min(needed, has)
+		if reached >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(reached) <= limit {
+			needed = min(needed, reached)
 		}
 	}
 	return needed
@@ -83,8 +83,9 @@ func (l *leaderState) transferTo(id raftID) *transfer {
 // that member.
 func (c *Core) beginTransfer(to raftID) {
 	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
-		// The receiver's raft library would ignore a snapshot that was taken before the receiver became a member. So take
-		// a new snapshot, and report a failure, after which raft asks again following the next heartbeat.
+		// A transfer needs c.leader to keep it, and a snapshot that lists the receiver as a member. The receiver's raft
+		// library would ignore an older snapshot. So take a new one, and report a failure, after which raft asks again
+		// following the next heartbeat.
 		c.queueSnapshot()
 		c.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
@@ -115,7 +116,8 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 	case a.received == t.snapshot.size:
 		t.delivered, t.progressAt = true, c.now
 		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
-	case a.received != t.received: // answering a repeated acknowledgement would double all further chunks
+	case a.received != t.received:
+		// A repeated acknowledgement is ignored. If it were answered too, every further chunk would be sent twice.
 		t.received, t.progressAt = a.received, c.now
 		c.sendChunk(t)
 	}
@@ -173,7 +175,8 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 			Type: pb.MsgSnap.Enum(), From: new(uint64(from)), To: new(uint64(c.state.id)), Term: new(uint64(ch.term)),
 			Snapshot: in.raftSnapshot(),
 		})
-		c.advance() // calls install if raft accepts the snapshot
+		// If raft accepts the snapshot, advance calls install, which reads c.incoming. So clear that only afterwards.
+		c.advance()
 		*in = snapshot{}
 	}
 }

@@ -22,7 +22,7 @@ func (s *storage) snapshotPath(at position) string {
 
 // snapshotFiles returns the offsets and epochs of the snapshot files, oldest first.
 func (s *storage) snapshotFiles() (found []position, err error) {
-	entries, err := os.ReadDir(s.path)
+	entries, err := os.ReadDir(s.path) // an error is returned at the end, with the files that were listed before it
 	for _, e := range entries {
 		var at position
 		// Sscanf also accepts names with other padding or suffixes, so build the name again and compare it.
@@ -53,7 +53,7 @@ func (s *storage) nameSnapshot(st state) error {
 // replaceSnapshot stores a snapshot, and removes the log and the snapshots before it.
 func (s *storage) replaceSnapshot(st state, data []byte) error {
 	if err := s.commitSnapshot(st, data); err != nil || st.snapshot.offset == 0 {
-		return err
+		return err // nil for a snapshot at offset 0, before which there is nothing to remove
 	}
 	return s.removeBefore(st.snapshot.position)
 }
@@ -62,7 +62,8 @@ func (s *storage) replaceSnapshot(st state, data []byte) error {
 // the node's own snapshots, which only save space and replay time. Such a snapshot can be larger than the space reserve,
 // and waiting for space would hold up the commits that free space by deleting topics.
 func (s *storage) replaceSnapshotIfRoom(st state, data []byte) error {
-	err := segment.ErrNoSpace // stays if the write is not even attempted
+	// Write the snapshot's file only if the log dir can spare the space. Otherwise proceed as if the write had found none.
+	err := segment.ErrNoSpace
 	if s.dir.CanSpare(int64(len(data))) {
 		err = vfs.WriteAtomic(s.fs, s.snapshotPath(st.snapshot.position), data)
 	}
@@ -104,7 +105,7 @@ func (s *storage) continueAfter(at position) error {
 	end := s.log.LogEndOffset()
 	endsAtSnapshot := end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term
 	if end > at.offset || endsAtSnapshot {
-		return nil
+		return nil // the log already continues the snapshot
 	}
 	return s.retry(func() error { return s.log.Restart(at.offset) })
 }

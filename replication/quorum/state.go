@@ -44,7 +44,8 @@ type snapshot struct {
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func newSnapshot(at position, quorum quorumID, members membership, data []byte) snapshot {
-	return snapshot{snapshotMeta{at, quorum, members, len(data), crc32.Checksum(data, castagnoli)}, data}
+	meta := snapshotMeta{position: at, quorum: quorum, members: members, size: len(data), crc: crc32.Checksum(data, castagnoli)}
+	return snapshot{meta, data}
 }
 
 // firstSnapshot returns the snapshot with which founder begins a quorum. Its Raft index is always 1, even if it has the
@@ -102,7 +103,7 @@ func decodeState(b []byte) (state, error) {
 	}
 	d := decoder{Reader: kbin.Reader{Src: b[1:end]}}
 	s := state{id: d.id(), term: d.epoch(), vote: d.optionalID(), commit: d.index(), excluded: exclusion(d.Int8())}
-	d.require(s.excluded <= excludedSuperseded, "exclusion")
+	d.require(s.excluded <= excludedSuperseded, "exclusion") // the highest valid value
 	if d.Bool() {
 		s.snapshot = d.snapshotMeta()
 	}

@@ -105,7 +105,7 @@ func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 // directoryOf returns the directory.id that a node has announced in its hello, or else the one in the recorded list of
 // voters. It is zero if neither is known.
 func (c *Core) directoryOf(node NodeID) [16]byte {
-	announced := c.describe(node).Directory
+	announced := c.describe(node).Directory // zero if the node has not said hello
 	if i, ok := findVoter(c.members.listed, node); ok && announced == [16]byte{} {
 		return c.members.listed[i].Directory
 	}

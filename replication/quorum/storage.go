@@ -105,7 +105,7 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 		stored, err := s.adopt(cfg, sm)
 		return s, stored, err
 	}
-	stored, err := s.load(st)
+	stored, err := s.load(st) // the caller ignores stored if err is set
 	stored.witnessed = s.loadMarks(cfg.Logger)
 	return s, stored, err
 }
@@ -151,7 +151,9 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 	if err := s.dropCorruptTopicID(cfg.Logger); err != nil {
 		return err
 	}
-	if s.log, err = dir.OpenLog(logTopic, 0, options); err != nil {
+	const partition = 0
+	s.log, err = dir.OpenLog(logTopic, partition, options)
+	if err != nil {
 		return err
 	}
 	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
@@ -159,16 +161,19 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		// directory. Sync it now, because the node is about to act on the state that it finds there.
 		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
 	}
-	if end := s.log.LogEndOffset(); end > 0 { // the log dir remembers the offsets of a directory that was removed
-		// A standalone node has lost its metadata. Any other node begins with an empty log, and copies it from the
-		// voters.
+	// The directory is missing. If it was removed, the log dir may still remember the log's end offset, and has then opened
+	// the log at that offset instead of at 0.
+	if end := s.log.LogEndOffset(); end > 0 {
+		// A standalone node has lost its metadata. Any other node deletes the log to begin at offset 0, and copies the
+		// records from the voters.
 		if cfg.alone() {
 			return fmt.Errorf("the directory is missing, but had records up to offset %d", end)
 		}
 		if err := s.log.Delete(); err != nil {
 			return err
 		}
-		if s.log, err = dir.OpenLog(logTopic, 0, options); err != nil {
+		s.log, err = dir.OpenLog(logTopic, partition, options)
+		if err != nil {
 			return err
 		}
 	}
@@ -198,13 +203,16 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	// Read and check the snapshot. One at offset 0 has no file.
 	if st.snapshot.offset > 0 {
 		path := s.snapshotPath(st.snapshot.position)
-		if stored.data, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
-			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, -1, err})
+		const unknownPosition = -1
+		stored.data, err = os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, unknownPosition, err})
 		} else if err != nil {
 			return Stored{}, err
 		}
 		if !(snapshot{st.snapshot, stored.data}).intact() {
-			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, -1, errors.New("wrong size or checksum")})
+			cause := errors.New("wrong size or checksum")
+			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, unknownPosition, cause})
 		}
 	}
 	if err := s.checkComplete(st.snapshot.offset); err != nil {
@@ -218,7 +226,7 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	if err := s.continueAfter(st.snapshot.position); err != nil { // finish an installation that a crash has interrupted
 		return Stored{}, err
 	}
-	// Read the batches after the snapshot. next is where a failure has happened, if there is one.
+	// Read the batches after the snapshot. If that fails, next is the offset of the first batch that was not read.
 	next, end := st.snapshot.offset, s.log.LogEndOffset()
 	err = s.log.Batches(segment.BatchOptions{Offset: next, UpTo: end}, func(b batch.Batch) error {
 		stored.batches = append(stored.batches, slices.Clone(b))
@@ -238,8 +246,8 @@ func (s *storage) load(st state) (stored Stored, err error) {
 // in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...)
-	// A call without new writes only retries the held ones, and never waits for space. The wait would block later writes
-	// that lead to free space, such as a topic's deletion.
+	// retry calls mayHold when rest[0] finds no space. A call of write without new writes only retries the held ones, and
+	// keeps holding them instead of waiting. The wait would block later writes that free space, such as a topic's deletion.
 	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
 	for ; len(rest) > 0; rest = rest[1:] {
 		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {
@@ -256,15 +264,15 @@ func (s *storage) write(writes []Write) error {
 	if err := s.awaitDurable(); err != nil {
 		return fmt.Errorf("flush metadata log %s: %w", s.path, err)
 	}
-	s.held.set(slices.Clone(rest))
+	s.held.set(slices.Clone(rest)) // rest is empty unless the loop has stopped at errHeld
 	return nil
 }
 
 // writeOne carries out w. A batch is only appended, and becomes durable later. Any other write first waits until the
 // earlier batches are durable, which keeps the order.
 //
-// A state without a new snapshot is written with s.snapshot, because the Core's snapshot may have been left out for lack
-// of space.
+// The state file must name a snapshot that is on disk, but the one in w.state may have been left out for lack of space. So
+// the kinds that write no snapshot replace w.state.snapshot with s.snapshot.
 func (s *storage) writeOne(w Write) error {
 	if w.kind == writeBatch {
 		return s.retry(func() error { return s.log.AppendAsFollower(w.batch) })

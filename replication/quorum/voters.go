@@ -83,8 +83,8 @@ func (c *Core) listedVoters() (voters []Voter) {
 	return voters
 }
 
-// describe returns what the member on a node has announced about itself in its hello. The address and directory are zero
-// if the node has no member or has not been heard.
+// describe returns what a node has announced about itself in its hello. The address and directory are zero if the node is
+// not a member or has not been heard.
 func (c *Core) describe(node NodeID) Voter {
 	if node == c.cfg.NodeID {
 		return Voter{node, c.address, c.cfg.Directory}
@@ -151,7 +151,7 @@ var (
 // AddVoter makes a running learner that has caught up a voter, if this node is the active leader. Errors and results are
 // as for Propose.
 func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
-	id := c.members.memberOn(node)
+	id := c.members.memberOn(node) // 0 if the node is not a member
 	listed := c.listedVoters()
 	v := c.describe(node)
 	switch {
@@ -162,7 +162,7 @@ func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 	case id == 0:
 		return 0, ErrNotMember
 	case !c.peers.find(id).present(c.now) || c.peers.find(id).hello == helloNone || c.progress()[id].Match < c.leader.recentCommit:
-		// The node is silent, has not said hello and thus not its address, or lacks entries that were committed a
+		// The node is silent, has not yet sent the hello that carries its address, or lacks entries that were committed a
 		// heartbeat ago.
 		return 0, ErrBehind
 	case v.Address == "":
@@ -187,7 +187,8 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	case c.members.isOnlyVoter(id):
 		return 0, ErrLastVoter
 	case !c.hasMajorityWithout(id):
-		// A new leader may have become a voter only a moment ago, and then has not yet heard from all other voters.
+		// Other voters may only seem silent to a new leader. Hellos go only to voters, so a leader that was a learner a
+		// moment ago has not yet heard from all of them.
 		if c.now-c.leader.since < silenceTicks {
 			return 0, ErrNewLeader
 		}

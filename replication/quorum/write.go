@@ -11,7 +11,7 @@ import (
 
 // This file is the Core's side of storage. The Core does no I/O: it issues Writes, and its caller reports how many of
 // them have become durable. The messages that promise something, such as votes and acknowledgements, wait here until the
-// writes behind them are durable.
+// writes that record the promise are durable.
 
 type writeKind uint8
 
@@ -116,7 +116,7 @@ func (c *Core) issue(w Write) {
 		c.writes.progressAt = c.now
 	}
 	c.writes.issued++
-	c.writes.commit = max(c.writes.commit, w.state.commit)
+	c.writes.commit = max(c.writes.commit, w.state.commit) // w.state is zero if w does not write the state
 	if c.writes.failure == nil {
 		c.out.Writes = append(c.out.Writes, w)
 	}
@@ -152,6 +152,7 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 		if e.GetIndex() <= c.log.last() {
 			// The leader replaces the end of the log. That is normal in Raft, but soon after a start (c.restart is set)
 			// it can also mean that a rolled-back voter has helped to elect a leader which lacks committed entries.
+			// Status reports that possibility.
 			c.issue(Write{kind: writeTruncate, offset: b.BaseOffset()})
 			c.mayLackCommits = c.mayLackCommits || c.restart != nil
 		}
@@ -178,9 +179,10 @@ func (c *Core) releaseStored() {
 		}
 		must(c.log.Append(w.entries))
 		if c.phase != phaseRunning {
-			continue // the messages come from a RawNode that is being replaced
+			continue // drop the messages: the raft instance that made them is being replaced, as for a new raft ID
 		}
-		// Raise this node's mark before sending, so that each frame's mark covers the promise in that frame.
+		// Every frame carries this node's mark, c.run.current, which sums up its durable term, vote and acknowledgements.
+		// Raise the mark before sending, so that it covers the promise in the same frame.
 		c.run.current.raise(w.mark)
 		for _, m := range w.messages {
 			if m.GetType() == pb.MsgAppResp && !m.GetReject() {

@@ -79,7 +79,7 @@ func (c *compressor) init(setting codec) {
 }
 
 // tick chooses the codec for the time until the next tick, if the setting is codecAuto. writerDelay is the part of the
-// follower's waits that the leader may have caused.
+// follower's waits that the leader may have caused, and is not blamed on the network.
 func (c *compressor) tick(writerDelay time.Duration) {
 	if c.setting != codecAuto {
 		return
@@ -111,17 +111,18 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 	defer func() { c.compressing.Add(int64(time.Since(began))) }()
 	// The codecs need contiguous input. Copy the batches unless they are a single range in memory.
 	plain := batches[0].Mem
-	if len(plain) < r.size {
+	if len(plain) < r.size { // there are further ranges, or the first is in a file and has no Mem
 		joined := getBuffer(r.size)
 		defer joined.Release()
-		if plain = joined.bytes; !join(plain, batches) {
+		plain = joined.bytes
+		if !join(plain, batches) {
 			return batches // a file could not be read; sending the same range will report the error
 		}
 	}
 	if uncompressedBytes(plain) < r.size/2 {
 		return batches // the producers have already compressed most of the frame
 	}
-	packed := getBuffer(s2.MaxEncodedLen(r.size))
+	packed := getBuffer(s2.MaxEncodedLen(r.size)) // also for zstd, which grows the buffer if it needs more
 	if use == codecS2 {
 		packed.bytes = s2.Encode(packed.bytes, plain)
 	} else {
@@ -133,8 +134,9 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 	}
 	r.codec = use
 	r.wireSize = len(packed.bytes)
-	// The buffer takes over the reservation, so the deferred release does nothing.
+	// The buffer takes over the reservation, so the deferred memory.release does nothing.
 	packed.memory, memory = memory, reservation{}
+	// release drops the references of the original batches, and returns their slice empty for reuse.
 	return append(release(batches), segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
 }
 
@@ -179,8 +181,11 @@ func decompress(c codec, packed []byte, size int) (*buffer, error) {
 		if n == size && &out[0] != &plain.bytes[0] { // the decoder has used a buffer of its own
 			copy(plain.bytes, out)
 		}
-	} else if n, err = s2.DecodedLen(packed); err == nil && n == size {
-		_, err = s2.Decode(plain.bytes, packed)
+	} else {
+		n, err = s2.DecodedLen(packed)
+		if err == nil && n == size {
+			_, err = s2.Decode(plain.bytes, packed)
+		}
 	}
 	if err == nil && n != size {
 		err = fmt.Errorf("%d bytes instead of %d", n, size)

@@ -33,7 +33,9 @@ type followerLink struct {
 	fail       context.CancelCauseFunc // ends the stream
 	window     int64                   // bytes of credit for each lane
 
-	memoryOfLane *laneMemory // shared by the two connections of the stream
+	// memoryOfLane has, for each lane, the semaphore that bounds the queued frames of the lane's log dir. The two
+	// connections of the stream share it.
+	memoryOfLane *laneMemory
 
 	mu    sync.Mutex     // guards lanes and their queues
 	lanes []*receiveLane // those that have had a frame; only the reader adds to it
@@ -81,9 +83,10 @@ func (l *followerLink) read() error {
 		err := l.socket.input.readRecord(&r)
 		switch {
 		case err != nil || r.typ == keepAliveRecord:
+			// Nothing to handle. An error is returned below.
 		case r.typ == creditRequestRecord:
 			l.requestCredit(r.lane)
-		case r.typ != messageRecord || fromFollower(r.message.Kind):
+		case r.typ != messageRecord || fromFollower(r.message.Kind): // not a record that a leader sends
 			err = r.unexpected()
 		case r.lane == noLane: // a refusal, which has no batches
 			l.deliver(&r, nil)
@@ -97,7 +100,7 @@ func (l *followerLink) read() error {
 }
 
 // endScope wakes the goroutines to which the reader has given work, such as a log dir's writer. The reader must call it
-// before it waits.
+// before it waits. It does nothing if l.scope is nil.
 func (l *followerLink) endScope() {
 	l.scope.Wake()
 	l.scope = nil
@@ -119,7 +122,8 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 	l.endScope() // readBatches may wait for memory or for the socket
 	f := receivedFrame{record: *r}
 	if r.wireSize > 0 {
-		if f.batches, err = l.readBatches(r); err != nil {
+		f.batches, err = l.readBatches(r)
+		if err != nil {
 			return err
 		}
 	}
@@ -134,7 +138,7 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 // it with a copy of the batches. A lane has at most one such copy, so the copy needs no memory reservation.
 func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 	if l.socket.input.reader.Buffered() < r.size {
-		l.endScope() // next will wait for the rest of the batches
+		l.endScope() // input.next will wait for the rest of the batches
 	}
 	batches, err := l.socket.input.next(r.size)
 	if err != nil {
@@ -144,7 +148,8 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 		l.scope = handoff.Begin()
 	}
 	l.socket.counters.payloadReceived.Add(int64(r.size))
-	// finish stays nil if TryStep has done everything, or if the frame is dropped because there is no replica.
+	// TryStep never waits. If the append would have to, it returns the remaining work as finish. finish stays nil
+	// otherwise, and if the frame is dropped because there is no replica.
 	var finish func([]byte)
 	if replica := l.recipient(r); replica != nil {
 		finish = replica.TryStep(r.message, batches)
@@ -180,7 +185,8 @@ func (l *followerLink) readBatches(r *record) (*buffer, error) {
 	return b, nil
 }
 
-// lane returns a lane, and starts it if it is new. Only the reader may call it.
+// lane returns a lane, and starts it if it is new. Only the reader may call it. No other goroutine changes l.lanes, so the
+// search needs no lock.
 func (l *followerLink) lane(id uint8) *receiveLane {
 	for _, lane := range l.lanes {
 		if lane.id == id {
@@ -200,6 +206,7 @@ func (l *followerLink) lane(id uint8) *receiveLane {
 func (l *followerLink) requestCredit(id uint8) {
 	lane := l.lane(id)
 	lane.requested.Store(lane.received)
+	// Wake the writer for the credit that is ready now. endDelivery wakes it for the rest.
 	if lane.returned.Load() < lane.processed.Load() {
 		l.wake.raise()
 	}
@@ -253,7 +260,7 @@ func (l *followerLink) endDelivery(lane *receiveLane, cost int64) {
 
 // deliverFrame decompresses a queued frame if necessary, delivers it and releases its buffer. It waits for the append.
 func (l *followerLink) deliverFrame(f *receivedFrame) error {
-	defer f.batches.Release()
+	defer f.batches.Release() // does nothing if f.batches is nil
 	var batches []byte
 	if f.codec != codecNone {
 		plain, err := decompress(f.codec, f.batches.bytes, f.size)
@@ -288,7 +295,7 @@ func (l *followerLink) write() error { return l.runWriter(l.ctx, l.writeDue) }
 
 // writeDue sends what is due in one write.
 func (l *followerLink) writeDue() error {
-	if l.socket.conn.Purpose == peer.ReplicaTail {
+	if l.socket.conn.Purpose == peer.ReplicaTail { // the catch-up connection carries none of the replicas' messages
 		l.addMessages()
 	}
 	l.addCredit()

@@ -42,11 +42,11 @@ type leaderLink struct {
 	queue      *sendQueue // the scheduler's queue for this connection
 	compressor compressor
 
-	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
-	// its write, so frames are written in the order of their credit.
-	writeMu sync.Mutex
-	coldOut output          // for catch-up frames; guarded by writeMu
-	ranges  []segment.Range // reused for the batches of each tail frame; belongs to the writer
+	// writeMu serializes the writes to the socket, which on the catch-up connection come from several goroutines. There it
+	// is held from the commit of a frame to the end of its write, so frames are written in the order of their credit.
+	writeMu    sync.Mutex
+	catchUpOut output          // for catch-up frames; guarded by writeMu
+	ranges     []segment.Range // reused for the batches of each tail frame; belongs to the writer
 }
 
 // newLeaderLink returns the link for a new connection of s. The follower's hello sets the window and the compression.
@@ -61,10 +61,11 @@ func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *recor
 
 func (l *leaderLink) isTail() bool { return l.queue == &l.stream.scheduler.tail }
 
-// tick lets the compressor choose its codec, and then checks the time limits of the connection as link.tick does.
-func (l *leaderLink) tick(silence int) error {
+// tick lets the compressor choose its codec, and then checks the time limits of the connection as link.tick does. The
+// follower may be silent for silenceTicks.
+func (l *leaderLink) tick(silenceTicks int) error {
 	l.compressor.tick(time.Duration(l.socket.writer.delay.Swap(0)))
-	return l.link.tick(silence)
+	return l.link.tick(silenceTicks)
 }
 
 // read handles the follower's records until the connection fails.
@@ -139,15 +140,17 @@ func (l *leaderLink) addTailFrames() {
 			return
 		}
 		f := frame{turn: t, batches: l.ranges}
-		f.read(false) // without waiting for the disk
+		const mayBlock = false
+		f.read(mayBlock)
 		notInMemory := errors.Is(f.err, segment.ErrWouldBlock) || slices.ContainsFunc(f.batches, isFileRange)
+		// t.first is set if the subscription has had no frame yet.
 		startsFarBehind := t.first && f.err == nil && f.end < t.logEndOffset
 		if notInMemory || startsFarBehind {
 			scheduler.divert(t) // ends the turn, and moves the subscription to the catch-up connection
 		} else if l.prepare(&f) {
 			l.commit(&f, &l.out)
 		}
-		l.ranges = release(f.batches)
+		l.ranges = release(f.batches) // releases the batches that commit has not taken, and keeps the empty slice
 	}
 	l.wake.raise() // the write is full, and more frames may be ready
 }
@@ -174,19 +177,23 @@ func (l *leaderLink) sendCatchUpFrame(t turn) {
 	}
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
-	l.commit(&f, &l.coldOut)
-	if !l.coldOut.empty() {
-		if err := l.socket.flush(&l.coldOut); err != nil {
+	l.commit(&f, &l.catchUpOut)
+	if !l.catchUpOut.empty() {
+		if err := l.socket.flush(&l.catchUpOut); err != nil {
 			l.stream.fail(err)
 		}
 	}
 }
 
 // prepare builds the record of a frame that has been read, and compresses its batches. If the subscription has ended,
-// prepare ends the turn and reports false. After a failed read the frame is empty, or becomes an OutOfRange message.
+// prepare ends the turn and reports false.
+//
+// If the frame's offset is below the log start offset, the record is an OutOfRange message instead. After any other failed
+// read it is an empty frame, and the scheduler repeats the read later.
 func (l *leaderLink) prepare(f *frame) bool {
 	s := f.sender
-	// Frame must be called after the read. Only then does its success prove that the log was not truncated meanwhile.
+	// replica.Frame returns the frame's message, or false if the subscription has ended. It must be called after the read.
+	// Only then does its success prove that the log was not truncated meanwhile.
 	m, ok := s.replica.Frame(l.stream.follower, s.subscription, f.offset, f.end)
 	if !ok {
 		l.stream.scheduler.stop(s)
@@ -204,9 +211,11 @@ func (l *leaderLink) prepare(f *frame) bool {
 	return true
 }
 
-// commit ends the frame's turn, and moves the frame to out unless it must be dropped.
+// commit ends the frame's turn, and moves the frame to out. The scheduler has the frame dropped instead if the subscription
+// has ended, or if other frames have used up the credit meanwhile.
 func (l *leaderLink) commit(f *frame, out *output) {
-	if l.stream.scheduler.commit(f.turn, &f.record, f.err != nil) {
+	readFailed := f.err != nil
+	if l.stream.scheduler.commit(f.turn, &f.record, readFailed) {
 		out.add(&f.record, f.batches)
 		// out owns the references now, so the caller must not find them in f.batches and release them.
 		clear(f.batches)

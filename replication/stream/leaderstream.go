@@ -52,10 +52,11 @@ func (t *Transport) admit(c *peer.Conn) {
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, setupTimeout)
 	defer cancel()
-	stop := context.AfterFunc(ctx, sock.interrupt)
+	preventInterrupt := context.AfterFunc(ctx, sock.interrupt)
 	var hello record
 	err = sock.input.readRecord(&hello)
-	if !stop() { // ctx has ended and interrupts the socket, which is then unusable even if the hello has arrived
+	if !preventInterrupt() {
+		// It is too late: ctx has ended and interrupts the socket, which is then unusable even if the hello has arrived.
 		err = context.Cause(ctx)
 	}
 	if err == nil {
@@ -89,7 +90,7 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	if purpose == peer.ReplicaCatchUp {
 		slot, queue = &s.catchUp, &s.scheduler.catchUp
 	}
-	// A stream that has ended takes no connection, because run may already have collected the sockets to close.
+	// A stream that has ended takes no connection. run may already have closed its sockets, and would miss this one.
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
@@ -142,6 +143,7 @@ func (s *leaderStream) serve() {
 	t.serving[s.follower] = s
 	t.mu.Unlock()
 	t.opts.Logger.Info("replication stream established", "follower", s.follower, "compression", s.tail.compressor.setting.String())
+	// supervise runs the readers and writers of both connections, and returns why the stream has ended.
 	err := t.supervise(s.ctx, s.fail, &t.wg, s.tail, s.catchUp)
 	t.mu.Lock()
 	delete(t.serving, s.follower)
@@ -161,7 +163,7 @@ func (s *leaderStream) refuse(id election.PartitionID, m isr.Message) {
 // addRefusals moves the messages that refuse has queued to out.
 func (s *leaderStream) addRefusals(out *output) {
 	s.mu.Lock()
-	refusals := s.refusals.take(nil)
+	refusals := s.refusals.take(nil) // nil: there is no spare slice for the outbox to reuse
 	s.mu.Unlock()
 	for _, e := range refusals {
 		out.add(&record{typ: messageRecord, partition: e.partition, message: e.message}, nil)
@@ -181,5 +183,5 @@ func (s *leaderStream) deliver(r *record) {
 		s.scheduler.expectSubscription(r.lane)
 	}
 	r.message.From, r.message.To = s.follower, opts.ID
-	replica.Step(r.message, nil)
+	replica.Step(r.message, nil) // a follower's messages have no batches
 }

@@ -35,7 +35,7 @@ const (
 	noLane = 0
 	// frameOverhead is the credit that a frame costs in addition to its batches. It bounds the number of queued frames.
 	frameOverhead = 256
-	// maxFrameBytes is the largest value of message.max.bytes.
+	// maxFrameBytes bounds the batches of a frame. One batch can be as large as the largest message.max.bytes.
 	maxFrameBytes = math.MaxInt32
 	// maxCreditBytes bounds a window and a return of credit, so that sums of them cannot overflow.
 	maxCreditBytes = 1 << 40
@@ -85,7 +85,7 @@ func (r *record) appendTo(b []byte) []byte {
 	case messageRecord:
 		m, s := &r.message, &r.message.Subscription
 		highWatermark := m.HighWatermark
-		if m.Disk.NearlyFull {
+		if m.Disk.NearlyFull { // Disk is set only in a Progress message, which has no high watermark
 			highWatermark = progressNearlyFull
 		}
 		b = append(b, r.partition.Topic[:]...)
@@ -146,10 +146,11 @@ func (r *record) parse(typ recordType, body []byte) error {
 // parseMessage reads the fields of a messageRecord, and marks f as invalid if they are out of bounds or inconsistent.
 func (r *record) parseMessage(f *fields) {
 	m, s := &r.message, &r.message.Subscription
-	f.rest = f.rest[copy(r.partition.Topic[:], f.rest):] // if the topic ID is cut short, reading the next field fails
+	n := copy(r.partition.Topic[:], f.rest) // if the topic ID is cut short, reading the next field fails
+	f.rest = f.rest[n:]
 	r.partition.Index = int32(f.between(0, math.MaxInt32))
 	r.lane = uint8(f.between(0, math.MaxUint8))
-	m.Kind = isr.MessageKind(f.between(int64(isr.Subscribe), int64(isr.OutOfRange)))
+	m.Kind = isr.MessageKind(f.between(int64(isr.Subscribe), int64(isr.OutOfRange))) // the first and the last kind
 	s.LeaderEpoch = f.leaderEpoch()
 	s.BrokerEpoch = isr.BrokerEpoch(f.int64())
 	s.Number = uint64(f.int64())
@@ -167,7 +168,8 @@ func (r *record) parseMessage(f *fields) {
 		if m.Disk.NearlyFull {
 			m.HighWatermark = 0
 		}
-		m.Disk.Slow = len(f.rest) > 0 && f.between(progressSlowDisk, progressSlowDisk) != 0
+		// The optional last field has only one valid value.
+		m.Disk.Slow = len(f.rest) > 0 && f.between(progressSlowDisk, progressSlowDisk) == progressSlowDisk
 	}
 	if m.Kind != isr.Frame {
 		return

@@ -49,8 +49,9 @@ func (q *sendQueue) lane(id uint8) *sendLane {
 // ready list of its lane. The connection's writer calls next to get a turn, which reserves frameBytes of the lane's
 // credit. The frame is then read without the lock, and commit replaces the reservation by the frame's real cost.
 //
-// A sender starts on the tail connection. It moves to the catch-up connection if it is diverted or falls behind by
-// maxTailBacklog, and moves back when it has reached the log end offset.
+// A sender starts on the tail connection. It moves to the catch-up connection if its batches are not in memory or it
+// starts far behind (the writer then calls divert), or if it falls behind by maxTailBacklog. It moves back when it has
+// reached the log end offset.
 //
 // The methods schedule, resume, backOff and move require mu to be held. The others take it. A writer is woken either at
 // once (raise), or when the caller has finished its current batch of work (notify); see writerSignal.
@@ -72,7 +73,8 @@ type turn struct {
 	readErrors   int   // consecutive failed reads before this turn
 }
 
-// expectSubscription sets the lane for the senders that are added from now on.
+// expectSubscription notes the lane of a Subscribe message before the message is delivered to its replica. The replica
+// knows no lanes, so add takes the new sender's lane from here.
 func (c *scheduler) expectSubscription(lane uint8) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,6 +168,7 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 
 // commit ends a turn that has produced the message r, charges its credit and sets its lane. If commit reports true, the
 // caller must write r before any message that is committed later on the same connection. Otherwise it must drop r.
+// readFailed means that the log could not be read, so a frame r has no batches. It is still sent, and the sender pauses.
 func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -259,9 +262,9 @@ func (c *scheduler) move(s *Sender) {
 		lane.queue.wake.raise()
 		return
 	}
-	s.enter(idle, nil)
+	s.enter(idle, nil) // before s.lane changes, because the old lane holds any credit that is reserved for s
 	other := &c.tail
-	if s.lane.queue == other {
+	if s.lane.queue == &c.tail {
 		other = &c.catchUp
 	}
 	s.lane = other.lane(s.lane.id)

@@ -15,7 +15,7 @@ const (
 	delayed                       // only the high watermark has changed; in scheduler.delayed
 	ready                         // has a frame to send; in its lane's ready list
 	sending                       // a goroutine is preparing its frame, and its lane has reserved credit for that
-	moving                        // changes connections when its frames are processed; in its lane's moving list
+	moving                        // waits to change connections until its frames are processed; in its lane's moving list
 	backingOff                    // the log could not be read, or a throttle applies
 	stopped                       // final
 )
@@ -47,8 +47,8 @@ type Sender struct {
 
 	leader     Offsets // the scheduler's copy of notified
 	offset     int64   // of the next frame
-	announced  Offsets // those in the last frame; HighWatermark is -1 before the first frame
-	position   int64   // lane.sent after the last frame, which is processed once lane.returned gets there
+	announced  Offsets // the leader's offsets in the last frame; HighWatermark is -1 before the first frame
+	position   int64   // lane.sent after the last frame; the follower has processed it once lane.returned >= position
 	backlog    backlog
 	readErrors int // consecutive failed reads of the log
 }

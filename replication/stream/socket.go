@@ -36,14 +36,14 @@ type socket struct {
 }
 
 // newSocket takes over c, and closes it on error.
-func newSocket(c *peer.Conn, n *counters) (*socket, error) {
+func newSocket(c *peer.Conn, stats *counters) (*socket, error) {
 	_ = c.TCP.SetLinger(0) // close discards unsent data, so that the peer learns of the end at once
 	raw, err := c.TCP.SyscallConn()
 	if err != nil {
 		_ = c.Close()
 		return nil, err
 	}
-	s := &socket{conn: c, raw: raw, counters: n}
+	s := &socket{conn: c, raw: raw, counters: stats}
 	s.input.init(s)
 	s.reader.input = &s.input
 	s.reader.attempt = s.reader.try
@@ -51,7 +51,7 @@ func newSocket(c *peer.Conn, n *counters) (*socket, error) {
 	if c.Encrypted() {
 		s.tls = newTLSLayer(s)
 	}
-	n.connections.Add(1)
+	stats.connections.Add(1)
 	return s, nil
 }
 
@@ -116,7 +116,7 @@ func (s *socket) send(ranges []segment.Range) error {
 	began := time.Now()
 	w.backlogged = 0
 	err := s.raw.Write(w.attempt)
-	w.delay.Add(int64(time.Since(began) - w.backlogged))
+	w.delay.Add(int64(time.Since(began) - w.backlogged)) // the part of this write that the network did not cause
 	w.active.Store(true)
 	s.counters.wireSent.Add(int64(w.written))
 	if err == nil && w.err != nil {
@@ -140,7 +140,7 @@ type socketReader struct {
 
 // try reads once, and reports false if the socket is empty.
 func (r *socketReader) try(fd uintptr) bool {
-	for r.err = unix.EINTR; r.err == unix.EINTR; {
+	for r.err = unix.EINTR; r.err == unix.EINTR; { // runs at least once, and again after each interruption
 		r.n, r.err = unix.Read(int(fd), r.dst)
 	}
 	if r.err == unix.EAGAIN {
@@ -160,10 +160,10 @@ func (r *socketReader) try(fd uintptr) bool {
 type socketWriter struct {
 	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
 	wait    waitMarker            // shows the supervisor how long the socket has been full
-	active  atomic.Bool           // set by each write, and cleared by each tick
-	// delay sums the nanoseconds in writes during which the socket may have had nothing to send. The writer itself, and
-	// not the network, may have kept the peer waiting for that long. The leader subtracts delay from the waits that the
-	// follower reports.
+	active  atomic.Bool           // set by each write; the supervisor clears it, and asks for a keep-alive if it was unset
+	// delay sums the nanoseconds spent in writes, except while the network was the limit (backlogged). The follower reports
+	// how long it has waited for data, and the leader compresses if the network is the cause. The leader subtracts delay
+	// from those waits, because its own writer may have caused that much of them.
 	delay atomic.Int64
 
 	// The state of the write in progress.
@@ -204,7 +204,7 @@ func (w *socketWriter) try(fd uintptr) bool {
 // writeSome makes one system call for the first file range, or for all memory ranges before the next file range.
 func (w *socketWriter) writeSome(fd uintptr) (int, error) {
 	if first := &w.rest[0]; first.Mem == nil {
-		off := first.Off
+		off := first.Off // a copy, because Sendfile changes it, and advance will update the range
 		n, err := unix.Sendfile(int(fd), first.Fd, &off, first.Len)
 		if n == 0 && err == nil {
 			err = errShortFile
@@ -219,7 +219,7 @@ func (w *socketWriter) writeSome(fd uintptr) (int, error) {
 	}
 	// unix.Writev would allocate its iovecs.
 	n, _, errno := unix.Syscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&w.iovecs[0])), uintptr(len(w.iovecs)))
-	clear(w.iovecs)
+	clear(w.iovecs) // keeps no pointers to the buffers
 	if errno != 0 {
 		return 0, errno
 	}

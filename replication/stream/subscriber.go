@@ -50,6 +50,7 @@ func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	}
 }
 
+// takeMessages empties the outbox for the writer of the tail connection. The outbox reuses the memory of spare.
 func (s *subscriber) takeMessages(spare []envelope) []envelope {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,19 +60,19 @@ func (s *subscriber) takeMessages(spare []envelope) []envelope {
 // run dials and serves streams for as long as there are subscriptions to send.
 func (s *subscriber) run() {
 	t := s.transport
-	// n counts the pauses since the last stream, and determines the length of the next pause.
-	for n := 0; s.keepRunning(); n++ {
+	// pauses counts from the end of the last stream, and determines the length of the next pause.
+	for pauses := 0; s.keepRunning(); pauses++ {
 		tail, catchUp, err := s.dial()
 		switch {
 		case err == nil:
 			s.serve(tail, catchUp)
-			n = 0
+			pauses = 0
 			s.unreachable = false
 		case !s.unreachable && t.ctx.Err() == nil: // log only the first failure, and none during a shutdown
 			s.unreachable = true
 			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
 		}
-		wait.Sleep(t.ctx.Done(), redialBackoff.Delay(n))
+		wait.Sleep(t.ctx.Done(), redialBackoff.Delay(pauses))
 	}
 }
 
@@ -113,14 +114,15 @@ func (s *subscriber) dialOne(purpose peer.Purpose) (*socket, error) {
 func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	t := s.transport
 	ctx, fail := context.WithCancelCause(t.ctx)
+	// Each connection begins with a hello. The leader pairs the two connections by their common streamID.
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
-	memoryOfLane := new(laneMemory)
-	// newLink also queues the hello, which must be the first record on the connection.
+	memoryOfLane := new(laneMemory) // the memory limit of each lane's log dir, which both connections share
+	// newLink returns the follower's end of one connection, with its hello queued.
 	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
 		l.laneOfDir = make(map[any]uint8)
 		l.memoryOfLane = memoryOfLane
-		hello.bytes = window
+		hello.bytes = window // the credit of each lane on this connection
 		l.out.add(&hello, nil)
 		wake.raise()
 		return l
@@ -129,6 +131,7 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	tail := newLink(tailSocket, s.wake, tailWindow)
 	catchUp := newLink(catchUpSocket, newWriterSignal(), catchUpWindow)
 	t.opts.Logger.Info("replication stream established", "leader", s.leader)
+	// supervise runs a reader and a writer for each connection until the stream fails. It waits only for the readers.
 	var writers sync.WaitGroup
 	err := t.supervise(ctx, fail, &writers, tail, catchUp)
 	tailSocket.close()

@@ -64,7 +64,8 @@ func (b *budget) wait(now time.Time, rate float64) time.Duration {
 		// The debt outlasts the longest pause, or another sender is already waiting for its end.
 		return throttleRecheck
 	}
-	// This sender becomes the one that returns exactly when the debt is paid off.
+	// This sender becomes the one that returns exactly when the debt is paid off. The budget is usable throttleBurst
+	// earlier than that (the first case above).
 	wait := time.Duration(b.debt / rate * float64(time.Second))
 	b.awaitedUntil = now.Add(wait - throttleBurst)
 	return wait
@@ -89,12 +90,13 @@ func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c ch
 		if rate == Unlimited {
 			continue
 		}
-		if c[i] = all.byKey[keys[i]]; c[i] == nil {
+		c[i] = all.byKey[keys[i]]
+		if c[i] == nil {
 			c[i] = &budget{}
 			all.byKey[keys[i]] = c[i]
 		}
-		if wait := c[i].wait(now, float64(rate)); wait > 0 {
-			return charge{}, wait
+		if pause := c[i].wait(now, float64(rate)); pause > 0 {
+			return charge{}, pause
 		}
 	}
 	c.add(frameBytes)
@@ -139,12 +141,14 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 	var paid charge // stays empty if no limit applies
 	if throttled && !exempt {
 		var wait time.Duration
-		if paid, wait = budgets.take(time.Now(), l.stream.follower, throttle); wait > 0 {
+		paid, wait = budgets.take(time.Now(), l.stream.follower, throttle)
+		if wait > 0 {
 			l.stream.scheduler.postpone(f.turn, wait)
 			return false
 		}
 	}
-	f.read(true) // may wait for the disk
+	const mayBlock = true
+	f.read(mayBlock) // sets f.batches and f.end; the caller handles a failure, which is in f.err
 	budgets.chargeActualBytes(paid, segment.BytesIn(f.batches))
 	s.exemption.frameOffsets = f.end - f.offset
 	if exempt {

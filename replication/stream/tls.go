@@ -74,7 +74,7 @@ func (t *tlsLayer) send(minBytes int) error {
 		return nil
 	}
 	t.sending[0] = segment.Range{Mem: t.ciphertext, Len: len(t.ciphertext)}
-	t.ciphertext = t.ciphertext[:0]
+	t.ciphertext = t.ciphertext[:0] // mu keeps Write from overwriting the bytes while they are sent
 	return t.socket.send(t.sending[:])
 }
 
@@ -101,16 +101,16 @@ func (t *tlsLayer) encrypt(ranges []segment.Range) error {
 	return t.send(1) // whatever is left
 }
 
-// piece returns up to tlsPieceBytes of r, starting at its byte number from. They are valid until the next call.
-func (t *tlsLayer) piece(r segment.Range, from int) ([]byte, error) {
-	size := min(r.Len-from, tlsPieceBytes)
+// piece returns up to tlsPieceBytes of r, starting at position pos within r. The bytes are valid until the next call.
+func (t *tlsLayer) piece(r segment.Range, pos int) ([]byte, error) {
+	size := min(r.Len-pos, tlsPieceBytes)
 	if r.Mem != nil {
-		return r.Mem[from : from+size], nil
+		return r.Mem[pos : pos+size], nil
 	}
 	if t.fromFile == nil {
 		t.fromFile = make([]byte, tlsPieceBytes)
 	}
-	switch n, err := unix.Pread(r.Fd, t.fromFile[:size], r.Off+int64(from)); {
+	switch n, err := unix.Pread(r.Fd, t.fromFile[:size], r.Off+int64(pos)); {
 	case err == unix.EINTR:
 		return nil, nil // an empty piece makes encrypt retry at the same position
 	case err != nil:

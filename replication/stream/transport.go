@@ -43,8 +43,8 @@ type Replica interface {
 	// TryStep is like Step, but never waits. It returns nil if it has done everything. Otherwise the caller must call
 	// finish, which may wait, with the batches or a copy of them, before it delivers another frame.
 	TryStep(m isr.Message, batches []byte) (finish func(batches []byte))
-	// Read appends to dst the whole batches from offset on, up to about maxBytes but at least one, and returns the
-	// offset after the last of them. If block is false, it returns segment.ErrWouldBlock instead of waiting for the disk.
+	// Read appends to dst whole batches that start at offset: at least one, and about maxBytes at most. It returns the
+	// offset after the last batch. If block is false, it returns segment.ErrWouldBlock instead of waiting for the disk.
 	Read(dst []segment.Range, offset int64, maxBytes int, block bool) (_ []segment.Range, end int64, _ error)
 	// Frame calls isr.Replica.Frame, which returns the message for the batches from offset to end, or false if the
 	// subscription has ended.
@@ -114,7 +114,7 @@ type Transport struct {
 	limits      limits
 	counters    counters
 	budgets     budgets // of the replication throttles
-	memory      memory
+	memory      memory  // enforces opts.Memory, the bounds on buffers for frames
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
@@ -153,8 +153,8 @@ func (t *Transport) Accept(c *peer.Conn) {
 }
 
 // Send carries out the action isr.Send. It does not block, and may be called under the replica's lock. A message
-// replaces an unsent one for the same partition and broker, which it makes obsolete. A leader's refusal is dropped if
-// the follower has no stream.
+// replaces an unsent one for the same partition and broker, which it makes obsolete. A leader calls Send only to refuse a
+// subscription, because its frames go through a Sender. The refusal is dropped if the follower has no stream.
 func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 	if fromFollower(m.Kind) {
 		t.subscriberTo(m.To).send(id, m)
