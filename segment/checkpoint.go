@@ -80,8 +80,8 @@ type checkpoint struct {
 	epochs   int    // version of the leader epoch file to flush; 0 for none
 }
 
-// runCheckpoint takes one checkpoint of all logs. It reports whether the journal files that were full at its start were
-// recycled, which is also true if it succeeds and there were none. With rotate, the current file counts as full.
+// runCheckpoint takes one checkpoint of all logs. It reports whether the checkpoint succeeded, and has recycled all journal
+// files that were full at its start, if any. With rotate, the current file counts as full.
 func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	// The writer paces its commit groups during a checkpoint, which will make room in the journal only at its end.
 	d.writer.CheckpointStarted()
@@ -96,7 +96,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		c, ok := l.beginCheckpoint()
 		recyclable = recyclable && ok
 		if c != nil {
-			defer c.abandon()
+			defer c.abandon() // does nothing if c.end has completed c
 			c.writeSnapshot() // one at a time: all snapshots together may not fit in memory
 			points = append(points, c)
 		}
@@ -132,11 +132,12 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		return false
 	}
 	if d.offline() != nil {
-		return false
+		return false // another goroutine's flush may have failed during flushWritten
 	}
 
 	// Advance the recovery points, first in memory and then on disk. Recovery derives leader epochs and aborted
 	// transactions only from the batches above the recovery point, so syncDerivedState must make those durable first.
+	// A failure in this step does not keep the journal from being recycled, because the records are on disk by now.
 	for _, c := range points {
 		if c.log.syncDerivedState() {
 			c.end()
@@ -154,12 +155,12 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	// Remove what the checkpoint has made unnecessary: the previous snapshots, and the full journal files.
 	for _, c := range points {
 		if c.obsolete != "" {
-			_ = d.disk.Remove(c.obsolete)
+			_ = d.disk.Remove(c.obsolete) // a leftover snapshot only takes up space
 		}
 	}
 	d.stats.Checkpoints.Add(1)
 	if !recyclable || generation == 0 || d.offline() != nil {
-		return recyclable && d.offline() == nil
+		return recyclable && d.offline() == nil // true if the only reason is that no file was full
 	}
 	if err := d.journal.Recycle(generation); err != nil {
 		d.fail(err)
@@ -279,7 +280,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	for _, c := range points {
 		files = c.log.unflushedFiles(files)
 		unsynced := c.log.unsyncedTimeIndexes()
-		if err := c.log.flushIndexes(); err != nil {
+		if err := c.log.flushIndexes(); err != nil { // writes buffered entries to the index files, without a sync
 			d.log.Warn("failed to write an index; recovery after a crash will read more of the log", "err", err)
 		} else {
 			times = append(times, unsynced...)
@@ -287,7 +288,8 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
-		if c.epochs = c.log.epochFile.beginFlush(); c.epochs != 0 {
+		c.epochs = c.log.epochFile.beginFlush()
+		if c.epochs != 0 {
 			paths = append(paths, c.log.files.epochPath())
 		}
 	}
@@ -346,15 +348,16 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
-		// A flush is of use only if the index file has an entry for the largest timestamp. That holds for an idle segment,
-		// whose indexes are closed. An index that is only in memory has no file, and recovery then reads the whole segment.
-		indexed := s.idle()
+		// A flush is of use only if the index file has an entry for the largest timestamp. The closed index of an idle
+		// segment has that entry. An open index is checked: if it is only in memory it has no file, and recovery then reads
+		// the whole segment.
+		hasEntry := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
-			indexed = ok && ts == s.maxTimestamp && !x.times.InMemory()
+			hasEntry = ok && ts == s.maxTimestamp && !x.times.InMemory()
 		}
-		if indexed {
-			times = append(times, unsyncedTimeIndex{l, s, s.timesAt})
+		if hasEntry {
+			times = append(times, unsyncedTimeIndex{log: l, seg: s, at: s.timesAt})
 		}
 	}
 	return times
@@ -365,7 +368,7 @@ func (t *unsyncedTimeIndex) flushed() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
 	if t.seg.timesAt == t.at {
-		t.seg.timesAt = -1
+		t.seg.timesAt = -1 // no entry is waiting for a flush
 	}
 }
 
@@ -388,7 +391,7 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 			continue
 		}
 		if out := s.retainOut(); out != nil {
-			files = append(files, unflushed{l, s, out, s.written})
+			files = append(files, unflushed{log: l, seg: s, out: out, pos: s.written})
 		}
 	}
 	return files

@@ -66,6 +66,7 @@ func (r *checkpointer) run() {
 		if !due && !awaited && !r.needed() {
 			continue
 		}
+		// Callers of recycle need the journal's current file to be recycled too, so awaited forces a rotation.
 		ok := r.dir.offline() == nil && r.dir.runCheckpoint(awaited)
 		for _, c := range waiting {
 			c <- ok

@@ -95,6 +95,7 @@ func (r *logRecovery) legalGapsBelow(lastBase int64) int64 {
 		// Kafka may have been stopped during a pass that its checkpoint does not record, so gaps may reach the last segment.
 		return lastBase
 	}
+	// Without an entry in horizons, the compacted part of the log may be Kafka's work.
 	offset, _ := c.firstDirty.Get(r.topic, r.partition) // 0 if the log was never compacted
 	return offset
 }
@@ -105,13 +106,13 @@ func (c *compactionState) invalidateAfterKafka(d *Dir) error {
 	if !c.afterKafka {
 		c.afterKafka = true
 		err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, afterKafkaFile), nil)
-		// A full disk does not fail this start. The price is that the next start, without the file, may take Kafka's gaps
-		// for corruption.
+		// A full disk does not fail this start. The price is that the next start, without the file, may report Kafka's gaps
+		// as corruption.
 		if err != nil && !vfs.IsNoSpace(err) {
 			return err
 		}
 	}
-	return c.horizons.Delete()
+	return c.horizons.Delete() // without their entries, all logs may have gaps again
 }
 
 // offsetFile is a file with one offset for each log. Set and Remove change only memory, until Write. Forget removes an
@@ -139,7 +140,7 @@ func (d *Dir) removeCheckpointEntries(topic string, partition int32) {
 	}
 }
 
-// copyEntries is called when a log moves to the log dir of c. It gives l, the copy, the entries of the original log, in
+// copyEntries is called when a log moves to the log dir of c. It copies the entries of the original log to its copy l, in
 // memory only. from is the compaction state of the original's log dir. If the original was never compacted, l gets no
 // entries.
 func (c *compactionState) copyEntries(l *Log, from *compactionState, original *Log) {
@@ -149,7 +150,7 @@ func (c *compactionState) copyEntries(l *Log, from *compactionState, original *L
 	}
 	horizon, ok := from.horizons.Get(original.topic, original.partition)
 	if !ok {
-		horizon = NoHorizon
+		horizon = NoHorizon // Millrace wrote the copy, which has no gaps between segments even if the original has
 	}
 	c.firstDirty.Set(l.topic, l.partition, dirty)
 	c.horizons.Set(l.topic, l.partition, horizon)
@@ -196,9 +197,9 @@ func (c *compactionState) write() error {
 // SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// Begin starts a pass. It durably records that the log may have gaps in its offsets from now on, and must be called
+// Begin starts a pass. It durably records that records may be missing from the log from now on, and must be called
 // before Cleaned.Replace. firstDirty is the first offset that has never been compacted. Only the first pass of a log
-// stores it, and so has to write.
+// stores it, so later passes normally have nothing to write.
 func (p *Compaction) Begin(firstDirty int64) error {
 	l := p.log
 	c := &l.dir.compaction
@@ -207,7 +208,7 @@ func (p *Compaction) Begin(firstDirty int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	p.validBelow = math.MaxInt64
+	p.validBelow = math.MaxInt64 // no truncation yet
 	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
 		c.firstDirty.Set(l.topic, l.partition, firstDirty)
 		if p.gapsBelow == 0 { // the entry tells recovery that the log has no gaps between segments

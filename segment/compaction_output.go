@@ -98,8 +98,8 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 		return err
 	}
 	c.seg.indexes.Store(c.x)
-	// finish writes a transaction index only if there are aborted transactions, so one that an earlier attempt left must
-	// go.
+	// Remove a transaction index that an earlier attempt has left. finish overwrites it only if there are aborted
+	// transactions.
 	return removeFiles(l.dir.disk, path, txnSuffix+cleanedSuffix, txnChecksumSuffix+cleanedSuffix)
 }
 
@@ -189,7 +189,8 @@ func (c *Cleaned) writePiece(piece []byte) error {
 	if err := disk.WriteAt(c.fd, piece, c.written); err != nil {
 		return err
 	}
-	if c.written += int64(len(piece)); c.written-c.synced < cleanedSyncBytes {
+	c.written += int64(len(piece))
+	if c.written-c.synced < cleanedSyncBytes {
 		return nil
 	}
 	c.synced = c.written
@@ -219,13 +220,13 @@ func (c *Cleaned) finish() error {
 	if end := c.group[len(c.group)-1].NextOffset; seg.nextOffset < end {
 		// The padding is a batch without records, which can span at most 2^31 offsets. If more are missing, the rest
 		// remains as a gap inside the segment, where gaps are allowed.
-		from := max(seg.nextOffset, end-1-math.MaxInt32)
-		if err := c.Append(batch.Filler(nil, from, end-1, c.epoch)); err != nil {
+		first := max(seg.nextOffset, end-1-math.MaxInt32)
+		if err := c.Append(batch.Filler(nil, first, end-1, c.epoch)); err != nil {
 			return err
 		}
 	}
-	// Direct I/O writes whole blocks, so fill the last block with zeros, and then cut them off with the preallocated
-	// space.
+	// Direct I/O writes whole blocks, so fill the last block with zeros. Truncate then removes the zeros and the unused
+	// preallocated space.
 	if c.fill > 0 {
 		n := int(alignUp(int64(c.fill), blockSize))
 		clear(c.buf[c.fill:n])
@@ -237,15 +238,16 @@ func (c *Cleaned) finish() error {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
 	// Complete the indexes, and sync all files.
-	_ = c.x.addLargestTimestamp(seg) // the time index keeps a slot free for this entry
+	_ = c.x.addLargestTimestamp(seg) // never lacks room: the time index keeps a slot free for this entry
 	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
 	}
 	if len(c.txns) > 0 {
-		if err := vfs.Create(disk, seg.path+txnSuffix+cleanedSuffix, c.txns.Encode(), true); err != nil {
+		const withSync = true
+		if err := vfs.Create(disk, seg.path+txnSuffix+cleanedSuffix, c.txns.Encode(), withSync); err != nil {
 			return err
 		}
-		if err := vfs.Create(disk, seg.path+txnChecksumSuffix+cleanedSuffix, c.txns.Checksum(), true); err != nil {
+		if err := vfs.Create(disk, seg.path+txnChecksumSuffix+cleanedSuffix, c.txns.Checksum(), withSync); err != nil {
 			return err
 		}
 	}
@@ -286,8 +288,8 @@ func (c *Cleaned) close() {
 // all commits on the disk. The case is common, because every rewrite that has changed nothing is discarded.
 func (c *Cleaned) shrink() {
 	d := c.log.dir
-	// A closed file must be left alone, because Replace closes the file before it renames it. On a disk that is short of
-	// space, the blocks are needed at once.
+	// Do not shrink a closed file: Replace has closed it, and may have made it part of the log. Do not take the time either
+	// if the disk is short of space, because the blocks are then needed at once.
 	if c.fd < 0 || d.space.Low() {
 		return
 	}

@@ -75,9 +75,9 @@ func (p *Compaction) Cleanable(bound int64) Cleanable {
 	if open, ok := l.producers.FirstOpenOffset(); ok {
 		c.End = min(c.End, open)
 	}
-	bound = min(c.End, l.checkpoint.recoveryPoint)
+	limit := min(c.End, l.checkpoint.recoveryPoint)
 	for _, s := range l.segments {
-		if !s.sealed() || s.nextOffset > bound {
+		if !s.sealed() || s.nextOffset > limit {
 			break
 		}
 		if s.nextOffset > start {
@@ -101,7 +101,7 @@ func (l *Log) LastRecords(dst []LastRecord) []LastRecord {
 // modification time, as Kafka does. It waits for the disk.
 func (s Sealed) LargestTimestamp() (int64, error) {
 	ts, _, err := s.log.largestTimestamp(s.seg)
-	if err != nil || ts >= 0 {
+	if err != nil || ts >= 0 { // ts is negative if no record has a timestamp
 		return ts, s.wrapIfGone(err)
 	}
 	fi, err := os.Stat(s.seg.path + logSuffix)
@@ -116,7 +116,7 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 	s.log.mu.Lock()
 	ts := s.seg.firstTimestamp
 	s.log.mu.Unlock()
-	if ts >= 0 {
+	if ts >= 0 { // already known
 		return ts, nil
 	}
 	scan, err := s.log.dir.scanFile(s.seg)
@@ -124,9 +124,10 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 		return 0, s.wrapIfGone(err)
 	}
 	defer scan.Close()
-	// Read only the header of the first batch, accept any leader epoch, and remember the result for the next call.
-	b, err := scan.BatchAt(0, s.BaseOffset, math.MinInt32, false)
-	if err != nil || b == nil {
+	// Read the first batch, and remember its timestamp for the next call.
+	const anyLeaderEpoch, headerOnly = math.MinInt32, false
+	b, err := scan.BatchAt(0, s.BaseOffset, anyLeaderEpoch, headerOnly)
+	if err != nil || b == nil { // b is nil if the segment begins with no valid batch
 		return -1, s.wrapIfGone(err)
 	}
 	s.log.mu.Lock()
@@ -135,26 +136,27 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 	return s.seg.firstTimestamp, nil
 }
 
-// Scan calls f with each batch of the segment from the one containing offset from, after checking its CRC. The batch is
+// Scan calls f with each batch of the segment that ends at or after startOffset, after checking its CRC. The batch is
 // valid only during the call. Scan uses direct I/O if the log dir has it, and stops at the first error. It returns
 // ErrCorrupt if the segment is corrupt or does not end where the next one begins.
-func (s Sealed) Scan(from int64, f func(batch.Batch) error) error {
-	if err := s.scan(from, f); err != nil {
+func (s Sealed) Scan(startOffset int64, f func(batch.Batch) error) error {
+	if err := s.scan(startOffset, f); err != nil {
 		return fmt.Errorf("scan %s: %w", s.seg.path+logSuffix, s.wrapIfGone(err))
 	}
 	return nil
 }
 
-func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
+func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 	l, seg := s.log, s.seg
 	if _, bad := seg.badAt(0); bad { // a known corrupt range anywhere in the segment
 		return fmt.Errorf("%w: the segment has a corrupt range", ErrCorrupt)
 	}
 	// The index is needed only to start in the middle of the segment.
 	var x *indexes
-	if from > s.BaseOffset {
+	if startOffset > s.BaseOffset {
+		const mayBlock = true
 		var err error
-		if x, err = l.indexesOf(seg, true); err != nil {
+		if x, err = l.indexesOf(seg, mayBlock); err != nil {
 			return err
 		}
 	}
@@ -165,9 +167,10 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	defer scan.Close()
 	scheduleReads(scan, l.compaction.diskQueue())
 	// pos is the position of the next batch, and minOffset is the lowest base offset that this batch may have.
-	pos, minOffset := seg.seek(scan, x, from)
+	pos, minOffset := seg.seek(scan, x, startOffset)
+	const anyLeaderEpoch, withCRC = math.MinInt32, true
 	for pos < s.Size {
-		b, err := scan.BatchAt(pos, minOffset, math.MinInt32, true) // accepts any leader epoch, and checks the CRC
+		b, err := scan.BatchAt(pos, minOffset, anyLeaderEpoch, withCRC)
 		if err != nil {
 			return err
 		}
@@ -176,7 +179,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, minOffset)
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
-		if b.LastOffset() < from {
+		if b.LastOffset() < startOffset {
 			continue
 		}
 		if err := f(b); err != nil {
@@ -184,7 +187,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 		}
 	}
 	// The segment must end where the next one begins, except up to gapsBelow, where Kafka's compaction may have left
-	// gaps.
+	// gaps. minOffset is now the offset after the segment's last batch.
 	l.mu.Lock()
 	gapsBelow := l.compaction.gapsBelow
 	l.mu.Unlock()
@@ -197,7 +200,8 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 
 // Aborted appends to dst the aborted transactions that may have records in the segment. It may wait for the disk.
 func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
-	dst, err := s.log.Aborted(dst, s.BaseOffset, s.NextOffset, true)
+	const mayBlock = true
+	dst, err := s.log.Aborted(dst, s.BaseOffset, s.NextOffset, mayBlock)
 	return dst, s.wrapIfGone(err)
 }
 

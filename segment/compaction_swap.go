@@ -63,17 +63,17 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	defer l.endSwap()
 	err := c.commit(ctx)
-	if err != nil && !c.renaming {
+	if err != nil && !c.renaming { // nothing was renamed, so the log is unchanged
 		return c.wrapError(err)
 	}
 	if err == nil {
 		err = c.install(ctx)
 	}
 	// A swap that fails after its first rename is left to recovery. An attempt to undo it here could be interrupted too,
-	// and recovery would then take the remaining .swap indexes for those of the old .log file.
+	// and recovery would then pair the remaining .swap indexes with the old .log file.
 	if vfs.IsNoSpace(err) && l.isClosed() {
-		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. In a shutdown the log
-		// is only closing. That case takes the next branch, whose failure prevents the shutdown from counting as clean.
+		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. A shutdown does not
+		// get here, because its logs are still closing. It takes the log dir offline below, so the shutdown is not clean.
 		return ErrClosed
 	} else if err != nil {
 		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
@@ -114,7 +114,7 @@ func (w *swap) begin() bool {
 		return false
 	}
 	if group[0].truncations != l.truncations.Load() {
-		return false // a truncation may have removed the newer records for which the pass has dropped those of the group
+		return false // the pass dropped records because newer ones had the same keys, and a truncation may have removed those
 	}
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
 		return false // only segments below the recovery point may be replaced
@@ -176,8 +176,8 @@ func (w *swap) install(ctx context.Context) error {
 		return err
 	}
 	l.dir.files.Put(&seg.handle, read)
-	seg.timesKnown = true // Cleaned.Append has tracked the timestamps
-	seg.markRecoveredSealed()
+	seg.timesKnown = true     // Cleaned.Append has tracked the timestamps
+	seg.markRecoveredSealed() // as for a segment that recovery finds: all of it is on disk
 
 	// Exchange the segments in memory. The new segment's openMu is held until its files have their final names. The old
 	// segments' are held until they are marked as replaced, after which their files are never opened by name again.
@@ -189,11 +189,11 @@ func (w *swap) install(ctx context.Context) error {
 	l.mu.Lock()
 	i := w.position() // the group is still there, because begin has given this swap the exclusive right
 	l.segments = slices.Concat(l.segments[:i], segmentList{seg}, l.segments[i+len(w.group):])
-	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset)) // the new segment may have empty batches; see PlainFrom
+	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset)) // fetches must look for empty batches below plainFrom
 	l.aborts.replacements.Add(1)                               // a read that is collecting aborted transactions starts over
 	for _, s := range w.group {
-		s.seg.replaced.Store(true)
-		s.seg.dropped = true
+		s.seg.replaced.Store(true) // its path may name the new segment's files from now on
+		s.seg.dropped = true       // it has left the log
 	}
 	newestSnapshot := l.checkpoint.snapshotPath
 	delay := l.cfg.deleteDelay()
@@ -208,7 +208,7 @@ func (w *swap) install(ctx context.Context) error {
 		s.seg.handle.Close()
 	}
 	first, rest, err := w.renameFiles(ctx, newestSnapshot)
-	l.dir.deleter.Schedule(0, first...)
+	l.dir.deleter.Schedule(0, first...) // without delay; renameFiles says why
 	l.dir.deleter.Schedule(delay, rest...)
 	return err
 }
@@ -251,8 +251,8 @@ func (w *swap) removeSnapshots(keep string) {
 		if at >= w.seg.nextOffset || path == keep {
 			continue
 		}
-		mayBeOnlyRecord := i == len(offsets)-1 && at <= w.seg.baseOffset
-		if mayBeOnlyRecord {
+		isOldest := i == len(offsets)-1
+		if isOldest && at <= w.seg.baseOffset {
 			hasOpenTxn := state.ReadSnapshot(path) == nil && state.OpenTxns() > 0
 			if !hasOpenTxn {
 				continue
@@ -262,8 +262,8 @@ func (w *swap) removeSnapshots(keep string) {
 	}
 }
 
-// retryUntilSpace retries f, a step of a swap that has begun to rename files, while it lacks disk space or descriptors. It gives up when the
-// log is closing or ctx is done, and the next start then finishes or undoes the swap.
+// retryUntilSpace retries f while it lacks disk space or descriptors. f is a step of a swap that has begun to rename files.
+// retryUntilSpace gives up when the log is closing or ctx is done, and the next start then finishes or undoes the swap.
 func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 	for l := w.log; ; {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })
@@ -363,13 +363,13 @@ func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
 		return 0, err
 	}
 	defer s.Close()
-	const anyLeaderEpoch = -1 << 31
-	for pos := int64(0); ; {
-		b, err := s.BatchAt(pos, base, anyLeaderEpoch, false)
+	const anyLeaderEpoch, headerOnly = -1 << 31, false
+	for pos, next := int64(0), base; ; {
+		b, err := s.BatchAt(pos, next, anyLeaderEpoch, headerOnly)
 		if err != nil || b == nil { // the end of the file, or corruption, which recovery of the segment reports
-			return base, err
+			return next, err
 		}
-		pos, base = pos+int64(b.Size()), b.NextOffset()
+		pos, next = pos+int64(b.Size()), b.NextOffset()
 	}
 }
 

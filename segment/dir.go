@@ -216,7 +216,7 @@ func (d *Dir) open() (err error) {
 		defer d.stalls.track()()
 		job()
 	}, d.saveRecoveryPoints)
-	d.locator = startWorkQueue(func(job func()) { job() }, func() {})
+	d.locator = startWorkQueue(func(job func()) { job() }, func() {}) // is not watched, and does nothing when idle
 	go d.checkpointer.run()
 	go d.preallocator.run()
 	go d.ends.run()
@@ -295,13 +295,15 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
-	d.keepHeadroom(&o.Config) // producers must leave free space if the log gets dead letters or delayed messages
+	// If this log gets dead letters or delayed messages, producers must leave some of the disk free for it.
+	d.keepHeadroom(&o.Config)
 	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
 	// Recover the log, without d.mu. On a full disk, recovery starts over after space was released from the reserve.
 	var r *logRecovery
 	err := d.space.RetryWithReserve(func() (err error) {
 		r = newRecovery(files, o.Config)
-		if err = r.open(); err != nil {
+		err = r.open()
+		if err != nil {
 			r.producers.SetBudget(nil) // the producers of this attempt no longer count against the node's budget
 		}
 		return err
@@ -327,11 +329,12 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	}
 	l := newLog(files, o, &r.recoveredLog)
 	d.logs[tp] = l
-	// The log may be truncated from now on, so a later recovery must not expect it to reach the offset that was replayed.
+	// d.replayed has the offset up to which the journal held records of this log, and recovery expects the log to reach it.
+	// The log may be truncated from now on, so a later recovery must not expect that.
 	d.replayed.forget(l.name)
-	// A sync makes the result of recovery durable. If the replayed offsets are stored in a file, it also takes the log out
-	// of that file. During startup, add keeps the log for SyncRecovered, which syncs all logs together. Later, add returns
-	// true and the log is synced here.
+	// A sync makes the result of recovery durable, and also the change of d.replayed if that is stored in a file (persisted).
+	// During startup, add keeps the log for SyncRecovered, which syncs all logs together. After startup, add returns true
+	// and the log is synced here.
 	mustSync := l.recovery.needsSync || d.replayed.persisted.Load()
 	if mustSync && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()

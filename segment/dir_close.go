@@ -20,7 +20,7 @@ func (d *Dir) Close() error {
 	}
 	d.closed.Store(true)
 	d.mu.Unlock()
-	offlineBefore := d.Err() != nil // such a failure has already been reported
+	offlineBefore := d.Err() != nil // such a failure has already been reported, so Close need not return it
 
 	// Stop the background work, and wait until everything that was appended is in the segment files.
 	d.scrubber.close()
@@ -41,8 +41,8 @@ func (d *Dir) Close() error {
 		}
 	}
 
-	// Stop the goroutines that serve the writes. Then bring the damage, the leader epochs and the high watermarks up to
-	// date, while the logs are still open.
+	// Stop the goroutines that serve the writes. Then bring the list of damaged logs, the leader epochs and the high
+	// watermarks up to date, while the logs are still open.
 	d.ends.stop()
 	d.checkpointer.stop()
 	d.preallocator.stop()
@@ -82,8 +82,8 @@ func (d *Dir) Close() error {
 	d.locator.Close()
 	d.fileWorker.Close() // also saves the recovery points
 
-	// Write the other checkpoint files. The high watermarks and end offsets are written only if the damage is on disk,
-	// because their old values are the evidence of lost records.
+	// Write the other checkpoint files. The high watermarks and end offsets are written only if the list of damaged logs
+	// is on disk, because their old values are the other evidence of lost records.
 	errs = append(errs, d.RetryWithReserve(d.startOffsets.Write))
 	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
@@ -91,13 +91,14 @@ func (d *Dir) Close() error {
 		d.log.Warn("failed to write the high watermarks or the end offsets", "dir", d.opts.Path, "err", err)
 	}
 	errs = append(errs, d.RetryWithReserve(d.compaction.write))
-	// If a write above has failed, a late call of a Log method could still retry it. Closing the two files prevents such a
-	// write after the log dir is unlocked.
+	// If a write above has failed, a late call of a Log method could still retry it. Closing the files of start offsets and
+	// damage prevents such a write after the log dir is unlocked.
 	d.startOffsets.Close()
 	d.damage.Close()
 
-	// Remove the journal, unless the next start must replay it. The file of end offsets lists the journal's files, so they
-	// are taken off that list first. Otherwise the next start would report them as lost.
+	// Remove the journal, unless the next start must replay it. The file of end offsets also lists the journal's files, so
+	// unlistJournal takes them off that list first. Otherwise the next start would report them as lost. keepJournal is
+	// evaluated twice, because unlistJournal can fail.
 	keepJournal := func() bool { return errors.Join(errs...) != nil || d.Err() != nil }
 	if !keepJournal() {
 		errs = append(errs, d.unlistJournal())
@@ -109,16 +110,16 @@ func (d *Dir) Close() error {
 		err = d.Err() // something failed after the logs were drained
 	}
 
-	// Mark the shutdown as clean.
+	// Mark the shutdown as clean, unless the log dir is offline. It can be offline although err is nil; see offlineBefore.
 	if err == nil && d.Err() == nil {
-		d.replayed.prune(d)
+		d.replayed.prune(d) // removes the logs that were recovered from .millrace_replayed
 		// Apache Kafka refuses a log dir that has a directory other than a partition, so the journal's directory must go.
 		// After a crash that refusal is useful, because the journal then holds data that Kafka would miss.
 		if d.preallocator.hasDir {
 			err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		}
-		// If the last process crashed, the marker is written only if every log has been recovered since. Kafka would skip
-		// the recovery of the other logs.
+		// If the last process crashed, the marker is written only if every log has been recovered since. The marker would make
+		// Kafka skip the recovery of the other logs.
 		if d.clean || d.allOpened() {
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}

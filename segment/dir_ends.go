@@ -72,7 +72,7 @@ func (e *durableEnds) run() {
 	for e.wait() {
 		begun := time.Now()
 		e.mu.Lock()
-		logs, e.changed = e.changed, logs[:0]
+		logs, e.changed = e.changed, logs[:0] // takes the queue, and reuses the previous one's memory
 		e.mu.Unlock()
 		for _, l := range logs {
 			l.noteDurableEnd()
@@ -81,7 +81,7 @@ func (e *durableEnds) run() {
 		// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged
 		// logs must be on disk before a lower offset replaces the entry.
 		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
-			_ = e.Update() // housekeeping tries again, and reports a failure
+			_ = e.Update() // writes the entries to the page cache; housekeeping tries again, and reports a failure
 		}
 		wait.Sleep(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
 	}
@@ -105,7 +105,7 @@ func (e *durableEnds) check(err error) error {
 
 // noteDurableEnd brings the log's entry up to date, in memory.
 func (l *Log) noteDurableEnd() {
-	l.endChanged.Store(false)
+	l.endChanged.Store(false) // first, so that a commit after the read below queues the log again
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// The entry is left alone whenever it could come to exceed what is on disk:

@@ -55,7 +55,7 @@ func (d *Dir) notifyFailed(err error) {
 		"dir", d.opts.Path, "err", err)
 	for _, l := range d.Logs() {
 		l.mu.Lock()
-		l.changed.Broadcast()
+		l.changed.Broadcast() // waiters check whether the log dir is offline
 		l.mu.Unlock()
 		l.fail(err)
 	}
@@ -101,7 +101,7 @@ func (d *Dir) checkFilesExist() {
 			}
 		}
 	}
-	// This is fail, with one more step between going offline and telling the owners.
+	// The rest does the same as Dir.fail, with one more step between going offline and telling the owners.
 	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
 		return
 	}
@@ -134,7 +134,8 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 		return false, nil
 	}
 	defer out.Release()
-	if err = checkPath(seg.path+logSuffix, out.Fd); err == nil {
+	err = checkPath(seg.path+logSuffix, out.Fd)
+	if err == nil {
 		return false, nil
 	}
 	var st unix.Stat_t
@@ -155,11 +156,11 @@ func (l *Log) checkDirectoryExists(err error) {
 		return
 	}
 	l.mu.Lock()
-	created := !l.directory.absent()
+	created := !l.directory.absent() // a log gets its directory at the first append
 	l.mu.Unlock()
 	// The broker closes a log before it renames the directory to delete it. So if the log is still open after the Stat, the
 	// broker is not the cause.
-	if _, err := os.Stat(l.path); created && errors.Is(err, fs.ErrNotExist) && !l.isClosed() {
+	if _, statErr := os.Stat(l.path); created && errors.Is(statErr, fs.ErrNotExist) && !l.isClosed() {
 		l.dir.failSoon(&os.PathError{Op: "check", Path: l.path, Err: errRemoved})
 	}
 }
@@ -209,7 +210,7 @@ func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
 func (d *Dir) checkSpaceAgain() {
 	at := d.stats.lastNoSpace.Load()
 	if !d.Full() || at == nil || time.Since(*at) < spaceAgainAfter || !d.space.Ample() {
-		at = nil
+		at = nil // HasSpaceAgain will report false
 	}
 	d.stats.spaceSince.Store(at)
 }
@@ -235,7 +236,7 @@ func (s *stallDetector) track() (end func()) {
 }
 
 // stallSamples is how many times per timeout progress is sampled. Counting samples rather than time means that a pause
-// of the whole process is not taken for a stall.
+// of the whole process does not count as a stall.
 const stallSamples = 10
 
 // run is the goroutine. It marks the log dir as stalled after stallSamples samples in a row without progress, until the
@@ -250,10 +251,9 @@ func (s *stallDetector) run(d *Dir) {
 		ended, writes := s.ended.Load(), d.stats.Writes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.InFlight.Load()
 		writeCompleted := writes != lastWrites
-		jobsAdvance := running == 0 || ended != lastEnded
+		jobsIdleOrAdvance := running == 0 || ended != lastEnded
 		// Not every job needs the disk, so jobs count as progress only while no write is in flight.
-		onlyJobsAdvance := writing == 0 && jobsAdvance
-		progress := writeCompleted || onlyJobsAdvance
+		progress := writeCompleted || (writing == 0 && jobsIdleOrAdvance)
 		lastWrites, lastEnded = writes, ended
 		if progress {
 			if s.stalled.Swap(false) {

@@ -54,9 +54,9 @@ func (h *housekeeping) run() {
 		case <-h.quit:
 			return
 		case <-h.signal:
-			h.dir.segmentCreator.retry()
-			h.dir.space.Restore()
-			h.dir.evictIdle()
+			h.dir.segmentCreator.retry() // new segments that could not be created
+			h.dir.space.Restore()        // the disk space reserve, if it was released
+			h.dir.evictIdle()            // closes the files of some logs if too many are open
 		case now := <-tick:
 			tick = wait.NextTick(housekeepingInterval)
 			h.tick(now)
@@ -67,6 +67,7 @@ func (h *housekeeping) run() {
 // close stops the goroutine, and waits for a retention pass or a write of offsets that it has started.
 func (h *housekeeping) close() {
 	h.stop()
+	// Each send blocks until the goroutine that has put a value in the channel has ended.
 	h.retaining <- struct{}{}
 	h.saving <- struct{}{}
 }
@@ -89,7 +90,7 @@ func (h *housekeeping) tick(now time.Time) {
 
 	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a pass does not start
 	// while the previous one is running.
-	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)
+	checkpointDue := due(&h.lastCheckpoint, now, checkpointInterval)
 	expire := due(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval
 	if diskFull {
@@ -102,10 +103,11 @@ func (h *housekeeping) tick(now time.Time) {
 	logs := h.dir.openLogs.list()
 	if expire || retain {
 		logs = h.dir.Logs()
-		h.dir.segmentCount.recount(h.dir, logs)
+		h.dir.segmentCount.recount(h.dir, logs) // needs the list of all logs too
 	}
 	for _, l := range logs {
-		if l.maintain(expire, diskFull) && checkpoint {
+		hasNewData := l.maintain(expire, diskFull)
+		if hasNewData && checkpointDue {
 			h.dir.checkpointer.request()
 		}
 	}
@@ -189,19 +191,19 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	if err != nil {
 		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
-	// Free memory: cached aborted transactions, and with expire also the entries of recycled slabs and inactive producers.
+	// Free memory: cached aborted transactions, and with expire also inactive producers and references to recycled slabs.
 	l.aborts.evictUnused(now)
 	if expire {
 		l.tail.prune()
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
-	// Close an idle log. On a full disk an ordinary log is closed sooner, because other logs may need its preallocated
-	// space.
-	idle := idleTimeout
+	// Close an idle log. On a full disk it is closed sooner, because other logs may need its preallocated space. The logs
+	// that may use the disk space reserve are exempt from that.
+	timeout := idleTimeout
 	if diskFull && !l.cfg.SpacePriority.UsesReserve() {
-		idle = idleTimeoutDiskFull
+		timeout = idleTimeoutDiskFull
 	}
-	if elapsedMs(&l.roller.lastAppendMs, now) > idle.Milliseconds() {
+	if elapsedMs(&l.roller.lastAppendMs, now) > timeout.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
 			l.dir.checkpointer.request() // a checkpoint first, so that recovery after a crash need not read the log
 		} else {

@@ -30,7 +30,7 @@ type memoryWaiters struct {
 
 	mu        sync.Mutex
 	available wait.Event
-	since     time.Time // when the first waiter arrived; zero if memory has been available since
+	since     time.Time // when the first waiter arrived; reset to zero when memory is available again
 	timedOut  bool      // a waiter has found memory exhausted for memoryWaitTimeout
 }
 
@@ -87,7 +87,7 @@ const (
 func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	d := l.dir
 	if !d.memoryFull() {
-		// Memory is free again, or ErrBusy had a cause that signals no waiter; see busyRetryDelay.
+		// Memory is free again, or ErrBusy had a cause whose end wakes no waiter; see busyRetryDelay.
 		time.Sleep(min(busyRetryDelay, timeout))
 		return true
 	}
@@ -126,7 +126,7 @@ func (d *Dir) reclaimMemory() {
 		pressure := d.pool.Pressure()
 		for _, l := range d.openLogs.list() {
 			l.mu.Lock()
-			l.tail.releaseIdle(0)
+			l.tail.releaseIdle(0)               // however recently the slab was opened
 			if l.write.writebackDue(pressure) { // the threshold falls as memory gets short
 				l.write.submit()
 			}

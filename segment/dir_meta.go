@@ -23,8 +23,8 @@ const (
 	manifestFile      = ".millrace_stopped"
 )
 
-// DamagedMetaAdvice ends every error about the contents of meta.properties. The file has no checksum, so a damaged file
-// looks the same as the file of another node or cluster.
+// DamagedMetaAdvice ends the errors with which OpenDir refuses the contents of meta.properties. The file has no checksum,
+// so a damaged file looks the same as the file of another node or cluster.
 const DamagedMetaAdvice = "if the file is damaged and other nodes have copies of the partitions, empty the log dir"
 
 // checkMeta checks that meta.properties names this node and cluster, or writes the file for a new log dir.
@@ -82,8 +82,8 @@ func matchIdentity(props map[string]string, clusterID string, nodeID int32) erro
 }
 
 // writeMeta writes meta.properties for a log dir that has no directory.id, and gives the log dir a new ID. If the log dir
-// already has partitions, the new ID is not stored. The cluster's metadata may assign those partitions to a former ID,
-// which the caller can restore with SetID.
+// already has partitions, the new ID stays in memory and the file is written without it. The cluster's metadata may assign
+// those partitions to a former ID, which the caller of OpenDir can restore with SetID.
 func (d *Dir) writeMeta(path string) error {
 	d.id = dirmeta.NewDirectoryID()
 	entries, err := os.ReadDir(d.opts.Path)
@@ -170,6 +170,6 @@ func (d *Dir) RecordStart(n int64, dirIDs []string) error {
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })
 }
 
-// StartsFile returns the path of the file that RecordStart writes. The node does not refuse a log dir without that file as
-// an old copy.
+// StartsFile returns the path of the file that RecordStart writes. An operator can remove that file to make the node accept
+// a log dir that was restored from an old backup.
 func (d *Dir) StartsFile() string { return filepath.Join(d.opts.Path, startsFile) }

@@ -34,7 +34,7 @@ type Log struct {
 	failed      atomic.Bool  // LogOptions.OnFailed was called
 	replicated  atomic.Bool  // the log has other replicas; see SetReplicated
 	flushEnd    atomic.Int64 // end of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush
-	plainFrom   atomic.Int64 // end of the last empty batch or reset marker; see PlainFrom
+	plainFrom   atomic.Int64 // end of the last empty batch or mirror's reset marker; see PlainFrom
 	tookHidden  atomic.Bool  // a batch with records that consumers must not see was appended; see TookHidden
 	endChanged  atomic.Bool  // the log is queued in Dir.ends, which will store its durable offset
 
@@ -55,10 +55,10 @@ type Log struct {
 	fileOp     fileOpState     // the work on the last segment's files that appends wait for
 	checkpoint checkpointState // the recovery point, and the progress towards the next one
 	recovery   recoveryState   // whether the result of recovery is on disk yet
-	trim       trimState       // for AdvanceStartOffset
+	trim       trimState       // the state of AdvanceStartOffset, which deletes records on request
 
 	// The parts; see the package documentation.
-	write      committer
+	write      committer // the log's side of the commit pipeline
 	roller     roller
 	epochFile  epochFile
 	aborts     abortIndex
@@ -144,6 +144,7 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.publishUnstable(0)
 	l.integrity.damagedAt.Store(r.damagedAt)
 	l.integrity.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
+	// A log that the broker cannot work without is urgent: it may exceed the memory budget.
 	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
 	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
 	// math.MaxInt64 means none here: no truncation has invalidated a compaction pass, and nothing limits retention.

@@ -52,11 +52,11 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 	return info, err
 }
 
-// afterAppend is the work that an append leaves until Log.mu is released. A writer that was woken earlier would only
-// block on the mutex, and that detour through the scheduler can take longer than a small write.
+// afterAppend is the work that an append leaves until Log.mu is released. If the writer were woken under Log.mu, it
+// would only block on the mutex, which can take longer than a small write.
 type afterAppend struct {
 	wakeWriter bool // the log was enqueued
-	durable    bool // the batch may be acknowledged already
+	durable    bool // OnDurable is due now, because an Async log does not wait for the disk
 }
 
 // append is the part of TryAppendInTxn that runs under Log.mu. It first makes all checks and obtains disk space and memory,
@@ -98,11 +98,11 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	priority := l.leaderPriority(b, rules)
 	err = l.limit.check(b.IsControl() || fromBroker)
 	if rules.FollowersFull && priority == space.Data {
-		err = errFollowersFull
+		err = errFollowersFull // takes precedence over an error from the AppendLimit
 	}
 	if err != nil {
-		// The producer will retry b. Expect makes the log refuse the batches that a new producer has pipelined behind b,
-		// one of which would otherwise be taken for its first.
+		// The producer will retry b. If the producer is new, Expect makes the log refuse the batches that are pipelined
+		// behind b. Otherwise the log would accept one of them as the producer's first batch.
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
@@ -139,8 +139,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 // is used up, reserveMemory starts to free memory and returns ErrBusy, or batch.ErrTooLarge if the batch could never fit. A
 // marker may exceed the budget, because consumers and producers wait for it.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
-	l.tail.following = following
-	if l.tail.reserve(seg, len(b), b.IsControl()) {
+	l.tail.following = following // a follower caches its slabs only while it has consumers
+	mayExceedBudget := b.IsControl()
+	if l.tail.reserve(seg, len(b), mayExceedBudget) {
 		return nil
 	}
 	if budget := l.dir.pool.Stats().Budget; int64(len(b)) > budget {
@@ -235,7 +236,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.HasHidden() {
 		l.tookHidden.Store(true)
 	}
-	l.write.marks.add(mark{seg, seg.size, last + 1}) // a commit may end at this batch boundary
+	l.write.marks.add(mark{seg: seg, pos: seg.size, offset: last + 1}) // a commit may end at this batch boundary
 	l.end.Store(last + 1)
 	l.checkOffsets()
 
@@ -244,7 +245,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.checkpoint.countAppend(len(b))
 	l.write.earlyAcks.countAppend(b, last+1, &l.cfg)
 	l.roller.allocateAhead(seg)
-	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
+	dueForDir := l.dir.checkpointDue(len(b)) // also adds the batch to the log dir's count
+	if dueForDir || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()
 	}
 	l.dir.stats.AppendedBatches.Add(1)
@@ -262,7 +264,7 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	// use, a log that gets such batches may have preallocated from it. So producers are refused even if the segment has
 	// room.
 	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() {
-		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC)
+		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC) // the same ErrNoSpace as on a full disk
 	}
 	size := int64(len(b))
 	seg := l.segments.active()
@@ -327,7 +329,7 @@ func (l *Log) ExpectRetry(b batch.Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.lifecycle.closed():
+	case l.lifecycle.closed(): // no retry can succeed
 	case l.cfg.Refusal.RefusesAll():
 		// The known producers of a mirrored topic are those of the source cluster, so b is recorded even if its ID is known.
 		l.producers.ExpectAfterReset(b, l.dir.nowMs())

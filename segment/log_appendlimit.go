@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// AppendLimit makes a log refuse appends while Log.CountedBytes is at least the field Bytes. A retry succeeds once the log
+// AppendLimit makes a log refuse appends while Log.CountedBytes() >= AppendLimit.Bytes. A retry succeeds once the log
 // start offset has advanced, or SetCountedPrefix has lowered the count. Followers, markers and the broker's own batches are
 // not limited. Queues use it for queue.max.bytes.
 type AppendLimit struct {
@@ -37,7 +37,7 @@ func (p Position) BytesTo(later Position) (int64, bool) {
 type appendLimiter struct {
 	log      *Log
 	appended int64          // bytes since the log was opened
-	prefix   *CountedPrefix // nil if all live bytes count
+	prefix   *CountedPrefix // nil if all bytes from the log start offset on count
 	position startPosition  // the last log start offset that was located; it may lag behind the current one
 	locating bool           // locateStart is queued or running
 }
@@ -63,10 +63,11 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	}
 	// Count back from the end of the log. The count of truncations is the one from before the lookup, so that a truncation
 	// during the lookup invalidates the result.
-	return Position{appended: l.limit.appended + at.pos - l.segments[i:].size(), truncations: end.truncations}, nil
+	bytesToEnd := l.segments[i:].size() - at.pos
+	return Position{appended: l.limit.appended - bytesToEnd, truncations: end.truncations}, nil
 }
 
-// SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all live bytes count again.
+// SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all LiveBytes count again.
 func (l *Log) SetCountedPrefix(c *CountedPrefix) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,14 +128,14 @@ func (a *appendLimiter) liveBytes() (n int64) {
 	case known.seg != first || known.offset > start: // the known position is of no use; count the whole segment
 		*known = startPosition{offset: first.baseOffset, seg: first, pos: 0}
 	}
-	if a.position.offset < start && !a.locating && l.cfg.AppendLimit.Bytes > 0 {
+	if known.offset < start && !a.locating && l.cfg.AppendLimit.Bytes > 0 {
 		a.locating = true
 		l.dir.locator.Submit(a.locateStart)
 	}
-	return n - a.position.pos
+	return n - known.pos
 }
 
-// locateStart finds the position of the log start offset, on the locator. After a failure, the next call of
+// locateStart finds the position of the log start offset, on the locator goroutine. After a failure, the next call of
 // liveBytes tries again.
 func (a *appendLimiter) locateStart() {
 	start := a.log.start.Load()

@@ -11,8 +11,8 @@ import (
 // Dir.Close closes each log in steps: it calls beginClose, waits until the log's data is written, calls close, syncs the
 // file system, and calls markClosedCleanly.
 
-// beginClose refuses further appends, and has everything that was appended written and flushed. It does not wait for those
-// writes, but only for a running file operation (see log_fileop.go).
+// beginClose refuses further appends, and asks the writer to write everything that was appended. It does not wait for those
+// writes. It waits only for a running file operation, such as opening or extending the last segment (see log_fileop.go).
 func (l *Log) beginClose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +36,7 @@ func (l *Log) close() error {
 		l.changed.Wait()
 	}
 	if l.lifecycle.closed() {
-		return nil // deleted or abandoned
+		return nil // the log was deleted, or abandoned on a full disk, so errs no longer matters
 	}
 	l.setLifecycle(logClosed)
 	// In an offline log dir, the files are left as after a crash. The slabs are not released either, because a write may
@@ -48,8 +48,8 @@ func (l *Log) close() error {
 		l.tail.drop()
 	}
 	for _, s := range l.segments {
-		s.closeOut()
-		s.handle.Close()
+		s.closeOut()     // the descriptor for writing
+		s.handle.Close() // the descriptor for reading
 		// Closing would write in-memory indexes to files. On a full disk they are dropped instead, and rebuilt after the
 		// next start.
 		if x := s.indexes.Load(); x != nil && l.files.staysInMemory(x) {
@@ -75,7 +75,8 @@ func (l *Log) closeCleanly() error {
 	}
 	if l.epochFile.writeFailed() || l.epochFile.stale() {
 		write := func() error {
-			return vfs.Replace(l.dir.disk, l.files.epochPath(), l.epochs.Format(), true)
+			const flush = true
+			return vfs.Replace(l.dir.disk, l.files.epochPath(), l.epochs.Format(), flush)
 		}
 		if err := l.files.retryWithReserve(write); err != nil {
 			return fmt.Errorf("write leader epochs: %w", err)

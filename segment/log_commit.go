@@ -14,8 +14,9 @@ import (
 //	flushed <= written <= durablePos <= size
 //
 // Bytes below size are appended, those below durablePos are committed, those below written are in the segment's file, and
-// those below flushed are on disk there. A mark is a position together with the offset of the next record. The parameter
-// pressure is 0 while there is enough slab memory, and rises as memory gets short.
+// those below flushed are on disk there. A mark is a position together with the offset of the next record.
+//
+// Several methods have a parameter pressure. It is 0 while there is enough slab memory, and rises as memory gets short.
 
 // opState is the progress of a log's commit or write-back.
 type opState uint8
@@ -50,7 +51,7 @@ type committer struct {
 	write     segmentWrite // in flight; only the writer uses it
 
 	writebackTo       int64     // a caller waits until everything committed below this offset is in the segment files
-	journalGeneration uint64    // of the last journal file that holds data of the log; 0 if none does
+	journalGeneration uint64    // the number of the last journal file that holds data of the log; 0 if none does
 	marks             markQueue // uncommitted batch boundaries, at which a commit of limited size can end
 	points            pointRing // the ends of recent commits, which save readers an index lookup
 
@@ -147,7 +148,8 @@ func (c *committer) submit() {
 func (c *committer) directPath(seg *segment) commitPath {
 	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
 		// Earlier segments must be written back first. seg may be sealed as soon as it is written, and the search for
-		// unwritten bytes goes back only to the newest sealed segment (see segmentList.first). It would then miss theirs.
+		// unwritten bytes goes back only to the newest sealed segment (see segmentList.first). The search would then never
+		// find the unwritten bytes of the earlier segments.
 		earlierSegment := oldest != seg
 		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
 		if earlierSegment || tooLarge {
@@ -202,7 +204,8 @@ func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool
 func (c *committer) prepareCommit(w *commit.Write) bool {
 	seg := c.log.segments.firstUncommitted()
 	// End at the last batch boundary within maxWrite bytes, but include at least one uncommitted batch.
-	return c.beginWrite(w, viaSegment, c.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1)))
+	maxPos := max(seg.written+maxWrite, seg.durablePos+1)
+	return c.beginWrite(w, viaSegment, c.marks.upTo(seg, maxPos))
 }
 
 // writebackDue reports whether committed bytes should be written to their segment now. They are due if something waits for
@@ -221,10 +224,11 @@ func (c *committer) writebackDue(pressure int) bool {
 	if draining || awaited {
 		return true
 	}
-	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises. The
-	// second condition holds if the log's oldest slab is full and all of its bytes are committed.
+	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
+	threshold := int64(writebackBytes) >> pressure
 	unwritten := seg.durablePos - seg.written
-	return unwritten >= writebackBytes>>pressure || unwritten >= l.tail.firstFull(seg)
+	// firstFull returns how many bytes must be written back to free the log's oldest slab.
+	return unwritten >= threshold || unwritten >= l.tail.firstFull(seg)
 }
 
 // prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
@@ -237,10 +241,11 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 	// There is too much for one write, so write a piece that ends at a block boundary. That is rarely a batch boundary, so
 	// the piece does not advance writtenOffset. writebackTarget remembers a batch boundary, to which writtenOffset advances
 	// once a piece has reached it (see wrote).
-	if seg.writebackTarget.pos <= seg.written {
+	if seg.writebackTarget.pos <= seg.written { // no target is pending
 		seg.writebackTarget = committed
 	}
-	return c.beginWrite(w, writeback, mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset})
+	pieceEnd := alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize
+	return c.beginWrite(w, writeback, mark{seg: seg, pos: pieceEnd, offset: seg.writtenOffset})
 }
 
 // gather adds the bytes of c.write to w. With direct I/O it widens them to whole blocks: the write repeats the start of its
@@ -302,14 +307,15 @@ func (c *committer) wrote(m mark) {
 	}
 	c.log.tail.park()
 	if c.log.dir.pool.HighUsage() {
-		c.log.tail.releaseIdle(0) // memory is short, so give up the partly filled slab too, if it is written
+		const anyAge = 0
+		c.log.tail.releaseIdle(anyAge) // memory is short, so give up the partly filled slab too, if it is written
 	}
 }
 
 // committedTo records that the log is durable up to the batch boundary m.
 func (c *committer) committedTo(m mark) {
 	m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
-	c.marks.written(m)
+	c.marks.written(m) // drops the boundaries up to m
 	c.points.add(m)
 	c.log.durable.Store(m.offset)
 	if !c.log.opts.background {
@@ -324,7 +330,7 @@ func (c *committer) awaitWriteback() {
 	l := c.log
 	end := l.durable.Load()
 	c.requestWriteback(end)
-	c.submit()
+	c.submit() // the writer finds the write-back due when it dispatches the log
 	for !l.lifecycle.closed() && l.dir.offline() == nil {
 		if seg := l.segments.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
 			return
@@ -353,6 +359,7 @@ func (c *committer) drain() error {
 func (c *committer) needsJournal() bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
+	// Live is the generation of the oldest journal file whose data is still needed.
 	return c.log.lifecycle == logAbandoned || c.journalGeneration >= c.log.dir.journal.Live()
 }
 

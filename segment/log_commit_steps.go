@@ -88,7 +88,8 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 		return false
 	}
 	c.beginCommit(viaSegment)
-	// With buffered I/O, a flush of the file must wait for this write. The kernel reports an error to only one of the two.
+	// With buffered I/O, the kernel reports an error to only one of a durable write and a concurrent flush of the file.
+	// So writerHas makes flushes wait until FinishWrite.
 	c.write.out.writerHas = c.log.dir.buffered()
 	return true
 }
@@ -107,7 +108,7 @@ func (c *committer) StartWriteback(pass commit.Pass, w *commit.Write) bool {
 
 // FinishWrite ends a direct commit or a write-back, and acknowledges what has become durable.
 func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback bool) {
-	w := c.write
+	w := c.write // needs no lock, because only the writer uses it
 	if err != nil {
 		// A failed write is final. A retry could succeed although the kernel has dropped the data.
 		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", w.upTo.seg.path+logSuffix, w.from, err))
@@ -118,7 +119,7 @@ func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback boo
 		c.writeback.set(opIdle)
 	} else {
 		c.commit.set(opIdle)
-		w.out.writerHas = false
+		w.out.writerHas = false // resume wakes a flush that waits for this
 	}
 	durable := int64(-1) // the offset to acknowledge; -1 for none
 	if err == nil && c.log.dir.offline() == nil {
@@ -126,7 +127,7 @@ func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback boo
 	}
 	needsWriteback = c.resume(pass.Pressure)
 	c.log.mu.Unlock()
-	w.out.Release()
+	w.out.Release() // the reference that beginWrite took
 	c.notifyDurable(durable)
 	return needsWriteback
 }
@@ -152,8 +153,7 @@ func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable boo
 }
 
 // wakeWriter wakes the writer after an append of n bytes. After a small append, the wake-up is delayed until the caller has
-// finished its current work (its scope in package handoff). The other logs of the same request then get into the same
-// commit group.
+// finished its current work (see package handoff). The other logs of the same request then get into the same commit group.
 func (c *committer) wakeWriter(n int) {
 	if n >= directBytes {
 		c.log.dir.writer.Wake()

@@ -28,7 +28,7 @@ const (
 // log's owner. It never changes a segment's file: that is left to a patch or a truncation. Its fields are written under Log.mu.
 type integrity struct {
 	log          *Log
-	damagedAt    atomic.Int64 // first damaged offset, or notDamaged; the log's entry in damageFile follows it
+	damagedAt    atomic.Int64 // first damaged offset, or notDamaged; setDamage copies it to the log's entry in damageFile
 	mayBeCorrupt atomic.Bool  // set whenever Log.Corrupt would return true
 }
 
@@ -84,9 +84,9 @@ func (l *Log) ClearDamage() error {
 	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
 }
 
-// endDamageFrom is called after the log was truncated to the offset end. If that has removed the first damaged offset, the
-// log stays damaged only by corrupt ranges that recovery found in the remaining segments. endDamageFrom reports whether the
-// log was damaged and no longer is. Log.mu must be held.
+// endDamageFrom is called after the log was truncated to the offset end. If the first damaged offset was in the removed part,
+// endDamageFrom computes it anew. The log is then damaged only if recovery has found a corrupt range in the remaining
+// segments. The result reports whether the log was damaged and no longer is. Log.mu must be held.
 func (g *integrity) endDamageFrom(end int64) bool {
 	l := g.log
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
@@ -100,7 +100,7 @@ func (g *integrity) endDamageFrom(end int64) bool {
 func (g *integrity) setDamage(offset int64) {
 	l := g.log
 	switch old := g.damagedAt.Swap(offset); {
-	case old == offset:
+	case old == offset: // the entry is up to date
 	case offset == notDamaged:
 		l.dir.damage.Remove(l.topic, l.partition)
 	default:
@@ -132,7 +132,7 @@ func (d *Dir) saveDamage() {
 // loadDamage reads damageFile. If the file is corrupt, it may have listed any log, so all logs count as damaged at their
 // end.
 func (d *Dir) loadDamage() (err error) {
-	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile())
+	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile()) // after an error too, d.damage is usable, and empty
 	if err == nil && d.damage.Len() == 0 {
 		return d.damage.Delete() // an empty list is not kept, because its corruption would mark all logs as damaged
 	}
@@ -154,7 +154,7 @@ func (d *Dir) loadDamage() (err error) {
 // EndOfCorruptRange returns the offset after the corrupt range that contains offset. If the exact end is not known, it asks
 // the scrubber to examine the segment, and returns false. It waits for the disk.
 func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
-	_, err := l.blockingReader().locate(offset)
+	_, err := l.blockingReader().locate(offset) // in a corrupt range the lookup fails, and its error describes the range
 	if e, ok := errors.AsType[*corruptError](err); ok && e.exact && e.ToOffset > offset {
 		return e.ToOffset, true
 	}

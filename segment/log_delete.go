@@ -69,9 +69,9 @@ func (d *Dir) delete(list []*deletion) {
 	d.fileWorker.Drain()
 	// Rename the directories, and free the names. The stall detector watches each rename.
 	for _, x := range list {
-		end := d.stalls.track()
+		endTracking := d.stalls.track()
 		x.renamedTo, *x.err = x.releaseAndRename()
-		end()
+		endTracking()
 		if *x.err != nil {
 			*x.err = fmt.Errorf("delete log: %w", *x.err)
 		}
@@ -82,8 +82,9 @@ func (d *Dir) delete(list []*deletion) {
 	// Make the renames and the removal of the checkpoint entries durable, except for logs that failed or have nothing on
 	// disk.
 	list = slices.DeleteFunc(list, func(x *deletion) bool {
-		// A log without a directory has left nothing on disk, unless it starts above offset 0. Such a log continues the
-		// offsets of a lost directory, and has entries in the checkpoint files.
+		// A log without a directory has left nothing on disk, unless it starts above offset 0. That happens if its
+		// directory was removed from outside: the log then starts where the lost records ended, and has entries in the
+		// checkpoint files.
 		nothingOnDisk := x.renamedTo == "" && x.log.LogStartOffset() == 0
 		return *x.err != nil || nothingOnDisk
 	})
@@ -93,7 +94,8 @@ func (d *Dir) delete(list []*deletion) {
 	for _, x := range list {
 		d.removeCheckpointEntries(x.log.topic, x.log.partition)
 	}
-	defer d.stalls.track()()
+	endTracking := d.stalls.track()
+	defer endTracking()
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
 		err = d.RetryWithReserve(func() error {
@@ -122,7 +124,7 @@ func (l *Log) beginDelete() error {
 		return ErrClosed
 	}
 	l.setLifecycle(logClosed)
-	l.changed.Broadcast()
+	l.changed.Broadcast() // blocked callers see that the log is closed, and return
 	return nil
 }
 
@@ -131,11 +133,11 @@ func (x *deletion) awaitQuiescent() {
 	l := x.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.truncating() { // it fails or finishes soon
+	for l.truncating() { // on a closed log, the truncation fails or finishes soon
 		l.changed.Wait()
 	}
 	l.awaitWritesInFlight()
-	l.changed.Broadcast()
+	l.changed.Broadcast() // nothing was changed here; other waiters merely check their conditions again
 }
 
 // releaseAndRename releases the files and memory of a closed log, and renames its directory. renamedTo is empty if
@@ -157,11 +159,11 @@ func (x *deletion) releaseAndRename() (renamedTo string, err error) {
 	l.aborts.writeMu.Lock()
 	defer l.aborts.writeMu.Unlock()
 	l.mu.Lock()
-	l.tail.drop()
+	l.tail.drop() // releases the slabs
 	for _, s := range segments {
-		s.dropped = true
-		s.closeOut()
-		s.handle.Close()
+		s.dropped = true // a read in progress sees that the segment is no longer part of the log
+		s.closeOut()     // the descriptor for writing
+		s.handle.Close() // the descriptor for reading
 	}
 	prepared := l.roller.takePrepared() // the file for the next segment, or nil
 	absent := l.directory.absent()
@@ -214,16 +216,16 @@ func (d *Dir) orphanPath(name string) string {
 }
 
 // Orphans sets aside the partition directories that the cluster's metadata does not know by name and topic ID: it renames
-// them, and returns their new paths. It keeps their data, because the metadata may be what is wrong. The callback known
+// them, and returns their new paths. It keeps their data, because the metadata may be what is wrong. The callback isKnown
 // reports whether the metadata has a partition. It gets a zero ID if the directory's partition.metadata is missing or
 // corrupt.
 //
-// Orphans also deletes two kinds of directories: those that were marked as deleted before the last stop, and those whose
-// topic ID the callback deleted reports as a deleted topic. The second kind remains if the broker crashed, or the log dir
+// Orphans also deletes two kinds of directories: those that were marked as deleted before the last stop, and those for
+// whose topic ID the callback isDeleted returns true. The second kind remains if the broker crashed, or the log dir
 // was offline, when the topic was deleted.
 //
 // Orphans may be called before or after logs are opened. An open log is never an orphan.
-func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) bool, deleted func(id [16]byte) bool) ([]string, error) {
+func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) bool, isDeleted func(id [16]byte) bool) ([]string, error) {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list log dir: %w", err)
@@ -250,11 +252,11 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		if !ok {
 			id, _ = dirmeta.ReadTopicID(path)
 		}
-		if known(topic, partition, id) {
+		if isKnown(topic, partition, id) {
 			continue
 		}
 		d.replayed.forget(e.Name()) // what the journal held for this directory says nothing about the next log of that name
-		if deleted(id) {
+		if isDeleted(id) {
 			to, err := d.renameDeletedDir(path)
 			if err != nil {
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
@@ -299,10 +301,11 @@ func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string 
 	}
 	return slices.DeleteFunc(deleted, func(path string) bool {
 		target, ok := vfs.LinkedDir(path)
-		if ok && inUse[target] {
-			_ = d.disk.Remove(path)
+		reused := ok && inUse[target]
+		if reused {
+			_ = d.disk.Remove(path) // after a failure, the next start finds the link again
 		}
-		return ok && inUse[target]
+		return reused
 	})
 }
 
@@ -351,7 +354,7 @@ func (d *Dir) isOpen(topic string, partition int32) bool {
 	return taken
 }
 
-// NamesPartition reports whether a directory with this name in a log dir is taken for a partition.
+// NamesPartition reports whether name is the name of a partition directory, TOPIC-N.
 func NamesPartition(name string) bool {
 	_, _, ok := dirmeta.ParsePartition(name)
 	return ok

@@ -129,7 +129,8 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.readable(false); err != nil { // false: do not wait for a truncation
+	const waitForTruncation = false
+	if err := l.readable(waitForTruncation); err != nil {
 		return err
 	}
 	end := l.end.Load()
@@ -166,7 +167,8 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	for _, e := range entries {
 		if err == nil && l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
 			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
-			// Nothing has failed. This state makes write flush the file, which it would otherwise skip in a new directory.
+			// No write has failed: the state is set only to force a durable write. In any other state, write does not flush
+			// the file while the directory is new.
 			l.epochFile.set(epochsWriteFailed)
 		}
 	}
@@ -189,11 +191,11 @@ func (l *Log) dropEpochsWithoutRecords() {
 // dropEpochsBelow removes the epochs of the records below offset, whose deletion must already be durable. That does not
 // make the file stale. Log.mu must be held.
 func (l *Log) dropEpochsBelow(offset int64) {
-	// The truncation may raise the start offset of the last entry. newest must follow, or the next append would take that
-	// entry for a new one.
-	current := l.epochs.Last() == l.epochFile.newest
+	// TruncateFromStart may raise the start offset of the last entry. epochFile.newest must change with it. Otherwise the
+	// next append would see two different entries, and make the file stale.
+	newestIsLast := l.epochs.Last() == l.epochFile.newest
 	l.epochs.TruncateFromStart(offset)
-	if current {
+	if newestIsLast {
 		l.epochFile.newest = l.epochs.Last()
 	}
 }
@@ -212,7 +214,7 @@ func (f *epochFile) write() error {
 	next := epochsDurable
 	if !l.directory.durable() && !f.writeFailed() {
 		next = epochsUnsynced
-		f.markUnsynced() // before the write, so that no checkpoint takes the new file for durable
+		f.markUnsynced() // before the write, so that no checkpoint assumes that the new file is durable
 	}
 	l.mu.Unlock()
 	if closed {
@@ -223,7 +225,8 @@ func (f *epochFile) write() error {
 	}
 	err := l.files.retryWithReserve(func() error {
 		if next == epochsUnsynced {
-			return vfs.Replace(l.dir.disk, path, content.bytes, false)
+			const flush = false
+			return vfs.Replace(l.dir.disk, path, content.bytes, flush)
 		}
 		return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
 	})
@@ -316,8 +319,9 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	if err != nil && !IsTransient(err) {
 		d.failSoon(fmt.Errorf("flush leader epochs: %w", err))
 	}
+	flushed := err == nil
 	for _, s := range staged {
-		s.finish(err == nil)
+		s.finish(flushed)
 	}
 }
 
@@ -335,7 +339,8 @@ func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	}
 	content, version := f.content(), f.version
 	l.mu.Unlock()
-	err := vfs.Create(l.dir.disk, filepath.Join(l.path, stagedEpochFile), content.bytes, false)
+	const flush = false // the caller flushes all staged files together
+	err := vfs.Create(l.dir.disk, filepath.Join(l.path, stagedEpochFile), content.bytes, flush)
 	return stagedEpochs{log: l, required: content.required, version: version}, err == nil
 }
 
@@ -347,14 +352,14 @@ func (s stagedEpochs) finish(flushed bool) {
 	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
 	closed := l.lifecycle.closed()
-	current := l.epochFile.version == s.version && !l.truncating()
+	unchanged := l.epochFile.version == s.version && !l.truncating()
 	l.mu.Unlock()
 	if closed {
 		return // the path may belong to a re-created partition
 	}
 	from := filepath.Join(l.path, stagedEpochFile)
-	if !flushed || !current || l.dir.disk.Rename(from, l.files.epochPath()) != nil {
-		_ = l.dir.disk.Remove(from)
+	if !flushed || !unchanged || l.dir.disk.Rename(from, l.files.epochPath()) != nil {
+		_ = l.dir.disk.Remove(from) // after a failure, recovery removes it
 		return
 	}
 	l.mu.Lock()

@@ -35,7 +35,9 @@ type appendNeeds struct {
 	batchBytes int64
 	roll       bool           // the batch belongs in the next segment
 	priority   space.Priority // how much of the last free disk space the batch may use; its log may allow more
-	below      int64          // how far below the log end offset the first segment must begin; see AppendAsFollower
+	// below is how many offsets before the log end offset the first segment must begin. It is 0 unless an empty follower
+	// gets a batch that begins before its log end offset.
+	below int64
 }
 
 // request records what an append lacks, and returns ErrWouldBlock. If the last AwaitAppends has failed, request returns
@@ -126,6 +128,7 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	priority := max(l.cfg.SpacePriority, needs.priority)
 	if l.Damaged() {
 		// Store first that the log has lost records. After new appends, recovery may no longer detect the loss.
+		// saveDamage only logs a failure, and housekeeping tries again.
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}
 	switch seg := l.segments.active(); {

@@ -64,21 +64,23 @@ func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 // the reserve and calls f again. If the priority does not allow it and the reserve is already released, allocateAs returns
 // ENOSPC without calling f.
 func (lf *logFiles) allocateAs(priority space.Priority, f func() error) error {
-	return lf.dir.space.Retry(priority, lf.dir.space.Admit(priority, f), f)
+	firstErr := lf.dir.space.Admit(priority, f)
+	return lf.dir.space.Retry(priority, firstErr, f)
 }
 
 // retryWithReserve calls f, which writes a small file. If the disk is full, it releases the reserve and calls f again. It
 // uses the log's own priority, but at least space.Marker, the lowest one that may use the reserve.
 func (lf *logFiles) retryWithReserve(f func() error) error {
-	return lf.dir.space.Retry(max(lf.priority, space.Marker), f(), f)
+	firstErr := f()
+	return lf.dir.space.Retry(max(lf.priority, space.Marker), firstErr, f)
 }
 
 // allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
 func (lf *logFiles) allocationFailed(path string, at int64, err error) error {
 	if vfs.IsNoSpace(err) {
 		lf.dir.stats.NoSpace.Add(1)
-		lf.dir.noteFull()
-		lf.dir.space.NoteFull()
+		lf.dir.noteFull()       // makes Dir.Full true for this log dir
+		lf.dir.space.NoteFull() // tells all log dirs on the file system, any of which may have files to delete
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
 	}
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
@@ -99,7 +101,8 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		fd, err = lf.dir.disk.Open(path, flags)
 		return err
 	}
-	err := lf.dir.space.Retry(c.SpacePriority, open(), open) // XFS creates no file when few blocks are left
+	err := open()
+	err = lf.dir.space.Retry(c.SpacePriority, err, open) // retries after ENOSPC: XFS creates no file when few blocks are left
 	if vfs.IsNoSpace(err) {
 		return nil, lf.allocationFailed(path, 0, err)
 	}
@@ -107,9 +110,9 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		return nil, err
 	}
 	var read *filecache.File
-	// allocateTo(0, 1, c) is the size to which an empty file grows for its first byte. If space is short, Allocate settles
-	// for leastStep.
-	to, err := lf.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
+	// Preallocate as much as an empty file gets for its first byte. If space is short, Allocate settles for leastStep.
+	const emptyFile, firstByte = 0, 1
+	to, err := lf.dir.space.Allocate(fd, emptyFile, allocateTo(emptyFile, firstByte, c), leastStep, c.SpacePriority)
 	if err != nil {
 		err = lf.allocationFailed(path, 0, err)
 	} else {
@@ -165,9 +168,9 @@ func (lf *logFiles) sealIndexes(seg *segment, x *indexes) error {
 // may be the only record of its producers.
 func (lf *logFiles) replaceSnapshot(path string, snapshot []byte) error {
 	_, err := os.Stat(path)
-	replaces := err == nil
+	flush := err == nil // the file exists
 	return lf.dir.space.Admit(lf.priority, func() error {
-		return vfs.Replace(lf.dir.disk, path, snapshot, replaces)
+		return vfs.Replace(lf.dir.disk, path, snapshot, flush)
 	})
 }
 
@@ -178,17 +181,17 @@ func (lf *logFiles) snapshotOffsets() ([]int64, error) {
 	return offsets, err
 }
 
-// producersAt returns the producer state in the newest readable snapshot whose offset is in [first, offset], and the offset
-// of that snapshot. If there is none, it returns an empty state and the argument first. snapshots holds the offsets of the
+// producersAt returns the producer state in the newest readable snapshot whose offset is in [minOffset, maxOffset], and
+// the offset of that snapshot. If there is none, it returns an empty state and minOffset. snapshots holds the offsets of the
 // log's snapshots, newest first.
-func (lf *logFiles) producersAt(snapshots []int64, first, offset, expirationMs int64) (*producer.State, int64) {
+func (lf *logFiles) producersAt(snapshots []int64, minOffset, maxOffset, expirationMs int64) (*producer.State, int64) {
 	for _, at := range snapshots {
 		s := producer.New(expirationMs)
-		if first <= at && at <= offset && s.ReadSnapshot(lf.snapshotPath(at)) == nil {
+		if minOffset <= at && at <= maxOffset && s.ReadSnapshot(lf.snapshotPath(at)) == nil {
 			return s, at
 		}
 	}
-	return producer.New(expirationMs), first
+	return producer.New(expirationMs), minOffset
 }
 
 // storeStartOffset raises the log's entry in the checkpoint of start offsets, in memory. Log.mu must be held.
@@ -213,23 +216,23 @@ func (lf *logFiles) lowerStoredEnds(offset int64) {
 // if a producer snapshot could not be removed.
 func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, err error) {
 	for i, s := range segments {
-		renamed, failed := lf.dir.renameDeleted(s.path, lf.dir.space.RetryWithReserve)
+		renamed, renameErr := lf.dir.renameDeleted(s.path, lf.dir.space.RetryWithReserve)
 		paths = append(paths, renamed...)
-		if failed != nil {
-			return paths, i, failed
+		if renameErr != nil {
+			return paths, i, renameErr
 		}
 		if len(s.badRanges()) > 0 {
 			s.removeCorruptMarker(lf.dir.disk)
 		}
-		if failed := lf.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
-			err = failed // go on; the next start removes the snapshot
+		if removeErr := lf.dir.disk.Remove(s.path + snapshotSuffix); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+			err = removeErr // go on; the next start removes the snapshot
 		}
 		// Sync after each segment. Otherwise a power loss could bring this segment back while the next one stays deleted,
 		// or after its leader epochs were dropped. That risk is accepted if the sync fails for lack of space or
 		// descriptors, because deleting is what frees them.
-		if failed := vfs.SyncDir(lf.dir.disk, lf.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
-			lf.dir.failSoon(failed)
-			return paths, i + 1, failed
+		if syncErr := vfs.SyncDir(lf.dir.disk, lf.path); syncErr != nil && !IsTransient(syncErr) && !errors.Is(syncErr, fs.ErrNotExist) {
+			lf.dir.failSoon(syncErr) // takes the log dir offline
+			return paths, i + 1, syncErr
 		}
 	}
 	return paths, len(segments), err
@@ -247,8 +250,8 @@ func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
 // may need a block of a full disk, so each rename runs through try, which may retry it.
 //
 // The order makes a crash between two renames safe. The offset and time indexes go before the .log file, because they are
-// rebuilt if they are missing. The transaction index and its checksum go after it, because a segment without them is taken
-// to have no aborted transactions.
+// rebuilt if they are missing. The transaction index and its checksum go after it, because a segment without them would
+// appear to have no aborted transactions.
 func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
 		from := path + suffix
@@ -272,7 +275,8 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 // removes both files. After a crash between the two files they do not match, and the index is rebuilt.
 func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 	if len(txns) > 0 {
-		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), true); err != nil {
+		const flush = true // only the content; WriteAtomic syncs the directory for both files
+		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), flush); err != nil {
 			return err
 		}
 		return vfs.WriteAtomic(disk, path+txnChecksumSuffix, txns.Checksum())

@@ -38,9 +38,10 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	if err := l.checkBatches(batches); err != nil {
 		return err
 	}
-	var deadline time.Time
+	const following = true
+	var deadline time.Time // of the wait for memory; zero until that wait begins
 	for {
-		rest, err := l.appendChecked(batches, true)
+		rest, err := l.appendChecked(batches, following)
 		if len(rest) < len(batches) {
 			batches = rest
 			deadline = time.Time{} // the timeout applies to each batch anew
@@ -97,7 +98,9 @@ func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return nil, err
 	}
-	if rest, err = l.appendChecked(batches, true); errors.Is(err, ErrBusy) {
+	const following = true
+	rest, err = l.appendChecked(batches, following)
+	if errors.Is(err, ErrBusy) {
 		err = ErrWouldBlock
 	}
 	return rest, err
@@ -109,7 +112,9 @@ func (l *Log) TryAppendAtOffsets(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return batches, err
 	}
-	if rest, err = l.appendChecked(batches, false); errors.Is(err, errSegmentsOverlap) {
+	const following = false
+	rest, err = l.appendChecked(batches, following)
+	if errors.Is(err, errSegmentsOverlap) {
 		err = ErrOffsetOutOfRange // a leader's log is never restarted
 	}
 	return rest, err
@@ -129,7 +134,8 @@ func (l *Log) checkBatches(batches []byte) error {
 		if !inOrder {
 			return ErrInvalidBatch
 		}
-		if b = b[:b.Size()]; !b.ValidCRC() {
+		b = b[:b.Size()]
+		if !b.ValidCRC() {
 			return fmt.Errorf("append to %s: %w: batch at offset %d", l.path, batch.ErrCorrupt, b.BaseOffset())
 		}
 		minOffset, minEpoch = b.NextOffset(), b.LeaderEpoch()
@@ -153,7 +159,8 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 			b = b[:b.Size()]
 			var next afterAppend
 			stored := l.nextToStore(b)
-			if next, err = l.appendAt(stored, following); err != nil {
+			next, err = l.appendAt(stored, following)
+			if err != nil {
 				break
 			}
 			wake = wake || next.wakeWriter
@@ -185,7 +192,7 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 		return batch.Filler(nil, end, b.LastOffset(), max(b.LeaderEpoch(), l.epochs.At(end-1)))
 	case b.BaseOffset() > end && b.LastOffset()-end > math.MaxInt32:
 		// The gap before b is too large for one segment, whose offsets are 32 bits relative to its base. It cannot lie
-		// between two segments either, because recovery would take it for a lost segment. So fillers cover the gap.
+		// between two segments either, because recovery would report a lost segment. So fillers cover the gap.
 		epoch := l.epochs.At(end - 1)
 		if epoch < 0 { // there is no batch yet
 			epoch = b.LeaderEpoch()
@@ -199,8 +206,8 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err error) {
 	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
 	if epoch < l.epochs.Latest() && !l.appendsBlocked() {
-		// A higher epoch without records, as of a leader that was deposed before its first write, must not refuse the
-		// batch.
+		// The log may have a higher epoch without records, if it was the leader and was deposed before its first write.
+		// Drop that epoch, or checkAppendable would refuse the batch.
 		l.dropEpochsWithoutRecords()
 	}
 	if err := l.checkAppendable(epoch); err != nil {
@@ -209,6 +216,7 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if err := l.checkContinues(base, last); err != nil {
 		return next, err
 	}
+	// A large gap in the offsets forces a roll. checkLeap keeps such batches from creating too many small segments.
 	if err := l.roller.checkLeap(last, following); err != nil {
 		return next, err
 	}
@@ -238,7 +246,8 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 		// A marker invalidates the verification that is in progress for its producer (see BeginVerification). A copied
 		// marker does not show whether it has bumped the producer epoch, so assume that it has not, which always
 		// invalidates.
-		l.producers.Revoke(b, false)
+		const bumpsEpoch = false
+		l.producers.Revoke(b, bumpsEpoch)
 	}
 	return l.write.schedule(), nil
 }
@@ -254,6 +263,7 @@ func (l *Log) checkContinues(base, last int64) error {
 	case len(l.segments) == 0: // the first segment will begin at base
 		return nil
 	case l.segments.active() == nil || l.segments.last().nextOffset > base:
+		// The last segment has rolled, so the next one would begin inside the batch. Or it covers offsets of the batch.
 		return errSegmentsOverlap
 	}
 	return nil

@@ -79,7 +79,7 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
 	if err != nil {
-		_ = l.Delete()
+		_ = l.Delete() // err is the error to report
 		return nil, err
 	}
 	return l, nil
@@ -115,7 +115,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
 	err := l.write.drain()
 	l.dir.fileWorker.Drain()
-	if l.start.Load() < start {
+	if l.start.Load() < start { // take over the log start offset of the current log
 		l.start.Store(start)
 	}
 	var unsynced []string
@@ -140,17 +140,18 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	}
 	// Closing has truncated the segment files and written their indexes, so sync them again. Then write the current log's
 	// producers and epochs, and sync the directory.
+	const flush = true
 	disk := l.dir.disk
 	for _, path := range unsynced {
 		if err := syncFiles(disk, path+logSuffix, path+offsetSuffix, path+timeSuffix); err != nil {
 			return err
 		}
 	}
-	if err := vfs.Replace(disk, l.files.snapshotPath(end), producers, true); err != nil {
+	if err := vfs.Replace(disk, l.files.snapshotPath(end), producers, flush); err != nil {
 		return err
 	}
 	l.epochFile.mu.Lock() // a checkpoint may be writing the same file
-	err = vfs.Replace(disk, l.files.epochPath(), epochs, true)
+	err = vfs.Replace(disk, l.files.epochPath(), epochs, flush)
 	l.epochFile.mu.Unlock()
 	if err != nil {
 		return err
@@ -176,7 +177,8 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 // it. A directory that already has the partition's name is set aside. After an error or a crash, call Promote again. It
 // waits for file descriptors, and may use the reserve of a full disk.
 func (d *Dir) Promote(name, topic string, partition int32) error {
-	d.AwaitName(topic, partition) // or a crash could replay a deleted log's journal entries into this one
+	// Wait until the journal has no data of a deleted log of this name. After a crash it would be replayed into this log.
+	d.AwaitName(topic, partition)
 	return d.retryOnEMFILE(func() error {
 		return d.space.RetryWithReserve(func() error { return d.promote(name, topic, partition) })
 	})
@@ -197,7 +199,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 		if o, ok := c.Get(name, partition); ok {
 			c.Set(topic, partition, o)
 		} else {
-			c.Remove(topic, partition)
+			c.Remove(topic, partition) // any such entry is about another log
 		}
 		if err := c.Write(); err != nil {
 			return err
@@ -239,7 +241,7 @@ func (d *Dir) TopicIDOf(name string) [16]byte {
 // log dir.
 func (d *Dir) Discard(name string) error {
 	path := filepath.Join(d.opts.Path, name)
-	aside, err := d.renameDeletedDir(path)
+	renamedTo, err := d.renameDeletedDir(path)
 	if err != nil {
 		return fmt.Errorf("discard %s: %w", path, err)
 	}
@@ -248,7 +250,8 @@ func (d *Dir) Discard(name string) error {
 	} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 		d.removeCheckpointEntries(topic, partition)
 	}
-	d.deleter.Schedule(0, aside)
+	const noDelay = 0
+	d.deleter.Schedule(noDelay, renamedTo)
 	return vfs.SyncDir(d.disk, d.opts.Path)
 }
 

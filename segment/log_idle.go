@@ -62,12 +62,12 @@ func (o *openLogs) admits(l *Log) bool {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	_, is := o.logs[l]
-	return is
+	_, open := o.logs[l]
+	return open
 }
 
 // filesShort reports whether the process is close to its limit of open files, so that logs should give up descriptors
-// even if few of them are open. That can happen because the shares of logs and of connections add up to more than the
+// even if few logs are open. That can happen because logs and connections together are allowed more descriptors than the
 // limit. The last descriptors must stay free for other nodes, the metadata log and files that are open briefly.
 //
 // filesShort opens a descriptor as a probe: the kernel gives it the lowest free number, so at least that many are in use.
@@ -90,7 +90,8 @@ func highFile() int {
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil || r.Cur >= math.MaxInt32 {
 		return 0
 	}
-	return int(r.Cur - min(r.Cur/7, 600))
+	keepFree := min(r.Cur/7, 600)
+	return int(r.Cur - keepFree)
 }
 
 func (o *openLogs) remove(l *Log) {
@@ -214,14 +215,14 @@ func (l *Log) busy(seg *segment) bool {
 // closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Log.mu must be
 // held, and is released meanwhile.
 //
-// It closes the files even if index entries are pending for lack of disk space. On a full disk retention may be the only
-// way to free space. Retention must roll the last segment to delete it, and only an idle log can roll without space
-// (rollIdle).
+// It closes the files even if index entries could not be written for lack of disk space, because a full disk needs logs to
+// become idle. Retention must roll the last segment before it can delete it, and only an idle log can roll without free
+// space (rollIdle).
 func (l *Log) closeIdle() bool {
 	seg := l.segments.active()
 	if seg == nil || seg.out == nil { // no file is open for writing
 		if seg != nil && seg.idle() {
-			l.dir.openLogs.remove(l)
+			l.dir.openLogs.remove(l) // already idle, so housekeeping need not visit the log
 		}
 		return false
 	}
@@ -231,10 +232,10 @@ func (l *Log) closeIdle() bool {
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
 func (l *Log) deactivate(seg *segment) error {
 	seg.setState(segmentIdle) // before Log.mu is released, so that a queued job does not enlarge the indexes
-	x := seg.indexes.Load()
+	x := seg.indexes.Load()   // may be nil, which its methods allow
 	fd, size := seg.out.Fd, seg.size
-	prepared := l.roller.takePrepared()
-	_ = x.addLargestTimestamp(seg) // a full index merely lacks its last entry
+	prepared := l.roller.takePrepared() // the file for the next segment, or nil
+	_ = x.addLargestTimestamp(seg)      // a full index merely lacks its last entry
 	indexesWritten := false
 	err := l.withoutLock(func() error {
 		prepared.discard(l.dir.disk)
@@ -246,7 +247,8 @@ func (l *Log) deactivate(seg *segment) error {
 		// the log open.
 		if x != nil && !l.files.staysInMemory(x) {
 			err := errors.Join(x.times.Seal(), x.offsets.Seal())
-			if indexesWritten = err == nil; !indexesWritten {
+			indexesWritten = err == nil
+			if !indexesWritten {
 				l.dir.log.Warn("failed to write the indexes of an idle segment", "file", seg.path, "err", err)
 			}
 		}
@@ -257,15 +259,15 @@ func (l *Log) deactivate(seg *segment) error {
 		return err
 	}
 	// Give up the memory maps, descriptors and slabs.
-	x.release()
+	x.release()         // unmaps the indexes until they are next used
 	if indexesWritten { // otherwise the entries exist only in memory, and must be kept
 		seg.indexes.Store(nil)
 	}
-	seg.closeOut()
-	seg.handle.Close()
+	seg.closeOut()     // the descriptor for writing
+	seg.handle.Close() // the descriptor for reading
 	seg.allocated = seg.size
 	l.tail.parkAll()
-	l.write.marks, l.write.points = markQueue{}, pointRing{}
+	l.write.marks, l.write.points = markQueue{}, pointRing{} // frees the remembered batch boundaries
 	l.dir.openLogs.remove(l)
 	l.dir.stats.IdleCloses.Add(1)
 	return nil
@@ -347,8 +349,9 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old.release()
 	seg.out = out
 	l.tail.partial = partial
-	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, unless an
-	// older slab has the same bytes. reopenedAt makes a replicated log serve it from the file, where reads are verified.
+	// The next append copies the partial block into a slab. Reads trust slabs, but this block came from the file and may
+	// be corrupt. So unless an older slab confirms its bytes, set reopenedAt. A replicated log serves the bytes below that
+	// position from the file, where reads are verified.
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
 		seg.reopenedAt = size
 	}

@@ -12,8 +12,8 @@ import (
 
 // This file finds the position of the batch that holds an offset. The offset index is sparse, so a lookup begins at the
 // nearest index entry and follows batch headers from there. It takes each header from the tail slabs if it is in memory,
-// and otherwise from the segment's file. Neither is trusted: a wrong index is rebuilt, and an invalid header is reported
-// with integrity.corrupt, which requests a scrub of the segment and returns the error for the reader.
+// and otherwise from the segment's file. Index entries and headers may be corrupt. A wrong index is rebuilt, and an invalid
+// header is reported with integrity.corrupt, which requests a scrub of the segment and returns the reader's error.
 //
 // A reader holds Log.mu only for single steps. It gets errReplaced, and must start over, if compaction has replaced its
 // segment.
@@ -83,11 +83,11 @@ func (r reader) locate(offset int64) (batchLocation, error) {
 		return batchLocation{}, errReplaced
 	case next == nil:
 		return batchLocation{}, ErrOffsetOutOfRange
-	case next.baseOffset <= gapsBelow: // Kafka's compaction may have left this gap
+	case next.baseOffset <= gapsBelow: // below gapsBelow, Kafka's compaction may have left gaps
 		return r.locate(next.baseOffset)
 	}
-	// Segments have no gaps between them, so this file was cut short at a batch boundary, or the next one is missing. The
-	// corrupt range has offsets but no bytes.
+	// Otherwise segments have no gaps between them, so this file was cut short at a batch boundary, or the next one is
+	// missing. The corrupt range has offsets but no bytes.
 	return batchLocation{}, l.integrity.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
 }
 
@@ -121,7 +121,7 @@ func (r reader) headerInTail(m mark) (batchLocation, bool) {
 		}
 		pos = 0
 	}
-	if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
+	if nextBad, ok := seg.badAt(pos); ok && pos >= nextBad.From { // badAt may also return a range after pos
 		return batchLocation{}, false
 	}
 	var h [headerSize]byte
@@ -142,12 +142,12 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 		return batchLocation{}, false, err
 	}
 	if x != nil {
-		entry, at, ok := x.offsets.TryLookup(offset, r.block)
+		entryOffset, entryPos, ok := x.offsets.TryLookup(offset, r.block)
 		if !ok {
 			return batchLocation{}, false, ErrWouldBlock
 		}
-		if at > 0 { // 0 means that the index has no entry at or below offset
-			walk.pos, walk.least = int64(at), entry
+		if entryPos > 0 { // 0 means that the index has no entry at or below offset
+			walk.pos, walk.least = int64(entryPos), entryOffset
 			walk.checked = false
 		}
 	}
@@ -181,24 +181,27 @@ type headerWalk struct {
 // false if the segment ends first.
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
-	seg, pos, least, checked := walk.seg, walk.pos, walk.least, walk.checked
+	seg, pos, checked := walk.seg, walk.pos, walk.checked
+	// expected is the lowest base offset that the batch at pos may have. Only while checked is false, it is the last offset
+	// of that batch according to the index.
+	expected := walk.least
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
-	from, have := int64(0), 0 // the window holds bytes [from, from+have)
-	reach := len(w.b) / 4     // how many bytes the next read of the file asks for
+	windowPos, windowLen := int64(0), 0 // the window holds windowLen bytes of the segment, starting at windowPos
+	readSize := len(w.b) / 4            // how many bytes the next read of the file asks for
 	for {
-		// Step over a known corrupt range, or fail at it.
+		// If pos is in a known corrupt range, step over the range or fail. badAt may also return a range after pos.
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 			if walk.wanted < bad.ToOffset {
 				return batchLocation{}, false, l.integrity.corrupt(seg, bad)
 			}
-			pos, least = bad.To, bad.ToOffset
+			pos, expected = bad.To, bad.ToOffset
 			checked = true // pos no longer comes from an index entry, which may have pointed into the range
 		}
 		// Take the header from the tail slabs if all of it is there.
 		var h []byte
 		l.mu.Lock()
-		size, end := seg.size, seg.nextOffset
+		size, endOffset := seg.size, seg.nextOffset
 		if !checked && pos+headerSize > size {
 			l.mu.Unlock()
 			return batchLocation{}, false, errBadIndex
@@ -207,60 +210,64 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			l.mu.Unlock()
 			return batchLocation{}, false, nil
 		}
-		var until int64 // the file is read up to this position at most
-		fromSlab := 0   // bytes at the end of the header that were copied from a slab
+		var readEnd int64 // the file is read up to this position at most
+		fromSlab := 0     // bytes at the end of the header that were copied from a slab
 		written := seg.written
 		if n := l.tail.copyOut(seg, pos, w.b[:headerSize]); n == headerSize {
 			h = w.b[:headerSize]
-			have = 0 // the copy has overwritten the window
+			windowLen = 0 // the copy has overwritten the window
 		} else {
-			// The header begins in a slab that was evicted. The file has the part that was in that slab; any rest is in
-			// the next slab.
-			until = max(written, min(pos+headerSize, size))
-			if pos < written && written < until {
-				until = written
+			// The header must come from the file. If it straddles the position written, the file has only its first part.
+			// Copy the rest from its slab now, to the place in the window where it will follow that part.
+			readEnd = max(written, min(pos+headerSize, size))
+			if pos < written && written < readEnd {
+				readEnd = written
 				fromSlab = l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
 			}
 		}
 		l.mu.Unlock()
-		// Otherwise take it from the window, which is first filled from the file if necessary.
-		inWindow := from <= pos && pos+headerSize <= from+int64(have)
+		// If the slabs did not have the header, take it from the window, which is first filled from the file if necessary.
+		inWindow := windowPos <= pos && pos+headerSize <= windowPos+int64(windowLen)
 		if h == nil && !inWindow {
-			n, err := r.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written)
+			n, err := r.readHeaders(seg, w.b[:min(int64(readSize), readEnd-pos)], pos, written)
 			if err != nil {
 				return batchLocation{}, false, err
 			}
 			// If the header straddles the end of the written bytes, its rest is already in the window, copied from the
 			// slab.
-			if n == int(until-pos) && n < headerSize {
+			if n == int(readEnd-pos) && n < headerSize {
 				n += fromSlab
 			}
-			from, have = pos, n
-			if n < headerSize {
-				rest := badRange{From: pos, To: size, FromOffset: least, ToOffset: end}
+			windowPos, windowLen = pos, n
+			if n < headerSize { // the file ends inside the header
+				rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: endOffset}
 				return batchLocation{}, false, l.integrity.corrupt(seg, rest)
 			}
 		}
 		if h == nil {
-			h = w.b[pos-from:][:headerSize]
+			h = w.b[pos-windowPos:][:headerSize]
 		}
-		// Check the header. It is compared with least only below, because that depends on checked.
-		p, ok := seg.parseHeader(h, pos, 0, size)
-		ok = ok && p.last < end
+		// Check the header by itself, and then against expected.
+		const anyOffset = 0
+		p, ok := seg.parseHeader(h, pos, anyOffset, size)
+		ok = ok && p.last < endOffset
 		if !checked {
-			if !ok || p.last != least {
+			if !ok || p.last != expected {
 				return batchLocation{}, false, errBadIndex
 			}
 			checked = true
-		} else if !ok || p.base < least {
-			return batchLocation{}, false, l.integrity.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: least})
+		} else if !ok || p.base < expected {
+			// Which offsets are lost is not known until a scrub, so the range has none.
+			rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: expected}
+			return batchLocation{}, false, l.integrity.corrupt(seg, rest)
 		}
 		if done(p) {
 			return p, true, nil
 		}
-		pos, least = pos+p.size, p.last+1
-		if reach = len(w.b); p.size >= int64(reach) {
-			reach = headerSize // batches are large, so read only their headers
+		pos, expected = pos+p.size, p.last+1
+		readSize = len(w.b)
+		if p.size >= int64(readSize) {
+			readSize = headerSize // batches are large, so read only their headers
 		}
 	}
 }

@@ -102,17 +102,17 @@ func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	}
 	oldLen := len(dst)
 	for {
-		dst, err := r.read(dst, &o)
+		ranges, err := r.read(dst, &o)
 		truncated := l.truncations.Load() != truncations
 		if !truncated && !errors.Is(err, errReplaced) {
-			return dst, err
+			return ranges, err
 		}
-		dst = releaseFrom(dst, oldLen)
+		ranges = releaseFrom(ranges, oldLen)
 		if !r.block {
-			return dst, ErrWouldBlock // the new segment's files are not open
+			return ranges, ErrWouldBlock // another attempt may have to open files, or wait for the truncation
 		}
 		if truncated {
-			return r.readRanges(dst, o) // check the offsets against the new end of the log
+			return r.readRanges(ranges, o) // check the offsets against the new end of the log
 		}
 	}
 }
@@ -157,7 +157,8 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 		}
 	}
 	if r.mode != ForBroker {
-		if limit, err = r.limitBeforePadding(at, limit, budget); err != nil {
+		limit, err = r.limitBeforePadding(at, limit, budget)
+		if err != nil {
 			return dst, err
 		}
 	}
@@ -166,7 +167,7 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	dst, err = r.collect(dst, at, limit, budget)
 	if err != nil {
 		hasFirstBatch := int64(BytesIn(dst[oldLen:])) >= at.size
-		// A persistent error is one such as a missing file or an I/O error.
+		// isPersistent covers a missing file and I/O errors. ErrCorrupt is how openByName reports a file that stays unopenable.
 		cannotOpenFile := vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)
 		if hasFirstBatch && cannotOpenFile {
 			err = nil // only a later file has failed, so return what was found so far
@@ -221,12 +222,12 @@ func (r reader) boundary(upTo int64) (mark, error) {
 	return mark{p.seg, p.pos, upTo}, err
 }
 
-// collect appends the ranges from the batch at to the boundary limit, up to budget bytes. It takes them from the tail
-// slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and where a gap may
-// follow. It may return ranges together with an error.
-func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64) ([]Range, error) {
+// collect appends the ranges between the batch first and the boundary limit, up to budget bytes. It takes them from the
+// tail slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and where a gap
+// may follow. It may return ranges together with an error.
+func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int64) ([]Range, error) {
 	l := r.log
-	seg, pos := at.seg, at.pos
+	seg, pos := first.seg, first.pos
 	for budget > 0 {
 		l.mu.Lock()
 		if seg.replaced.Load() || limit.seg.replaced.Load() {
@@ -235,31 +236,31 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 		}
 		// Find the position at which the read ends in this segment, and whether it goes on in the next one.
 		end := seg.size
-		last := seg == limit.seg // the read ends in this segment
-		if last {
+		endsHere := seg == limit.seg
+		if endsHere {
 			end = min(end, limit.pos)
 		}
-		if bad, ok := seg.badAt(pos); ok {
-			end = min(end, bad.From)
-			last = true
+		if nextBad, ok := seg.badAt(pos); ok { // a corrupt range at or after pos
+			end = min(end, nextBad.From)
+			endsHere = true
 		}
 		if seg.suspect.Load() {
 			if !seg.scrubRequested.Swap(true) { // only once, because the scrub may fail
 				l.dir.scrubber.suspect(l, seg)
 			}
-			if seg != at.seg {
+			if seg != first.seg {
 				l.mu.Unlock()
 				return dst, nil // the next read verifies the first batch of this segment
 			}
-			end = min(end, at.pos+at.size)
-			last = true
+			end = min(end, first.pos+first.size) // only the first batch has been verified
+			endsHere = true
 		}
 		// A segment that recovery did not read may be followed by lost files. The next read checks for that gap.
-		last = last || seg.endUnverified
-		if pos >= end {
+		endsHere = endsHere || seg.endUnverified
+		if pos >= end { // this segment is done
 			seg = l.segments.after(seg)
 			l.mu.Unlock()
-			if last || seg == nil || seg.baseOffset >= limit.offset {
+			if endsHere || seg == nil || seg.baseOffset >= limit.offset {
 				return dst, nil
 			}
 			pos = 0
@@ -268,13 +269,13 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 		// Take the next range from a slab if possible. Bytes at or above seg.written are nowhere else.
 		n := min(budget, end-pos)
 		var part Range
-		until := seg.written // where a range of the file would have to end
+		fileEnd := seg.written // where a range of the file would have to end
 		if pos < seg.reopenedAt && l.replicated.Load() {
-			// A slab may have got these bytes from the file when the idle log was reopened. Serve them as a file range,
-			// because only file ranges are verified.
-			until = seg.reopenedAt
+			// When the idle log was reopened, these bytes may have been copied from the file into a slab, unchecked. Serve
+			// them as a file range, because only file ranges are verified.
+			fileEnd = seg.reopenedAt
 		} else if pos >= seg.written || r.prefersMemory() {
-			part, until = l.tail.read(seg, pos, n)
+			part, fileEnd = l.tail.read(seg, pos, n) // if no slab has pos, fileEnd is where the next slab begins
 		}
 		inMemory := part.Mem != nil
 		if inMemory {
@@ -285,7 +286,7 @@ func (r reader) collect(dst []Range, at batchLocation, limit mark, budget int64)
 		written := seg.written
 		l.mu.Unlock()
 		if !inMemory {
-			n = min(n, until-pos)
+			n = min(n, fileEnd-pos)
 			f, err := r.openToRead(seg)
 			if err != nil {
 				return dst, err
@@ -398,7 +399,7 @@ const readChunk = 1 << 20
 type BatchOptions struct {
 	Offset, UpTo int64        // as in ReadOptions
 	MaxBytes     int          // if not 0, there is one read: the first batch, and as many later ones as fit
-	Mode         ReadMode     // only ForBroker waits for file descriptors, and requests a scrub for a corrupt batch
+	Mode         ReadMode     // ForBroker also waits for file descriptors, and requests a scrub for a corrupt batch
 	Slot         batch.Slot   // bounds the node's memory for batches; if not nil, it is held while a large read is in memory
 	Buffer       *BatchBuffer // if not nil, its memory is reused
 	SkipCorrupt  bool         // skip corrupt ranges and lost files; of the other options, only Offset and UpTo apply
@@ -420,11 +421,11 @@ func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
 	if o.Buffer == nil {
 		o.Buffer = new(BatchBuffer)
 	}
-	once := o.MaxBytes != 0
+	singleRead := o.MaxBytes != 0
 	o.MaxBytes = cmp.Or(o.MaxBytes, readChunk)
-	for once || o.Offset < o.UpTo {
+	for singleRead || o.Offset < o.UpTo {
 		next, err := l.readBatches(o, f)
-		if once || err != nil || next == o.Offset {
+		if singleRead || err != nil || next == o.Offset {
 			return err
 		}
 		o.Offset = next
@@ -448,16 +449,17 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	if err != nil || len(buf.ranges) == 0 {
 		return o.Offset, err
 	}
+	// A background read loads its file ranges into the page cache first, at the pace of the I/O scheduler.
 	for _, r := range buf.ranges {
 		if o.Background && r.Mem == nil {
-			_ = r.Ref.(*filecache.File).LoadForReplica(r.Off, r.Len) // the copy reports any error
+			_ = r.Ref.(*filecache.File).LoadForReplica(r.Off, r.Len) // copyBatches meets any error again
 		}
 	}
 	if o.Slot == nil {
 		return l.copyBatches(o, f)
 	}
-	// Hold may fail without calling the function. The ranges, which copyBatches would have released, are then released
-	// here.
+	// Copy the batches while holding the Slot. Hold may fail without calling the function. The ranges, which copyBatches
+	// would have released, are then released here.
 	next = o.Offset
 	held := false
 	err = o.Slot.Hold(BytesIn(buf.ranges), func() (err error) {
@@ -466,7 +468,7 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 		return err
 	})
 	if !held {
-		Trim(buf.ranges, 0, 0) // releases all ranges
+		Trim(buf.ranges, 0, 0) // keeps the empty interval [0, 0), and so releases all ranges
 	}
 	if cap(buf.Bytes) > 2*readChunk { // do not keep a large buffer once the Slot no longer accounts for it
 		buf.Bytes = nil

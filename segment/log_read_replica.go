@@ -15,7 +15,8 @@ import (
 // readForReplica is Read in the mode ForReplica. next is the offset after the returned batches. If compaction or a
 // truncation changes the segments during the read (errReplaced), it starts over.
 func (r reader) readForReplica(dst []Range, offset int64, maxBytes int) (ranges []Range, next int64, err error) {
-	for oldLen := len(dst); ; {
+	oldLen := len(dst)
+	for {
 		truncations, end := r.log.truncations.Load(), r.log.end.Load()
 		if offset < r.log.start.Load() || offset > end {
 			return dst, offset, ErrOffsetOutOfRange
@@ -45,8 +46,9 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	// Find the first batch. Skip padding, unless it is the last batch of the log.
 	at, err := r.locate(offset)
 	for err == nil && at.size == headerSize && at.last+1 < r.log.end.Load() {
-		var skip bool
-		if skip, err = r.isOnlyPaddingAt(at); !skip {
+		var isPadding bool
+		isPadding, err = r.isOnlyPaddingAt(at)
+		if !isPadding { // also after an error
 			break
 		}
 		at, err = r.locate(at.last + 1)
@@ -54,12 +56,12 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	if err != nil {
 		return dst, 0, err
 	}
-	// Decide where the read ends. In a segment that is suspected of corruption, it takes one batch, after checking its
-	// CRC.
-	limit := at.end()
+	limit := at.end() // the batch boundary at which the read ends
+	// Fail if the first batch overlaps a corrupt range. badAt returns the first such range at or after a position.
 	if bad, ok := at.seg.badAt(at.pos); ok && bad.From < limit.pos {
 		return dst, 0, r.log.integrity.corrupt(at.seg, bad)
 	}
+	// Extend the read up to maxBytes. A segment that is suspected of corruption serves only one batch, after a CRC check.
 	if at.seg.suspect.Load() {
 		err = r.verifyBatch(at)
 	} else {
@@ -71,8 +73,9 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	// Collect the ranges, and check the offsets and epochs in those that come from the file. The follower checks the
 	// CRCs.
 	oldLen := len(dst)
-	dst, err = r.collect(dst, at, limit, limit.pos-at.pos)
-	if err == nil && int64(BytesIn(dst[oldLen:])) < limit.pos-at.pos {
+	wantBytes := limit.pos - at.pos
+	dst, err = r.collect(dst, at, limit, wantBytes)
+	if err == nil && int64(BytesIn(dst[oldLen:])) < wantBytes {
 		err = errReplaced // collect has stopped at corruption that was found just now; the next attempt will see it
 	}
 	if err == nil {
@@ -81,49 +84,50 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	return dst, limit.offset, err
 }
 
-// isOnlyPaddingAt reads the header of the empty batch at, and reports whether it is padding that no producer needs (see
-// IsOnlyPadding).
+// isOnlyPaddingAt reads the header of an empty batch, and reports whether the batch is padding that no producer needs
+// (see IsOnlyPadding).
 func (r reader) isOnlyPaddingAt(at batchLocation) (bool, error) {
 	var h [headerSize]byte
 	r.log.mu.Lock()
-	candidate := at.seg.sealed() && at.pos+at.size == at.seg.size
+	endsSealedSegment := at.seg.sealed() && at.pos+at.size == at.seg.size
 	r.log.mu.Unlock()
-	if !candidate {
+	if !endsSealedSegment {
 		return false, nil
 	}
 	n, err := r.readHeaders(at.seg, h[:], at.pos, at.pos+at.size)
 	return err == nil && n == headerSize && r.log.IsOnlyPadding(batch.Batch(h[:])), err
 }
 
-// lastBoundary returns the last batch boundary at or before maxPos in the segment of the batch first, but at least the
-// end of that batch. It stops before a corrupt range and before padding.
+// lastBoundary returns where a read ends, given its first batch. That is the segment's last batch boundary at or before
+// maxPos, but at least the end of the first batch. It stops before a corrupt range and before padding.
 func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	l := r.log
 	seg, limit := first.seg, first.end()
 	l.mu.Lock()
-	whole := mark{seg, seg.size, seg.nextOffset}
+	segEnd := mark{seg: seg, pos: seg.size, offset: seg.nextOffset}
 	sealed := seg.sealed()
-	if whole.pos <= maxPos && seg == l.segments.active() && !l.truncating() {
+	if segEnd.pos <= maxPos && seg == l.segments.active() && !l.truncating() {
 		// Remember the boundary, which saves index lookups: the follower's next read begins here, and the high watermark
 		// will stop here.
-		l.write.points.add(whole)
+		l.write.points.add(segEnd)
 	}
 	l.mu.Unlock()
-	maxPos = min(maxPos, whole.pos)
+	maxPos = min(maxPos, segEnd.pos)
 	if bad, ok := seg.badAt(first.pos); ok {
 		maxPos = min(maxPos, bad.From)
 	}
 	switch {
 	case maxPos <= limit.pos:
 		return limit, nil
-	case maxPos == whole.pos && !sealed: // the usual case: the reader is near the end of the log
-		return whole, nil
+	case maxPos == segEnd.pos && !sealed: // the usual case: the reader is near the end of the log
+		return segEnd, nil
 	}
 	// Follow the headers after the first batch, from an index entry near maxPos if there is one. accept moves limit past
-	// each batch that fits.
+	// each batch that fits. A walk is "checked" if it begins at a known batch boundary instead of an index entry. least is
+	// then the lowest offset that the batch there may have.
 	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
 	accept := func(p batchLocation) (done bool) {
-		isPadding := sealed && p.size == headerSize && p.pos+p.size == whole.pos
+		isPadding := sealed && p.size == headerSize && p.pos+p.size == segEnd.pos
 		if p.pos+p.size > maxPos || isPadding {
 			return true
 		}
@@ -154,18 +158,19 @@ func (r reader) skipAhead(w headerWalk, maxPos int64) (headerWalk, error) {
 		return w, err
 	}
 	// Go back two entries: the batch of the last entry before maxPos may end after maxPos, but that of the previous entry cannot.
-	entry := int64(0)
+	entryOffset, entryPos := int64(0), maxPos
 	for range 2 {
-		offset, pos, ok := x.offsets.TryLookupPosition(uint32(maxPos-1), r.block)
+		offset, pos, ok := x.offsets.TryLookupPosition(uint32(entryPos-1), r.block) // the last entry before entryPos
 		if !ok {
 			return w, ErrWouldBlock
 		}
-		entry, maxPos = offset, int64(pos)
-		if maxPos <= w.pos {
+		entryOffset, entryPos = offset, int64(pos)
+		if entryPos <= w.pos {
 			return w, nil
 		}
 	}
-	w.pos, w.least = maxPos, entry
-	w.checked = false // walkHeaders must confirm that the batch there ends at offset w.least
+	// In an unchecked walk, least is the last offset that the batch at pos must have. walkHeaders confirms that.
+	w.pos, w.least = entryPos, entryOffset
+	w.checked = false
 	return w, nil
 }

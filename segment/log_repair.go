@@ -33,8 +33,8 @@ func (l *Log) Corrupt() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != notDamaged
-	l.integrity.mayBeCorrupt.Store(corrupt)
+	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != notDamaged // notDamaged stands for "no such offset"
+	l.integrity.mayBeCorrupt.Store(corrupt)                                // once the log is repaired, later calls need no lock
 	return corrupt
 }
 
@@ -45,7 +45,7 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	defer l.mu.Unlock()
 	for _, seg := range l.segments {
 		if seg.suspect.Load() && !seg.scrubRequested.Swap(true) {
-			l.dir.scrubber.suspect(l, seg)
+			l.dir.scrubber.suspect(l, seg) // requests the scrub
 		}
 		for _, b := range seg.badRanges() {
 			if b.ToOffset > l.start.Load() {
@@ -68,8 +68,10 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	if b.From == b.To {
 		seg.addBadRanges(b)
 	} else if !seg.suspect.Swap(true) {
+		// The segment has just become suspect. The caller, integrity.corrupt, requests the scrub if it finds corruptionLogged
+		// unset. scrubRequested keeps other reads from requesting a second one.
 		seg.scrubRequested.Store(true)
-		seg.corruptionLogged.Store(false) // integrity.corrupt requests the scrub when it finds this unset
+		seg.corruptionLogged.Store(false)
 	}
 	g.noteCorruption()
 }
@@ -112,9 +114,9 @@ func (p *patch) apply() error {
 		return err
 	}
 	defer l.endSwap()
-	seg.openMu.Lock() // keeps integrity.checkFile from changing the ranges, which it may have done since beginPatch
+	seg.openMu.Lock() // keeps integrity.checkFile from changing the corrupt ranges
 	defer seg.openMu.Unlock()
-	if !slices.Contains(seg.badRanges(), r) {
+	if !slices.Contains(seg.badRanges(), r) { // they have changed since beginPatch
 		return ErrSegmentGone
 	}
 	if err := p.overwrite(seg); err != nil {
@@ -192,8 +194,8 @@ func (l *Log) markRepaired(seg *segment, r CorruptRange) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
-	seg.scrubbed.Store(&rest)
-	l.aborts.forgetCached() // the range may hold abort markers that the cached transaction indexes lack
+	seg.scrubbed.Store(&rest) // the list that badRanges returns from now on
+	l.aborts.forgetCached()   // the range may hold abort markers that the cached transaction indexes lack
 	return len(rest)
 }
 
@@ -224,7 +226,8 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
-	exact := b.From == b.To || slices.Contains(seg.badRanges(), b)
+	isLostFile := b.From == b.To
+	exact := isLostFile || slices.Contains(seg.badRanges(), b)
 	return &corruptError{badRange: b, path: seg.path + logSuffix, exact: exact}
 }
 
@@ -232,7 +235,7 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 type corruptError struct {
 	badRange
 	path  string
-	exact bool // otherwise the range may end earlier or later
+	exact bool // the end of the range is known, and not just a read's estimate
 }
 
 func (e *corruptError) Error() string {

@@ -34,8 +34,8 @@ const restartSuffix = ".restart"
 // blocks and fails like Truncate.
 func (l *Log) Restart(offset int64) error { return l.RestartWith(offset, nil) }
 
-// RestartWith is Restart for a log that continues another log from offset on. producers is the result of ProducersBelow
-// on the other log, or nil.
+// RestartWith is like Restart, but the emptied log begins with the given producer state. producers is nil, or the result
+// of ProducersBelow on the log that has the records below offset.
 func (l *Log) RestartWith(offset int64, producers []byte) error {
 	if offset < 0 {
 		return ErrOffsetOutOfRange
@@ -51,8 +51,9 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 	defer l.trim.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A restart always removes records, so always wait until all of them are durable.
-	if err := l.awaitDrained(func() bool { return true }); err != nil {
+	// Wait until all appended records are durable. Truncate can skip that if it removes nothing, but a restart cannot.
+	removesRecords := func() bool { return true }
+	if err := l.awaitDrained(removesRecords); err != nil {
 		return err
 	}
 	if l.directory.absent() { // the log dir remembers no offsets for a log without a directory
@@ -69,8 +70,8 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 	return nil
 }
 
-// restart does the work of Restart. It runs inside whileCutting: Log.mu is not held, the journal holds nothing of the
-// log, and nothing else uses its files.
+// restart does the work of Restart. It runs inside whileCutting (log_truncate.go): Log.mu is not held, the journal holds
+// nothing of the log, and nothing else uses its files.
 func (l *Log) restart(offset int64, producers *producer.State) error {
 	d := l.dir
 	var snapshot []byte
@@ -78,13 +79,15 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 		snapshot = producers.AppendSnapshot(nil)
 	}
 	l.mu.Lock()
-	fresh := !l.directory.durable()
+	needsDirSync := !l.directory.durable()
 	l.mu.Unlock()
-	if err := d.space.RetryWithReserve(func() error { return l.files.beginRestart(offset, snapshot, fresh) }); err != nil {
+	begin := func() error { return l.files.beginRestart(offset, snapshot, needsDirSync) }
+	if err := d.space.RetryWithReserve(begin); err != nil {
 		return err
 	}
 	// There is no way back from here. The restart waits for file descriptors, and a failure takes the log dir offline.
-	l.detachSegments(math.MaxInt, nil) // close and remove all segments, in memory
+	const allSegments = math.MaxInt
+	l.detachSegments(allSegments, nil) // closes them and takes them out of the log, keeping none; their files remain
 	l.mu.Lock()
 	l.epochs = epoch.Cache{} // before the epoch file is removed, so that no goroutine writes the old epochs again
 	l.mu.Unlock()
@@ -123,19 +126,20 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.write.earlyAcks = earlyAcks{}
 	l.checkpoint = checkpointState{recoveryPoint: offset}
 	l.recovery = recoveryState{}
-	l.compaction.gapsBelow, l.compaction.validBelow = 0, 0 // no gaps remain, and a compaction in progress is void
+	l.compaction.gapsBelow = 0  // no gaps between segments remain
+	l.compaction.validBelow = 0 // a compaction in progress is void
 	l.trim.deletedTo = offset
-	d.openLogs.remove(l)
+	d.openLogs.remove(l) // the log has no open segment any more
 	return nil
 }
 
-// beginRestart creates the file OFFSET.restart. fresh is set if the partition directory may not be on disk yet, in which
-// case it is synced first. After an error the file does not exist.
-func (lf *logFiles) beginRestart(offset int64, snapshot []byte, fresh bool) error {
+// beginRestart creates the file OFFSET.restart. needsDirSync is set if the partition directory may not be on disk yet, in
+// which case it is synced first. After an error the file does not exist.
+func (lf *logFiles) beginRestart(offset int64, snapshot []byte, needsDirSync bool) error {
 	d := lf.dir
 	d.truncationSlots <- struct{}{} // limits how many truncations and restarts work on files at once
 	defer func() { <-d.truncationSlots }()
-	if fresh {
+	if needsDirSync {
 		err := errors.Join(vfs.SyncFile(d.disk, lf.metadataPath()), vfs.SyncDir(d.disk, lf.path))
 		if err = errors.Join(err, vfs.SyncDir(d.disk, d.opts.Path)); err != nil {
 			if !IsTransient(err) { // a failed sync takes the log dir offline, unless space or descriptors were lacking
@@ -144,8 +148,9 @@ func (lf *logFiles) beginRestart(offset int64, snapshot []byte, fresh bool) erro
 			return err
 		}
 	}
-	// Sync the content, if there is any. removeLogFiles syncs the directory entry.
-	return vfs.Create(d.disk, lf.restartPath(offset), snapshot, snapshot != nil)
+	// The file's directory entry is synced later, by removeLogFiles.
+	syncContent := snapshot != nil
+	return vfs.Create(d.disk, lf.restartPath(offset), snapshot, syncContent)
 }
 
 func (lf *logFiles) restartPath(offset int64) string {

@@ -21,15 +21,16 @@ const (
 // retention decides which of a log's oldest segments are deleted. It changes the log only through Log.deleteOldest.
 // Passes run on the file worker and for housekeeping, possibly at the same time. Log.mu guards the fields.
 //
-// Two things can keep segments that are due (log_hold.go). A hold is an offset from which a feature, such as a queue with
-// delayed messages, still needs the records. The limit is a similar offset for replication and tiering.
+// A segment is due if it exceeds retention.ms or retention.bytes. Two things can still keep it (log_hold.go). A hold is an
+// offset from which a feature, such as a queue with delayed messages, still needs the records. The field limit is a
+// similar offset for replication and tiering.
 //
 // Invariants: only sealed segments are deleted, oldest first. A record at or above the log start offset is deleted only
 // if it is durable, and lies below the high watermark, all holds and the limit.
 type retention struct {
 	log       *Log
 	raised    map[string]raisedHold // by the name of the hold
-	expired   int64                 // retentionPlan.expired of the last pass; Held reports it to the owners of holds
+	expired   int64                 // where the log would start without holds, or 0, as of the last pass; see Held
 	requested int64                 // the offset that was last passed to LimitToHolds
 	limit     int64                 // set by LimitRetention; math.MaxInt64 if there is none
 }
@@ -42,8 +43,9 @@ func (l *Log) ApplyRetention() (segments int, err error) {
 	// Go on after an error: a segment of unknown age can still be deleted by size, or because it is below the log start
 	// offset.
 	loadErr := l.retention.loadOldTimestamps()
+	const mayRoll = true
 	for {
-		n, err := l.retention.dropDue(now, true)
+		n, err := l.retention.dropDue(now, mayRoll)
 		segments += n
 		if n == 0 || err != nil {
 			return segments, errors.Join(loadErr, err)
@@ -55,12 +57,12 @@ func (l *Log) ApplyRetention() (segments int, err error) {
 const maxDropBatch = 4
 
 // dropDue deletes the first few segments that are due, and returns their number. It rolls an active segment that is
-// due only if roll is set.
-func (r *retention) dropDue(now int64, roll bool) (int, error) {
+// due only if mayRoll is set.
+func (r *retention) dropDue(now int64, mayRoll bool) (int, error) {
 	l := r.log
 	ages := r.statFileAges()
 	scope := l.dir.opts.RetentionScope(l)
-	n, belowStart, err := l.deleteOldest(now, func() (retentionPlan, error) { return r.plan(ages, scope, roll) })
+	n, belowStart, err := l.deleteOldest(now, func() (retentionPlan, error) { return r.plan(ages, scope, mayRoll) })
 	if n == 0 || err != nil {
 		return 0, err
 	}
@@ -155,7 +157,9 @@ func (r *retention) loadOldTimestamps() error {
 		if err != nil {
 			return err
 		}
-		if age := l.dir.opts.AgeMs(ts); ts >= 0 && age >= 0 && age <= cfg.RetentionMs {
+		age := l.dir.opts.AgeMs(ts)
+		usable := ts >= 0 && age >= 0 // the segment has a timestamp, and it is not in the future
+		if usable && age <= cfg.RetentionMs {
 			return nil // this segment has not expired, so retention by time does not look at later ones
 		}
 	}
@@ -165,15 +169,16 @@ func (r *retention) loadOldTimestamps() error {
 // plan applies the log's current rules to its segments. Log.mu must be held.
 func (r *retention) plan(ages fileAges, scope RetentionScope, mayRoll bool) (retentionPlan, error) {
 	l := r.log
-	if r.holdsOnlyDeleted() {
+	if r.holdsOnlyDeleted() { // mayRoll does not apply: it concerns only segments that are due by size or age
 		return retentionPlan{roll: true}, nil
 	}
 	if !l.cfg.DeleteByRetention {
 		scope = RetentionSuspended
 	}
+	const allHolds = "" // instead of the name of one hold
 	rules := retentionRules{
 		scope: scope, maxBytes: l.cfg.RetentionBytes, mayRoll: mayRoll,
-		start: l.start.Load(), bound: min(l.committedAndDurable(), r.keepFrom()), held: r.held(""),
+		start: l.start.Load(), bound: min(l.committedAndDurable(), r.keepFrom()), held: r.held(allHolds),
 		isExpired: func(s *segment) (bool, error) { return r.isExpired(s, ages) },
 	}
 	plan, err := rules.plan(l.segments)
@@ -209,10 +214,11 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 		if s.nextOffset > r.bound || emptyAndUnsealed {
 			break
 		}
-		// A segment is due by size only if the log still has retention.bytes without it. Otherwise it must be due by age,
-		// which with RetentionBySize counts only if its records are all below the log start offset.
+		// A segment is due by size only if the log still has retention.bytes without it. Otherwise it must be due by age.
+		// With RetentionBySize, age counts only for a segment whose records are all below the log start offset.
 		bySize := excess >= s.size && excess > 0
-		if !bySize && r.scope == RetentionBySize && s.nextOffset > r.start {
+		ageCounts := r.scope != RetentionBySize || s.nextOffset <= r.start
+		if !bySize && !ageCounts {
 			break
 		}
 		if !bySize {
@@ -223,7 +229,8 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 		if !s.sealed() {
 			// The segment is due, but must be rolled and sealed first. Roll it only when no older segment is left to
 			// delete, since a full disk has no room for a roll.
-			return retentionPlan{drop: n, roll: n == 0 && r.mayRoll && !s.rolled() && !s.rebuildingIndex}, nil
+			canRoll := r.mayRoll && !s.rolled() && !s.rebuildingIndex
+			return retentionPlan{drop: n, roll: n == 0 && canRoll}, nil
 		}
 		if s.nextOffset > r.held { // the segment is due, but a hold keeps it
 			return retentionPlan{drop: n, expired: r.expiredEnd(segments[n:], excess)}, nil
@@ -237,7 +244,7 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 // the number of bytes above retention.bytes.
 func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int64) {
 	for _, s := range segments {
-		byAge, _ := r.isExpired(s) // an error only ends the search
+		byAge, _ := r.isExpired(s) // after an error the segment counts as not expired
 		bySize := excess >= s.size && excess > 0
 		if !byAge && !bySize {
 			break
@@ -253,7 +260,8 @@ func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int6
 // other jobs can run.
 func (r *retention) job() {
 	loadErr := r.loadOldTimestamps()
-	n, err := r.dropDue(r.log.dir.nowMs(), false)
+	const mayRoll = false
+	n, err := r.dropDue(r.log.dir.nowMs(), mayRoll)
 	if n > 0 {
 		r.log.dir.fileWorker.Submit(r.job)
 	}
@@ -324,7 +332,7 @@ func (r *retention) statFileAges() fileAges {
 			}
 		}
 	}
-	// List all segments, because statFileAge may have to look at later ones.
+	// If any age is needed, list all segments, because statFileAge may have to look at later ones.
 	for i := 0; len(needed) > 0 && i < len(l.segments); i++ {
 		s := l.segments[i]
 		versions = append(versions, segmentVersion{s, s.size, s.sealed()})
@@ -348,7 +356,8 @@ func (r *retention) statFileAge(segments []segmentVersion) (age fileAge) {
 		if err != nil {
 			return fileAge{err: err}
 		}
-		if age.ms = r.log.dir.opts.AgeMs(r.log.dir.opts.FileTimeMs(fi.ModTime())); age.ms >= 0 {
+		age.ms = r.log.dir.opts.AgeMs(r.log.dir.opts.FileTimeMs(fi.ModTime()))
+		if age.ms >= 0 { // not in the future
 			break
 		}
 	}

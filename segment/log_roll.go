@@ -30,8 +30,8 @@ const (
 
 // roller decides when a log begins a new segment, and provides the files and the space that appends need. Log.mu guards it.
 //
-// Invariants: a roll during an append makes no system call, because the file is prepared before. Each roll queues a producer snapshot
-// ahead of the job that seals the old segment.
+// Invariants: a roll during an append makes no system call, because the file is prepared before. Each roll queues a
+// producer snapshot ahead of the job that seals the old segment.
 type roller struct {
 	log          *Log
 	lastAppendMs int64         // when the last batch was appended, or the active segment was opened
@@ -76,18 +76,18 @@ func (p *preparedFile) discard(disk vfs.FS) {
 }
 
 // mustRoll reports whether a batch with the given size, last offset and largest timestamp belongs in a new segment. The
-// rule is Kafka's LogSegment.shouldRoll, except that mayRollEarly may postpone a roll that is due by age or for a full
-// index.
-func (r *roller) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
+// rule is Kafka's LogSegment.shouldRoll, with one exception. To limit the number of small segments, mayRollEarly may
+// postpone a roll that is due by age or for a full index.
+func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, now int64) bool {
 	// Offsets within a segment are 32 bits relative to its base. That is the only reason to roll an empty segment.
 	if seg.size == 0 {
-		return last-seg.baseOffset > math.MaxInt32
+		return lastOffset-seg.baseOffset > math.MaxInt32
 	}
 	ageMs := now - seg.createdMs
 	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
 		ageMs = maxTimestamp - seg.firstTimestamp
 	}
-	if seg.size+size > int64(r.log.cfg.SegmentBytes) || last-seg.baseOffset > math.MaxInt32 {
+	if seg.size+size > int64(r.log.cfg.SegmentBytes) || lastOffset-seg.baseOffset > math.MaxInt32 {
 		return true
 	}
 	dueEarly := ageMs > r.maxAgeMs(&r.log.cfg) || seg.indexFull(&r.log.cfg)
@@ -120,13 +120,14 @@ func allocateTo(allocated, need int64, c *LogConfig) int64 {
 
 // extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
 func (r *roller) extend(seg *segment, need int64, priority space.Priority) error {
-	if need = alignUp(need, blockSize); need <= seg.allocated {
+	need = alignUp(need, blockSize)
+	if need <= seg.allocated {
 		return nil
 	}
 	from, to := seg.allocated, allocateTo(seg.allocated, need, &r.log.cfg)
 	fd := seg.out.Fd
 	err := r.log.withoutLock(func() (err error) {
-		to, err = r.log.dir.space.Allocate(fd, from, to, need, priority)
+		to, err = r.log.dir.space.Allocate(fd, from, to, need, priority) // stops at need if space is short
 		return err
 	})
 	if err != nil {
@@ -154,7 +155,7 @@ func (r *roller) extendAhead(seg *segment) {
 	l := r.log
 	l.mu.Lock()
 	from, to := seg.allocated, allocateTo(seg.allocated, seg.size, &l.cfg)
-	var out *file
+	var out *file // the segment's file for writing; nil if it needs no more space
 	if !seg.rolled() && l.canModify() && to > from {
 		out = seg.retainOut()
 	}
@@ -163,7 +164,8 @@ func (r *roller) extendAhead(seg *segment) {
 	if out != nil {
 		if l.dir.space.HasRoom(to - from) {
 			// The space is not needed yet, so ask with the lowest priority, which never uses the reserve.
-			to, err = l.dir.space.Allocate(out.Fd, from, to, to, space.Data)
+			minTo := to // all or nothing
+			to, err = l.dir.space.Allocate(out.Fd, from, to, minTo, space.Data)
 		}
 		out.Release()
 	}
@@ -221,21 +223,22 @@ func (r *roller) createFirstActive(priority space.Priority, belowEnd int64) erro
 	base := l.end.Load() - belowEnd
 	r.startSegment(base, l.dir.nowMs())
 	if belowEnd > 0 && l.producers.Len() > 0 {
-		// The producers need a snapshot at the new base, because only such a snapshot is kept as long as its segment.
+		// A producer snapshot is kept as long as a segment begins at its offset, so write one at the new base.
 		l.queueSnapshot(base)
 	}
 	return nil
 }
 
 // startSegment makes the prepared file the active segment, which begins at offset base. It makes no system call: the
-// segment creator renames the file and syncs the directory, and only the writer waits for that.
+// log dir's segmentCreator renames the file and syncs the directory later, and only the writer waits for that.
 func (r *roller) startSegment(base, now int64) {
 	p := r.takePrepared()
 	seg := newSegment(r.log.path, base)
 	seg.out, seg.allocated = p.out, p.allocated
-	r.log.dir.files.Put(&seg.handle, p.read)
-	bytes := min(inMemoryIndexBytes, maxIndexBytes(&r.log.cfg))
-	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, bytes), bytes)
+	r.log.dir.files.Put(&seg.handle, p.read) // hands the file for reading to the file cache
+	// The indexes begin in memory, because creating their files would take system calls.
+	indexBytes := min(inMemoryIndexBytes, maxIndexBytes(&r.log.cfg))
+	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, indexBytes), indexBytes)
 	r.addSegment(seg, p.path, now)
 	r.log.markOpen()
 }
@@ -255,6 +258,7 @@ func (r *roller) addSegment(seg *segment, path string, now int64) {
 func (r *roller) roll(now int64) {
 	old := r.log.segments.active()
 	r.startSegment(r.log.end.Load(), now)
+	// The new segment begins in a new slab, and without the old segment's last, partial block.
 	r.log.tail.close()
 	r.log.tail.partial = nil
 	r.endSegment(old)
@@ -275,9 +279,9 @@ func (r *roller) rollActive(now int64) error {
 	})
 }
 
-// rollIdle rolls an idle log, which stays idle. The new segment is an empty file without indexes, so the roll works on a
-// full disk, where deleting the old segment may be the only way to free space. Log.mu must be held, and is released
-// meanwhile. No file operation may be running.
+// rollIdle rolls an idle log, one whose files are closed. The log stays idle. The new segment is an empty file without
+// indexes, so the roll works on a full disk, where deleting the old segment may be the only way to free space. Log.mu
+// must be held, and is released meanwhile. No file operation may be running.
 func (r *roller) rollIdle(old *segment, now int64) error {
 	l := r.log
 	return l.runFileOp(func() error {
@@ -285,13 +289,15 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 			return err
 		}
 		next := newSegment(l.path, l.end.Load())
-		var out int
+		var oldFd int
 		err := l.withoutLock(func() (err error) {
-			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs an open file
+			if oldFd, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs an open file
 				return err
 			}
-			if err = l.dir.space.RetryWithReserve(func() error { return vfs.Create(l.dir.disk, next.path+logSuffix, nil, false) }); err != nil {
-				unix.Close(out)
+			const syncNow = false // addSegment schedules the sync
+			createEmpty := func() error { return vfs.Create(l.dir.disk, next.path+logSuffix, nil, syncNow) }
+			if err = l.dir.space.RetryWithReserve(createEmpty); err != nil {
+				unix.Close(oldFd)
 			}
 			return err
 		})
@@ -300,7 +306,7 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 		}
 		// The file has its final name, so the roll is completed even if the log has begun to close.
 		old.indexes.Swap(nil).release() // the index files were truncated to size when the log became idle
-		old.out = newFile(out, l.dir.files)
+		old.out = newFile(oldFd, l.dir.files)
 		next.state = segmentIdle
 		r.addSegment(next, next.path+logSuffix, now)
 		r.endSegment(old)
@@ -318,7 +324,7 @@ func (r *roller) endSegment(old *segment) {
 	old.aborts.cached = len(old.aborts.txns) == 0
 	l.checkpoint.bytesSinceSnapshot = 0
 	l.queueSnapshot(l.end.Load())
-	l.tail.park()
+	l.tail.park() // hands the slabs that are fully written to the pool
 	l.sealWhenWritten(old)
 	l.dir.stats.SegmentRolls.Add(1)
 }
@@ -339,14 +345,15 @@ func (l *Log) createDirectory() error {
 		hasEpochs := l.epochs.Latest() >= 0
 		l.mu.Unlock()
 		err := l.files.allocateAs(priority, func() error {
-			// checkPartitionMeta writes partition.metadata, or checks the topic ID in an existing one.
 			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
 				return err
 			}
+			// checkPartitionMeta writes partition.metadata, or checks the topic ID in an existing one.
 			if err := l.files.checkPartitionMeta(&l.directory); err != nil || !hasEpochs {
 				return err
 			}
-			return vfs.Create(l.dir.disk, l.files.epochPath(), epochs.bytes, false)
+			const syncNow = false
+			return vfs.Create(l.dir.disk, l.files.epochPath(), epochs.bytes, syncNow)
 		})
 		if vfs.IsNoSpace(err) {
 			// Undo what was created. A later topic of the same name must not find this topic's ID.
@@ -360,7 +367,8 @@ func (l *Log) createDirectory() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.directory.set(directoryCreated)
-		l.epochFile.saved = epochs.required // the epoch file is up to date as of that content, but not synced
+		// Record which version of the epochs the file has (required counts their changes), and that it is not synced.
+		l.epochFile.saved = epochs.required
 		l.epochFile.markUnsynced()
 		return nil
 	})
@@ -371,7 +379,7 @@ func (l *Log) createDirectory() error {
 // Log.mu must be held, and is released meanwhile.
 func (r *roller) rollExpired(s *segment, now int64) error {
 	var err error
-	if s.idle() || r.log.closeIdle() {
+	if s.idle() || r.log.closeIdle() { // closeIdle makes the log idle, unless it is busy
 		err = r.rollIdle(s, now)
 	} else if err = r.rollActive(now); errors.Is(err, ErrNoSpace) {
 		r.log.dir.checkpointer.request() // flush the segment, so that the next attempt can make the log idle

@@ -81,7 +81,7 @@ var ErrTooManySegments = errors.New("the offsets leap ahead so often that the lo
 // now. A segment spans at most 2^31 offsets, so one small batch after a large gap in the offsets forces a roll, which
 // cannot be postponed. Many such batches would create many small segments. The leader of a mirrored partition, for which
 // following is false, refuses them once the log dir has half of MaxSegments. Otherwise they are only slowed down to the
-// pace of sealing. Log.mu must be held.
+// pace of sealing. A log with fewer than crowdedSegments segments is exempt from both. Log.mu must be held.
 func (r *roller) checkLeap(last int64, following bool) error {
 	l := r.log
 	limit := l.dir.opts.MaxSegments

@@ -54,12 +54,15 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		}
 		return err
 	}
-	// Publish the offset only now that it is durable. If retention deleted all segments and a crash lost the offset,
-	// the log would begin again at offset 0.
+	// Publish the offset only now that it is durable. Otherwise retention could delete all segments, a crash could then
+	// lose the offset, and the log would begin again at offset 0.
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
-	l.startAdvanced(l.start.Swap(max(l.start.Load(), offset)))
+	oldStart := l.start.Swap(max(l.start.Load(), offset))
+	l.startAdvanced(oldStart)
 	l.dropEpochsBelow(offset)
-	l.limit.liveBytes() // only for its side effect: a log with an AppendLimit locates the new offset before a producer needs it
+	// An AppendLimit counts the bytes above the log start offset. liveBytes is called only for its side effect: it starts
+	// the search for the new offset's file position, before a producer needs it.
+	l.limit.liveBytes()
 	l.dir.fileWorker.Submit(l.retention.job)
 	return nil
 }
@@ -70,7 +73,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch err := l.readable(false); { // false: do not wait for a truncation
+	const waitForTruncation = false
+	switch err := l.readable(waitForTruncation); {
 	case err != nil:
 		return err
 	case offset > l.end.Load():
@@ -80,7 +84,8 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	}
 	l.files.storeStartOffset(offset)
 	l.trim.deletedTo = offset
-	l.startAdvanced(l.start.Swap(offset))
+	oldStart := l.start.Swap(offset)
+	l.startAdvanced(oldStart)
 	// Run retention only if it has a segment to delete, or an active segment of deleted records to roll.
 	if l.segments.countBelow(l.start.Load()) > 0 || l.retention.holdsOnlyDeleted() {
 		l.dir.fileWorker.Submit(l.retention.job)
@@ -95,8 +100,8 @@ func (l *Log) SyncStartOffset() (int64, error) {
 	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
-// startAdvanced is called after the log start offset has changed from oldStart. If the first damaged offset is now below
-// the start, it moves to the next corrupt range that recovery has found, or the log is no longer damaged. Log.mu must be
+// startAdvanced is called after the log start offset has changed from oldStart. Damage below the new start no longer
+// counts. The log is then damaged from the next corrupt range that recovery has found, or not at all. Log.mu must be
 // held.
 func (l *Log) startAdvanced(oldStart int64) {
 	l.checkOffsets()
@@ -107,10 +112,10 @@ func (l *Log) startAdvanced(oldStart int64) {
 
 // canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Usually the
 // file name of segment n gives that offset. But a new file begins with a temporary name, and on a full disk may keep it
-// for a long time. The recovery point can then give the offset instead, if it has reached segment n. canDropFirst makes
-// it durable. Log.mu must be held, and may be released meanwhile.
+// for a long time. The recovery point can then give the offset instead, if it has reached segment n. In that case
+// canDropFirst writes the recovery point to disk. Log.mu must be held, and may be released meanwhile.
 func (l *Log) canDropFirst(n int) (ok bool) {
-	if l.segments[n].named {
+	if l.segments[n].named { // the file has its final name
 		return true
 	}
 	if l.checkpoint.recoveryPoint >= l.segments[n].baseOffset {
@@ -127,15 +132,15 @@ func (l *Log) dropSegments(n int) error {
 	l.segments = append([]*segment(nil), l.segments[n:]...)
 	for _, s := range gone {
 		s.dropped = true
-		s.handle.Close()
-		s.closeOut()
+		s.handle.Close() // the file for reading
+		s.closeOut()     // the file for writing
 	}
-	before := l.start.Load()
-	start := before
+	oldStart := l.start.Load()
+	start := oldStart
 	if len(l.segments) > 0 {
 		start = max(start, l.segments[0].baseOffset)
 	} else {
-		start = l.end.Load() // the last segment ended with a corrupt range, and was therefore sealed
+		start = l.end.Load() // no segment is left; the last one can be sealed if it ends with a corrupt range
 	}
 	l.start.Store(start)
 	delay := l.cfg.deleteDelay()
@@ -149,23 +154,23 @@ func (l *Log) dropSegments(n int) error {
 		}
 		paths, n, err = l.files.renameDropped(gone)
 	})
-	// Put the other segments back, and lower the log start offset again unless it has changed in the meantime.
+	// Put back the segments that were not renamed. Lower the log start offset again, unless it has changed meanwhile.
 	if stay := gone[n:]; len(stay) > 0 {
 		for _, s := range stay {
 			s.dropped = false
 		}
 		l.segments = append(stay, l.segments...)
-		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
+		l.start.CompareAndSwap(start, max(oldStart, stay[0].baseOffset, l.trim.deletedTo))
 	}
 	if len(l.segments) > 0 {
 		l.dropEpochsBelow(l.segments[0].baseOffset)
 	} else {
 		l.dropEpochsBelow(start)
 		if !l.lifecycle.closed() {
-			l.files.storeStartOffset(start) // or the next start would take the missing segments for lost
+			l.files.storeStartOffset(start) // without it, recovery would report the deleted segments as lost
 		}
 	}
-	l.startAdvanced(before)
+	l.startAdvanced(oldStart)
 	l.dir.stats.SegmentsDeleted.Add(int64(n))
 	l.dir.fileWorker.Submit(func() { l.deleteDropped(delay, paths) })
 	return err
@@ -175,7 +180,7 @@ func (l *Log) dropSegments(n int) error {
 // recovery that the segments were deleted and not lost. So other evidence is made durable first: the leader epochs, which
 // now begin at the new start of the log, or the log start offset if the epochs cannot be written.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
-	l.epochFile.save()
+	l.epochFile.save() // writeFailed has the result
 	l.mu.Lock()
 	needsStartOffset := l.epochFile.writeFailed() && !l.lifecycle.closed()
 	if needsStartOffset {

@@ -40,7 +40,7 @@ type truncationState uint8
 const (
 	truncationNone     truncationState = iota
 	truncationDraining                 // appends wait, and everything committed is being written back
-	truncationCutting                  // the writer leaves the log alone, and Truncate changes its files
+	truncationCutting                  // the writer leaves the log alone, and the log's files are being changed
 )
 
 var truncationTransitions = invariant.Transitions[truncationState]{
@@ -120,7 +120,8 @@ func (s *segment) rolled() bool { return s.state >= segmentRolled }
 func (l *Log) checkOffsets() {
 	if invariant.Enabled {
 		start, durable, end := l.start.Load(), l.durable.Load(), l.end.Load()
-		if start > end || durable > end { // tested here, because the arguments of Check would be allocated for every append
+		// The condition is not passed to Check, because Check's other arguments would then be allocated for every append.
+		if start > end || durable > end {
 			invariant.Check(false, "%s: log start offset %d, durable offset %d, log end offset %d", l.path, start, durable, end)
 		}
 	}

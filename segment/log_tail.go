@@ -37,7 +37,7 @@ func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 // Reads of the slab detect that. Parked slabs need not be adjacent in the file.
 type tail struct {
 	pool  *slab.Pool
-	align int64 // slabs begin at multiples of this in the file
+	align int64 // the block size: slabs begin at multiples of this in the file
 	// urgent is set for a log that the broker cannot work without. It may exceed the memory budget.
 	urgent bool
 
@@ -93,7 +93,7 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 		if need <= 0 {
 			return true
 		}
-		t.sparse = false
+		t.sparse = false // this batch fills the current slab
 		fillTime := time.Since(t.openedAt)
 		switch {
 		case t.class > slab.Small && t.needsSmallerSlabs(fillTime):
@@ -112,7 +112,8 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 	for class < slab.Large && targetSlabsPerBatch*class.Bytes() < need {
 		class++
 	}
-	for cacheable := t.cacheable(need); need > 0; {
+	cacheable := t.cacheable(need)
+	for need > 0 {
 		s := t.get(class, urgent, cacheable)
 		if s == nil {
 			t.releaseSpare()
@@ -183,11 +184,12 @@ func (t *tail) next(seg *segment, pos int64) {
 	copy(t.spare, t.spare[1:])
 	t.spare = t.spare[:len(t.spare)-1]
 	if len(t.slabs) == cap(t.slabs) {
+		// Prune before the array grows. Then leave room for as many entries again, so that pruning stays rare.
 		t.prune()
-		t.slabs = slices.Grow(t.slabs, len(t.slabs)) // so that the next prune is as many appends away
+		t.slabs = slices.Grow(t.slabs, len(t.slabs))
 	}
 	ts := tailSlab{slab: s, gen: s.Generation(), seg: seg, pos: pos - pos%t.align, mem: s.Bytes()}
-	if ts.pos < pos {
+	if ts.pos < pos { // pos is inside a block, so the slab begins with that block's earlier bytes
 		ts.used = copy(ts.mem, t.partial)
 	}
 	t.partial = nil
@@ -215,18 +217,19 @@ func (t *tail) prune() {
 	}
 }
 
-// park hands the oldest owned slabs to the pool, as far as they take no more bytes and all of their bytes are in the
-// file. The caller has updated seg.written.
+// park hands owned slabs to the pool, oldest first. It stops at a slab that is still being filled, or has bytes that are
+// not in the file yet (segment.written).
 func (t *tail) park() {
 	for t.owned < len(t.slabs) {
 		ts := &t.slabs[t.owned]
-		if t.current && t.owned == len(t.slabs)-1 && t.room() > 0 {
+		isLast := t.owned == len(t.slabs)-1
+		if isLast && t.current && t.room() > 0 {
 			return
 		}
 		if ts.end() > ts.seg.written {
 			return
 		}
-		if t.owned == len(t.slabs)-1 {
+		if isLast {
 			t.current = false
 		}
 		t.pool.Park(ts.slab)
@@ -294,7 +297,8 @@ func (t *tail) releaseIdle(minAge time.Duration) {
 // parkAll parks every slab when the log's files are closed, so that consumers still find its data. All bytes must be
 // written.
 func (t *tail) parkAll() {
-	t.releaseIdle(0)
+	const anyAge = 0
+	t.releaseIdle(anyAge)
 	t.park()
 	t.partial = nil
 	t.prune()
@@ -330,27 +334,28 @@ func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
 const longScan = 32
 
 // read returns up to n bytes at pos of seg from one slab. If they are not in memory, r.Mem is nil, and the caller must
-// read the file up to the position until. That is where the next readable slab of seg begins, or seg.size if there is
+// read the file up to the position fileEnd. That is where the next readable slab of seg begins, or seg.size if there is
 // none.
-func (t *tail) read(seg *segment, pos, n int64) (r Range, until int64) {
+func (t *tail) read(seg *segment, pos, n int64) (r Range, fileEnd int64) {
 	ts, next := t.holding(seg, pos)
 	if ts != nil {
-		if mem, ref, ok := ts.slab.Read(ts.gen, int(pos-ts.pos), int(min(pos+n, ts.end())-ts.pos)); ok {
+		from, to := int(pos-ts.pos), int(min(pos+n, ts.end())-ts.pos) // within the slab
+		if mem, ref, ok := ts.slab.Read(ts.gen, from, to); ok {
 			return Range{Mem: mem, Len: len(mem), Ref: ref}, 0
 		}
 	}
-	until = seg.size
+	fileEnd = seg.size
 	i := next
 	for ; i < len(t.slabs) && t.slabs[i].seg == seg; i++ {
 		if t.slabs[i].slab.Readable(t.slabs[i].gen) {
-			until = t.slabs[i].pos
+			fileEnd = t.slabs[i].pos
 			break
 		}
 	}
 	if i-next > longScan {
 		t.prune()
 	}
-	return Range{}, until
+	return Range{}, fileEnd
 }
 
 // search returns the index of the last slab that begins at or before position pos of seg, or -1.

@@ -50,7 +50,8 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		// Without indexes, search the whole segment. That includes one that compaction has replaced, because the search
 		// reads by offset, and so reads the new segment.
 		from := s.seg.baseOffset
-		if x, err := l.indexesOf(s.seg, true); err != nil && !errors.Is(err, errReplaced) {
+		const block = true
+		if x, err := l.indexesOf(s.seg, block); err != nil && !errors.Is(err, errReplaced) {
 			return none, err
 		} else if x != nil {
 			from = l.searchStart(s.seg, x, ts)
@@ -123,7 +124,8 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 		s := &segments[best]
 		start := l.start.Load()
 		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.next, s.maxTimestamp)
-		if err != nil || found.Offset >= 0 || s.seg.baseOffset >= start || s.recomputed {
+		mayBeDeleted := s.seg.baseOffset < start && !s.recomputed // maxTimestamp may be that of a deleted record
+		if err != nil || found.Offset >= 0 || !mayBeDeleted {
 			return found, s.seg, err
 		}
 		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without the
@@ -192,7 +194,8 @@ func (l *Log) segmentTimes() ([]segmentTime, error) {
 // trySegmentTimes is one attempt of segmentTimes.
 func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 	l.mu.Lock()
-	if err := l.readable(true); err != nil { // waits for a truncation to end
+	const waitForTruncation = true
+	if err := l.readable(waitForTruncation); err != nil {
 		l.mu.Unlock()
 		return nil, err
 	}
@@ -228,7 +231,8 @@ func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error
 	found := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	start := l.start.Load()
 	err := l.Batches(BatchOptions{Offset: from, UpTo: upTo, Slot: l.Slot}, func(b batch.Batch) (err error) {
-		if found, err = l.FindInBatch(b, start, ts); found.Offset >= 0 {
+		found, err = l.FindInBatch(b, start, ts)
+		if found.Offset >= 0 {
 			return errFound
 		}
 		return err
@@ -239,7 +243,8 @@ func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error
 	return found, err
 }
 
-// FindInBatch finds the first record of b from offset start on whose timestamp is at least ts. The offset is -1 if there is none.
+// FindInBatch finds the first record of b whose offset is at least start and whose timestamp is at least ts. The offset of
+// the result is -1 if there is none.
 func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset, error) {
 	found := TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	if b.MaxTimestamp() < ts || b.Count() == 0 {
@@ -258,7 +263,7 @@ func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset
 		if timestamp < ts || offset < start {
 			return nil
 		}
-		found = TimestampOffset{timestamp, offset, b.LeaderEpoch()}
+		found = TimestampOffset{Timestamp: timestamp, Offset: offset, LeaderEpoch: b.LeaderEpoch()}
 		return errFound
 	})
 	if errors.Is(err, errFound) {
@@ -278,15 +283,17 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	l.mu.Unlock()
 	// The timestamp is the last entry of the time index, if the log confirms that entry. Otherwise rebuild the index. If
 	// the wrong index is still in place after that, scan the segment, which sets s.timesKnown.
-	x, err := l.indexesOf(s, true)
+	const block = true
+	x, err := l.indexesOf(s, block) // nil if the segment has no indexes
 	matches := true
 	if err == nil && x != nil {
 		matches, err = l.timeIndexMatches(s, x)
 	}
 	if err == nil && !matches {
-		refuted := x
+		wrong := x
 		l.rebuildBadIndexes(s)
-		if x, err = l.indexesOf(s, true); err == nil && x == refuted {
+		x, err = l.indexesOf(s, block)
+		if err == nil && x == wrong {
 			err = l.scanTimestamps(s)
 		}
 	}
@@ -319,7 +326,7 @@ func (l *Log) scanTimestamps(seg *segment) error {
 // the log shows. Retention deletes the segment by that timestamp, so an index that is corrupt or truncated, or that cannot
 // be compared with the log, must not be trusted.
 func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
-	ts, at, ok := x.times.Last()
+	ts, entryOffset, ok := x.times.Last()
 	if !ok {
 		return true, nil // no entry to check; an index that wrongly has none is rebuilt when it is loaded
 	}
@@ -328,25 +335,26 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 		return false, err
 	}
 	defer scan.Close()
-	// Follow the headers to the batch with offset at. BatchAt accepts any leader epoch here and checks no CRC. It returns
-	// nil if there is no valid batch at pos.
-	pos, least := seg.seek(scan, x, at)
+	// Follow the headers to the batch that contains entryOffset. minOffset is the lowest base offset that the batch at pos
+	// may have. BatchAt returns nil if there is no valid batch there.
+	const anyEpoch, headerOnly = math.MinInt32, false
+	pos, minOffset := seg.seek(scan, x, entryOffset)
 	for {
-		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
+		b, err := scan.BatchAt(pos, minOffset, anyEpoch, headerOnly)
 		if err != nil {
 			return false, err
 		}
 		if b == nil {
 			return false, nil
 		}
-		if b.LastOffset() >= at { // the batch that the entry points to
+		if b.LastOffset() >= entryOffset { // the batch that the entry points to
 			if b.MaxTimestamp() != ts {
 				return false, nil
 			}
 			larger, err := seg.hasLargerTimestamp(scan, x, pos, ts)
 			return !larger, err
 		}
-		pos, least = pos+int64(b.Size()), b.NextOffset()
+		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 	}
 }
 
@@ -354,18 +362,22 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 // timestampScanBytes, and the batches from the last entry of the offset index on, so that a lookup by time does not read
 // whole logs. If timestamps rise, a larger one would be among those batches.
 func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) (bool, error) {
-	for leap := pos + timestampScanBytes; ; {
-		b, err := sc.BatchAt(pos, s.baseOffset, math.MinInt32, false)
+	const anyEpoch, headerOnly = math.MinInt32, false
+	skipAfter := pos + timestampScanBytes
+	for {
+		b, err := sc.BatchAt(pos, s.baseOffset, anyEpoch, headerOnly)
 		if err != nil || b == nil {
 			return false, err
 		}
 		if b.MaxTimestamp() > ts && b.Count() > 0 { // the timestamp of a batch that compaction has emptied does not count
 			return true, nil
 		}
-		if pos += int64(b.Size()); pos > leap {
-			// Leap to the last index entry, by seeking the highest offset that a segment can have. Then go on to the end.
-			last, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)
-			pos, leap = max(pos, last), math.MaxInt64
+		pos += int64(b.Size())
+		if pos > skipAfter {
+			// Skip to the last index entry, by seeking the highest offset that a segment can have.
+			lastEntryPos, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)
+			pos = max(pos, lastEntryPos)
+			skipAfter = math.MaxInt64 // read on to the end of the segment
 		}
 	}
 }

@@ -47,18 +47,20 @@ func (l *Log) Truncate(offset int64) error {
 }
 
 // truncateLocking is the part of Truncate that takes Log.mu. repaired reports that the log is no longer damaged, which the
-// caller must write to damageFile.
+// caller must store in .millrace_damaged.
 func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.awaitDrained(func() bool { return l.start.Load() <= offset && offset < l.end.Load() }); err != nil {
+	removesRecords := func() bool { return l.start.Load() <= offset && offset < l.end.Load() }
+	if err := l.awaitDrained(removesRecords); err != nil {
 		return false, err
 	}
 	end := l.end.Load()
 	// There are no records to remove.
 	if offset >= end {
-		l.epochs.TruncateFromEnd(end) // a leader that was deposed before its first write leaves an epoch there
-		return l.integrity.endDamageFrom(end), nil
+		l.epochs.TruncateFromEnd(end)             // a leader that was deposed before its first write leaves an epoch there
+		repaired = l.integrity.endDamageFrom(end) // clears damage that begins at or above end
+		return repaired, nil
 	}
 	if offset < l.start.Load() {
 		return false, ErrOffsetOutOfRange
@@ -116,7 +118,7 @@ func (l *Log) whileCutting(cut func() error) error {
 	// Abandon a checkpoint that is in progress. It would advance the recovery point to an offset from before the
 	// truncation.
 	l.checkpoint.pending = nil
-	l.changed.Broadcast()
+	l.changed.Broadcast() // wakes that checkpoint if it is waiting for the log's writes
 	if err == nil {
 		l.mu.Unlock()
 		l.dir.fileWorker.Drain() // jobs that began before the truncation may still use the files
@@ -201,9 +203,10 @@ func (l *Log) evictFromJournal() (err error) {
 	l.setTruncation(truncationCutting)
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	for _, f := range l.unflushedFiles(nil) {
+	for _, f := range l.unflushedFiles(nil) { // takes a reference to each file
 		if err == nil {
-			if err = f.out.flush(l, f.seg.path); err == nil {
+			err = f.out.flush(l, f.seg.path)
+			if err == nil {
 				f.flushed()
 			}
 		}
@@ -225,10 +228,10 @@ func (t *truncation) prepare(offset int64) error {
 	}
 	// The truncation repairs t.last if it cuts at or below the log's first damaged offset, and also removes the segment's
 	// first corrupt range, if there is one.
-	bad, corrupt := t.last.badAt(0)
+	firstBad, corrupt := t.last.badAt(0) // the first corrupt range at or after position 0
 	damagedAt, damaged := l.FirstDamagedOffset()
 	removesDamage := damaged && damagedAt >= t.next
-	keepsCorruptRange := corrupt && bad.From < t.pos
+	keepsCorruptRange := corrupt && firstBad.From < t.pos
 	t.repairs = removesDamage && !keepsCorruptRange
 	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
 	return t.lowerRecoveryPoint(t.next)
@@ -262,9 +265,11 @@ func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
 		return 0, 0, err
 	}
 	defer scan.Close()
+	// Follow the headers from an index entry below offset. BatchAt returns nil if a header is invalid or begins below next.
+	const anyEpoch, headerOnly = math.MinInt32, false
 	pos, next = seg.seek(scan, seg.indexes.Load(), offset-1)
 	for pos < seg.size {
-		b, err := scan.BatchAt(pos, next, math.MinInt32, false) // any leader epoch; only the header
+		b, err := scan.BatchAt(pos, next, anyEpoch, headerOnly)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -281,7 +286,7 @@ func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
 func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	l := t.log
 	l.mu.Lock()
-	l.recovery.recoveredTo = min(l.recovery.recoveredTo, offset)
+	l.recovery.recoveredTo = min(l.recovery.recoveredTo, offset) // becomes the recovery point once recovery's result is synced
 	if l.checkpoint.recoveryPoint > offset {
 		l.checkpoint.recoveryPoint = offset
 		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
@@ -296,7 +301,15 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	// Write the checkpoint files even if nothing was lowered above: an earlier attempt may have lowered the offsets in
 	// memory and then failed to write them.
 	return l.dir.space.RetryWithReserve(func() error {
-		return errors.Join(l.dir.recoveryPoints.Write(), l.dir.compaction.write(), l.dir.saveOffsets(false), l.dir.highWatermarks.Write())
+		// saveOffsets writes the end offsets. It need not collect every log's high watermark: this log's entry was lowered
+		// above, and is written last.
+		const withHighWatermarks = false
+		return errors.Join(
+			l.dir.recoveryPoints.Write(),
+			l.dir.compaction.write(),
+			l.dir.saveOffsets(withHighWatermarks),
+			l.dir.highWatermarks.Write(),
+		)
 	})
 }
 
@@ -348,7 +361,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
 	l.tail.drop()
-	l.write.marks, l.write.points = markQueue{}, pointRing{}
+	l.write.marks, l.write.points = markQueue{}, pointRing{} // remembered batch boundaries, which may no longer exist
 	prepared := l.roller.takePrepared()
 	first := max(len(l.segments)-n, 0)
 	detached := slices.Clone(l.segments[first:])
@@ -370,7 +383,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 		f.Release()
 	}
 	for _, s := range detached {
-		s.handle.Close()
+		s.handle.Close() // the file for reading; the loop above has released those for writing
 		if s == kept {
 			s.closeIndexes() // writes the indexes
 		} else {
@@ -468,7 +481,7 @@ func (t *truncation) install(r *logRecovery) {
 	// Record the damage that the recovery has found. Each of these offsets is notDamaged if there is none.
 	l.integrity.noteDamage(min(r.damagedAt, r.txnDamage(l.start.Load())))
 	// The recovery has skipped a corrupt batch. Request a scrub, which marks the log as Corrupt and so informs its owner.
-	if r.unread {
+	if r.unread { // unreadFrom is the offset of that batch
 		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}
 	for _, b := range last.bad {

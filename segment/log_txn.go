@@ -43,7 +43,7 @@ type segmentAborts struct {
 	// Entries never change, so a copy of the slice may be read without the lock.
 	txns   index.Txns
 	dirty  bool  // the file on disk may differ from txns
-	cached bool  // txns was read from the file of the rolled segment
+	cached bool  // the segment is rolled, and txns is complete and kept in memory for readers
 	usedMs int64 // when a reader last needed the cached entries
 }
 
@@ -72,16 +72,16 @@ func (x *abortIndex) write() error {
 	l := x.log
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
-	type write struct {
+	type indexWrite struct {
 		seg  *segment
 		txns index.Txns
 	}
 	// Collect the changed indexes under Log.mu, and then write them without it.
-	var writes []write
+	var writes []indexWrite
 	l.mu.Lock()
 	for _, s := range l.segments {
 		if s.aborts.dirty && !l.lifecycle.closed() && l.dir.offline() == nil {
-			writes = append(writes, write{s, s.aborts.txns})
+			writes = append(writes, indexWrite{s, s.aborts.txns})
 		}
 		s.evictAborts()
 	}
@@ -126,7 +126,7 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 			a.cached = false
 			s.evictAborts()
 		default:
-			x.cached = true
+			x.cached = true // still in use, so the next call must look again
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 // would have to be read, it returns ErrWouldBlock. It returns ErrCorrupt if the offsets overlap a transaction whose
 // outcome is unknown, because its marker may be in a corrupt range. After an error it returns dst unchanged.
 func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
-	if found, err := l.aborts.hasAbortsFrom(from, block); !found {
+	if mayHaveAborts, err := l.aborts.hasAbortsFrom(from, block); !mayHaveAborts { // also after an error
 		return dst, err
 	}
 	l.mu.Lock()
@@ -143,7 +143,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	found := dst
 	now := l.dir.nowMs()
 	// A transaction may end in a later segment than the one with its records. So visit the segments from the one that
-	// contains from, until Collect reports that no later segment can have an overlapping transaction.
+	// contains the first offset, until Collect reports that no later segment can have an overlapping transaction.
 	for complete := false; !complete; {
 		if err := l.readable(block); err != nil {
 			return dst, err
@@ -167,7 +167,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		from = l.segments[i+1].baseOffset
 	}
 	for _, t := range found[len(dst):] {
-		// Such an entry stands for transactions with an unknown outcome (log_txn_rebuild.go).
+		// An undecided entry stands for transactions with an unknown outcome (log_txn_rebuild.go).
 		if t.LastStableOffset == undecided {
 			return dst, &undecidedError{l.path, t}
 		}
@@ -245,7 +245,8 @@ func (x *abortIndex) findEnd(block bool) error {
 			break
 		}
 		if seg := l.segments.at(searchedFrom - 1); seg.abortsInMemory() {
-			end, searchedFrom = seg.aborts.txns.EndOffset(), seg.baseOffset
+			end = seg.aborts.txns.EndOffset() // 0 if the segment has no abort marker
+			searchedFrom = seg.baseOffset
 		} else if err := x.cache(seg, block); err != nil {
 			return err
 		}

@@ -40,8 +40,10 @@ func (e *undecidedError) Unwrap() error { return ErrCorrupt }
 // r. producers is the state of a replay that has reached r.
 func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) {
 	first, open := producers.FirstOpenOffset()
-	// The last condition keeps the entries in the order of their LastOffset, and skips a range that has an entry already.
-	if open && r.mayHoldMarker && first <= r.offset && r.offset >= a.txns.EndOffset() {
+	mayEndInRange := open && first <= r.offset && r.mayHoldMarker
+	// The entries must stay in the order of their LastOffset. This also skips a range that has an entry already.
+	followsEntries := r.offset >= a.txns.EndOffset()
+	if mayEndInRange && followsEntries {
 		infos := producers.Producers()
 		i := slices.IndexFunc(infos, func(p producer.Info) bool { return p.CurrentTxnStartOffset == first })
 		a.txns = append(a.txns, AbortedTxn{ProducerID: infos[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
@@ -60,8 +62,8 @@ func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) 
 func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	l := x.log
 	var stored index.Txns
-	seg.openMu.Lock() // compaction must not be renaming the files
-	cause := seg.checkPathValid()
+	seg.openMu.Lock()             // compaction must not be renaming the files
+	cause := seg.checkPathValid() // why the stored index cannot be used, or nil
 	if cause == nil {
 		stored, cause = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
 	}
@@ -119,10 +121,10 @@ func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err error) {
 	l := x.log
 	l.mu.Lock()
-	l.write.awaitWriteback() // the replay reads only the segment files
-	i := slices.Index(l.segments, seg)
+	l.write.awaitWriteback()           // the replay reads only the segment files
+	i := slices.Index(l.segments, seg) // -1 if seg has left the log
 	segments := slices.Clone(l.segments[:i+1])
-	gapsBelow := l.compaction.gapsBelow
+	gapsBelow := l.compaction.gapsBelow // below this offset, a gap between segments comes from Kafka's compaction
 	written := seg.written == seg.size
 	l.mu.Unlock()
 	if i < 0 {
@@ -142,7 +144,8 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	complete = true
 	replay := batchReplay{
 		batch: func(b batch.Batch) {
-			t, ended := producers.Update(b, b.BaseOffset(), 0)
+			const nowMs = 0 // these producers are discarded after the replay, so their age does not matter
+			t, ended := producers.Update(b, b.BaseOffset(), nowMs)
 			if ended && t.Aborted && t.LastOffset >= seg.baseOffset {
 				found.add(t, producers)
 			}
@@ -177,7 +180,7 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 
 // storeRebuilt replaces the transaction index of a rolled segment. It writes within runFileOp, so truncation, deletion,
 // closing and retention wait until it is done. An empty index is stored as a checksum file alone, so that load does not
-// take it for lost and replay the segment again.
+// consider it lost and replay the segment again.
 //
 // Storing is optional: if it fails or is skipped, the index is rebuilt again when it is next loaded.
 func (x *abortIndex) storeRebuilt(seg *segment, txns index.Txns) {
@@ -192,7 +195,7 @@ func (x *abortIndex) storeRebuilt(seg *segment, txns index.Txns) {
 	if seg.checkPathValid() != nil || !l.canMaintain() || seg.dropped || l.swapping {
 		return
 	}
-	_ = l.runFileOp(func() error {
+	_ = l.runFileOp(func() error { // a failed write is logged below
 		return l.withoutLock(func() error {
 			err := replaceTxnIndex(l.dir.disk, seg.path, txns)
 			if err == nil && len(txns) == 0 {

@@ -19,7 +19,7 @@ import (
 // A range that consumers read again is not checked again while it stays in the page cache; see
 // filecache.File.MarkVerified.
 //
-// Throughout this file, least is the lowest base offset that the next batch may have.
+// Throughout this file, minOffset is the lowest base offset that the next batch may have.
 
 // verification says what a read checks in the file ranges that it returns.
 type verification uint8
@@ -41,24 +41,26 @@ func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v v
 	if !r.log.replicated.Load() || !slices.ContainsFunc(ranges, func(part Range) bool { return part.Mem == nil }) {
 		return nil
 	}
-	seg, pos, least := at.seg, at.pos, min(offset, at.base)
+	seg, pos, minOffset := at.seg, at.pos, min(offset, at.base)
 	// The ranges are consecutive bytes of the log, and may span segments. Each iteration checks the part in one segment.
-	for left := int64(BytesIn(ranges)); ; {
+	left := int64(BytesIn(ranges))
+	for {
 		r.log.mu.Lock()
 		c := segmentCheck{reader: r, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
 		written := seg.written
 		next := r.log.segments.after(seg)
 		r.log.mu.Unlock()
-		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
+		if err := c.run(pos, min(pos+left, c.size), written, minOffset); err != nil {
 			return err
 		}
-		if left -= c.size - pos; left <= 0 {
+		left -= c.size - pos
+		if left <= 0 {
 			return nil
 		}
 		if next == nil {
 			return errReplaced // the segments have changed since the read, so the reader starts over
 		}
-		seg, pos, least = next, 0, next.baseOffset
+		seg, pos, minOffset = next, 0, next.baseOffset
 	}
 }
 
@@ -83,14 +85,16 @@ type segmentCheck struct {
 
 // run verifies the batches between the positions pos and end. It stops at written, because the bytes from there on are
 // not in the file yet and are served from memory. It also stops at a corrupt range that is already known.
-func (c *segmentCheck) run(pos, end, written, least int64) error {
-	if bad, ok := c.seg.badAt(pos); ok {
-		written = min(written, bad.From)
+func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
+	readableEnd := written
+	if bad, ok := c.seg.badAt(pos); ok { // the first corrupt range at or after pos
+		readableEnd = min(readableEnd, bad.From)
 	}
-	if pos >= written {
+	if pos >= readableEnd {
 		return nil
 	}
-	// Verifying may wait for the disk. A non-blocking read can succeed only if the range was verified before.
+	// Verifying may wait for the disk. A non-blocking read can therefore succeed only by skipping what was verified before,
+	// which only verifyCRCsOnce does.
 	if !c.block && c.verification != verifyCRCsOnce {
 		return ErrWouldBlock
 	}
@@ -99,14 +103,14 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 		return err
 	}
 	defer f.Release()
-	f.MarkStable(written) // lets Prefetch read up to there
+	f.MarkStable(readableEnd) // lets Prefetch read up to there
 	// Skip the part that an earlier read has verified.
 	if c.verification == verifyCRCsOnce {
 		if known, ok := f.VerifiedFrom(pos); ok {
-			pos, least = known.Pos, known.NextOffset
+			pos, minOffset = known.Pos, known.NextOffset
 		}
 	}
-	if pos >= min(end, written) {
+	if pos >= min(end, readableEnd) {
 		return nil
 	}
 	if !c.block {
@@ -115,26 +119,26 @@ func (c *segmentCheck) run(pos, end, written, least int64) error {
 	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
 	defer verifyBuffers.Put(buf)
 	// The window includes one header beyond end, which walk needs after a gap in the offsets.
-	c.window = fileWindow{file: f, buf: buf[:], limit: min(written, end+headerSize), reach: len(buf)}
+	c.window = fileWindow{file: f, buf: buf[:], limit: min(readableEnd, end+headerSize), reach: len(buf)}
 	if end-pos >= verifyBufferBytes { // a reader that is catching up
 		f.Prefetch(end)
 	}
 	from := pos
-	pos, least, err = c.walk(pos, end, least)
+	pos, minOffset, err = c.walk(pos, end, minOffset)
 	if err == nil && c.good.Pos > from {
 		f.MarkVerified(from, c.good)
 	}
 	// Where the corruption ends is not known, so report the rest of the segment. That requests a scrub, which finds the
 	// exact range.
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
-		return c.log.integrity.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
+		return c.log.integrity.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: minOffset, ToOffset: c.nextOffset})
 	}
 	return err
 }
 
 // walk checks the batches from pos to end, and advances c.good. It returns the position and the offset that it has
 // reached. After an error, those are where the bad batch begins.
-func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
+func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 	// afterGap is set if the previous batch began above the expected offset. Either compaction has left a gap, or that
 	// batch's base offset is corrupt. The next header decides: after a base offset that is too high, its offsets go
 	// backwards. So the batch counts as good only once the next header has passed, even if that header lies at end.
@@ -147,45 +151,47 @@ func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
 		}
 		h, err := c.window.at(pos, headerSize)
 		if err != nil {
-			return pos, least, err
+			return pos, minOffset, err
 		}
 		b := batch.Batch(h)
-		p, ok := c.seg.parseHeader(h, pos, least, c.size)
+		p, ok := c.seg.parseHeader(h, pos, minOffset, c.size)
 		if !ok || p.last >= c.nextOffset {
-			return pos, least, batch.ErrCorrupt
+			return pos, minOffset, batch.ErrCorrupt
 		}
 		if b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
-			return pos, least, batch.ErrCorrupt
+			return pos, minOffset, batch.ErrCorrupt
 		}
 		// This header confirms the gap before the previous batch.
 		if afterGap && c.verification != verifyHeaders {
-			c.good = filecache.Boundary{Pos: pos, NextOffset: least}
+			c.good = filecache.Boundary{Pos: pos, NextOffset: minOffset}
 		}
 		checkedEpoch = b.LeaderEpoch()
-		afterGap = p.base > least
+		afterGap = p.base > minOffset
+		// Check the CRC. If only headers are checked, adapt the size of the next read to the batches instead.
+		const largeBatchBytes = int64(len(headerWindow{}.b))
 		switch {
-		case c.verification == verifyHeaders && p.size >= int64(len(headerWindow{}.b)):
+		case c.verification == verifyHeaders && p.size >= largeBatchBytes:
 			c.window.reach = headerSize // batches are large, so read only the next header
 		case c.verification == verifyHeaders:
 			c.window.reach = len(c.window.buf) // batches are small, so one read gets many headers
 		case pos+p.size <= min(end, c.window.limit): // only a whole batch is checked; clients drop a partial one
 			if err := c.checkCRC(p, b.CRC()); err != nil {
-				return pos, least, err
+				return pos, minOffset, err
 			}
 			if !afterGap {
 				c.good = filecache.Boundary{Pos: pos + p.size, NextOffset: p.last + 1}
 			}
 		}
-		pos, least = pos+p.size, p.last+1
+		pos, minOffset = pos+p.size, p.last+1
 	}
-	return pos, least, nil
+	return pos, minOffset, nil
 }
 
 // checkCRC returns batch.ErrCorrupt unless the batch at p has the CRC want. The batch may be larger than the window.
 func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
 	var sum uint32
 	for pos, end := p.pos+batch.CRCStart, p.pos+p.size; pos < end; {
-		piece, err := c.window.at(pos, 1)
+		piece, err := c.window.at(pos, 1) // as much as the window holds, and at least one byte
 		if err != nil {
 			return err
 		}
@@ -220,7 +226,9 @@ func (w *fileWindow) at(pos int64, n int) (_ []byte, err error) {
 	if pos+int64(n) > w.from+int64(w.have) {
 		b := w.buf[:min(int64(w.reach), w.limit-pos)]
 		w.from = pos
-		if w.have, err = w.file.ReadAtLeast(b, pos, n, true); err != nil {
+		const block = true
+		w.have, err = w.file.ReadAtLeast(b, pos, n, block)
+		if err != nil {
 			return nil, err
 		}
 		if w.have < n {

@@ -21,7 +21,7 @@ const (
 	Async                        // written like Flush, but acknowledged from the leader's memory
 )
 
-// DirOptions configures one log dir. A zero value selects the default that is given in parentheses.
+// DirOptions configures one log dir. A zero value selects the default, which is in parentheses at the end of each comment.
 type DirOptions struct {
 	Path      string
 	NodeID    int32
@@ -129,26 +129,28 @@ func (o DirOptions) withDefaults() DirOptions {
 // similar name, such as segment.bytes. The others serve Millrace's queues, mirrors and tiering; see "Hooks" in the
 // package documentation.
 type LogConfig struct {
-	SegmentBytes         int32
-	SegmentMs            int64
-	SegmentJitterMs      int64
-	SegmentIndexBytes    int32
-	IndexIntervalBytes   int32
-	RetentionMs          int64 // -1: no limit
-	RetentionBytes       int64 // -1: no limit
-	DeleteByRetention    bool  // cleanup.policy includes delete
-	Compact              bool  // cleanup.policy includes compact; package compact uses the next five fields
-	MinDirtyRatio        float64
-	MinCompactionLagMs   int64
-	MaxCompactionLagMs   int64
-	DeleteRetentionMs    int64
-	CompressionLevels    [5]int // by codec, for recompression; see batch.DefaultLevel
-	FlushMessages        int64  // flush.messages: with Async, an append waits for the disk after so many records; 0: never
-	FileDeleteDelayMs    int64
-	Preallocate          bool           // preallocate whole segments instead of steps
-	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
-	CopiesRecords        bool           // set for a queue with delays, whose copies of records may use the space headroom
-	DeadLetters          bool           // the broker appends dead letters to the log, which may use that headroom too
+	SegmentBytes       int32
+	SegmentMs          int64
+	SegmentJitterMs    int64
+	SegmentIndexBytes  int32
+	IndexIntervalBytes int32
+	RetentionMs        int64 // -1: no limit
+	RetentionBytes     int64 // -1: no limit
+	DeleteByRetention  bool  // cleanup.policy includes delete
+	Compact            bool  // cleanup.policy includes compact; package compact uses the next five fields
+	MinDirtyRatio      float64
+	MinCompactionLagMs int64
+	MaxCompactionLagMs int64
+	DeleteRetentionMs  int64
+	CompressionLevels  [5]int // by codec, for recompression; see batch.DefaultLevel
+	FlushMessages      int64  // flush.messages: with Async, an append waits for the disk after so many records; 0: never
+	FileDeleteDelayMs  int64
+	Preallocate        bool           // preallocate whole segments instead of steps
+	SpacePriority      space.Priority // how much of the disk space reserve the log may use on a full disk
+	// CopiesRecords is set if the broker appends copies of a queue's delayed messages to the log, and DeadLetters if it
+	// appends dead letters. Both may use the headroom, which is disk space that producers must leave free.
+	CopiesRecords        bool
+	DeadLetters          bool
 	Durability           Durability
 	ProducerExpirationMs int64
 	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue

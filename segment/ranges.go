@@ -35,7 +35,8 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 			}
 		}
 		h := batch.Batch(w.b[pos-from:][:headerSize])
-		if size = h.Size(); size < headerSize || h.Magic() != 2 || h.LastOffsetDelta() < 0 {
+		size = h.Size()
+		if size < headerSize || h.Magic() != 2 || h.LastOffsetDelta() < 0 {
 			return fmt.Errorf("%w: invalid batch header with base offset %d", ErrCorrupt, h.BaseOffset())
 		}
 		if pos+size > total || !f(h) { // the last batch is partial, or f has seen enough
@@ -45,12 +46,13 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 	return nil
 }
 
-// EachBatch copies ranges, the result of a read at offset, into buf, which it grows as needed and returns. It then calls
-// f with each whole batch, after checking its CRC, and stops at the first error. It waits for the disk.
+// EachBatch calls f with each whole batch in ranges, the result of a read at offset. It checks each CRC first, and stops at
+// the first error. It copies the ranges into buf, which it grows as needed and returns. It waits for the disk.
 func EachBatch(buf []byte, ranges []Range, offset int64, f func(batch.Batch) error) ([]byte, error) {
 	n := BytesIn(ranges)
 	buf = slices.Grow(buf[:0], n)[:n]
-	if err := readRangesAt(ranges, buf, 0, true); err != nil {
+	const block = true
+	if err := readRangesAt(ranges, buf, 0, block); err != nil {
 		return buf, err
 	}
 	_, err := eachBatch(buf, offset, f)

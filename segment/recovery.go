@@ -27,7 +27,7 @@ import (
 // not be on disk.
 type recoveredLog struct {
 	start, end int64 // the log start offset and the log end offset
-	plainFrom  int64 // from this offset on there are no empty batches or reset markers; see Log.PlainFrom
+	plainFrom  int64 // from here on no batch is empty or resets the producer state; see Log.PlainFrom
 	gapsBelow  int64 // up to this offset, Kafka's compaction may have left gaps between segments
 	damagedAt  int64 // records may be missing from this offset on; notDamaged if none are
 	directory  partitionDirectory
@@ -55,7 +55,7 @@ type logRecovery struct {
 	unread     bool // the replay of producer state has skipped a corrupt batch, first at offset unreadFrom
 	unreadFrom int64
 
-	lostSnapshot bool // the only record of the producers of deleted segments was corrupt
+	lostSnapshot bool // the oldest producer snapshot was corrupt, and nothing else knew the producers of deleted segments
 }
 
 func newRecovery(files logFiles, cfg LogConfig) *logRecovery {
@@ -74,7 +74,8 @@ func (r *logRecovery) resetProducers() {
 
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
 // point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
-// does not fall. It is idempotent, so a crash during recovery does no harm.
+// does not fall. It is idempotent, so a crash during recovery does no harm. The caller has set r.start to the stored log
+// start offset, and has set r.replayedTo.
 func (r *logRecovery) recover() error {
 	var err error
 	// Read the leader epochs, clean up after the crash, and list the segments.
@@ -85,8 +86,8 @@ func (r *logRecovery) recover() error {
 	if err != nil {
 		return err
 	}
-	onDisk := r.epochs.Format() // to tell later whether recovery has changed the epochs
-	rp, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
+	epochsOnDisk := r.epochs.Format()                       // to tell later whether recovery has changed the epochs
+	rp, _ := r.dir.recoveryPoints.Get(r.topic, r.partition) // 0 if the log has none
 	r.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
 		r.segments = append(r.segments, newSegment(r.path, base))
@@ -108,12 +109,13 @@ func (r *logRecovery) recover() error {
 		end = r.segments[n-1].nextOffset
 		r.start = max(r.start, r.segments[0].baseOffset)
 	} else if reached := max(rp, r.replayedTo); reached > end {
+		// The log once had records up to reached. It continues there, so that no offset is used twice.
 		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", reached)
 		r.noteDamage(end)
 		end = reached
 		r.start = end
 	}
-	end = max(end, r.start)
+	end = max(end, r.start) // the segments end below the start if records that were already deleted have been lost
 	r.plainFrom = end
 	r.end = end
 
@@ -151,7 +153,7 @@ func (r *logRecovery) recover() error {
 	// The recovery point stays at rp until what was found above it has been flushed.
 	r.pending.needsSync = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
 	r.pending.recoveredTo = rp
-	r.saveDerivedState(onDisk, rp)
+	r.saveDerivedState(epochsOnDisk, rp)
 	return nil
 }
 
@@ -194,7 +196,7 @@ func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	if !bytes.Equal(content, onDisk) {
 		return vfs.WriteAtomic(r.dir.disk, path, content)
 	}
-	if r.dir.clean || rp > 0 {
+	if r.dir.clean || rp > 0 { // a clean shutdown or a checkpoint has flushed the file
 		return nil
 	}
 	// The process crashed before the log's first checkpoint, which flushes this file. The content may thus be only in the
@@ -255,7 +257,7 @@ func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		for _, base := range offsetsIn(entries, suffix) {
 			if _, found := slices.BinarySearch(bases, base); !found {
-				_ = r.dir.disk.Remove(filepath.Join(r.path, baseName(base)+suffix))
+				_ = r.dir.disk.Remove(filepath.Join(r.path, baseName(base)+suffix)) // a failure does not stop the recovery
 				removed = true
 			}
 		}
@@ -284,23 +286,24 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		}
 		seg.size = fi.Size()
 		seg.nextOffset = r.segments[i+1].baseOffset
-		seg.endUnverified = true
+		seg.endUnverified = true // a read must check that no file is missing between this segment and the next
 		seg.markRecoveredSealed()
 		return nil
 	}
 
 	// Find out whether the log continues after this segment. A later segment is written only after all of this one. So if
 	// a later segment has batches, invalid data at the end of this segment is corruption and not a torn write.
-	next := int64(-1) // the next segment's base offset if the log continues there, and -1 if it ends in this segment
-	begun := false    // a later segment begins with a valid batch
-	for j := i + 1; j < len(r.segments) && !begun; j++ {
-		if begun, err = r.beginsWithBatch(r.segments[j]); err != nil {
+	next := int64(-1)      // the next segment's base offset if the log continues there, and -1 if it ends in this segment
+	laterHasBatch := false // a later segment begins with a valid batch
+	for j := i + 1; j < len(r.segments) && !laterHasBatch; j++ {
+		laterHasBatch, err = r.beginsWithBatch(r.segments[j])
+		if err != nil {
 			return err
 		}
 	}
 	// The next segment may have had acknowledged records even if its first batch is corrupt.
 	nextHadRecords := !last && r.replayedTo > r.segments[i+1].baseOffset
-	if begun || nextHadRecords {
+	if laterHasBatch || nextHadRecords {
 		next = r.segments[i+1].baseOffset
 	}
 
@@ -315,9 +318,9 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
 	}
 
-	// If this segment reaches beyond the base offset of the next, then replayedTo was no evidence that the next had records.
-	// The overlap is harmless if nothing was ever written to the later files.
-	if next >= 0 && seg.nextOffset > next && !begun {
+	// nextHadRecords may have been wrong: the records up to replayedTo can be in this segment, if it reaches beyond the base
+	// offset of the next. That overlap is harmless if nothing was ever written to the later files.
+	if next >= 0 && seg.nextOffset > next && !laterHasBatch {
 		if blank, err := r.allUnwritten(r.segments[i+1:]); err != nil {
 			return err
 		} else if blank {
@@ -332,15 +335,16 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 	}
 	seg.markRecoveredSealed()
+	// The next append continues the last segment, unless that ends with a corrupt range. The list may have shrunk above.
 	if i == len(r.segments)-1 && !seg.endsBad() {
-		seg.setState(segmentIdle) // the next append continues it
+		seg.setState(segmentIdle)
 	}
 	return nil
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its
-// place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. Up to
-// gapsBelow the first is assumed. Above that offset the log is marked as damaged, and reads of lost offsets report that
+// place. Up to gapsBelow, it assumes that Kafka's cleaner has emptied the file. Above that offset, either the file does not
+// belong to the log or its content is lost. The log is then marked as damaged, and reads of lost offsets report that
 // the previous segment ends too early.
 func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 	seg := r.segments[i]
@@ -395,7 +399,8 @@ func (r *logRecovery) beginsWithBatch(seg *segment) (bool, error) {
 		return false, err
 	}
 	defer s.Close()
-	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true) // any leader epoch; check the CRC
+	const anyEpoch, withCRC = math.MinInt32, true
+	b, err := s.BatchAt(0, seg.baseOffset, anyEpoch, withCRC) // nil if there is no valid batch at position 0
 	if b == nil && err == nil {
 		err = refuseOldMessage(s, seg.path+logSuffix, 0)
 	}

@@ -47,6 +47,7 @@ func (r *logRecovery) checkEpochs() error {
 // epochsMatch reports whether the batches at the given offsets of seg have the leader epochs that r.epochs has for them.
 // offsets must be sorted. A batch that is corrupt or cannot be read counts as a match.
 func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
+	const anyEpoch, headerOnly = math.MinInt32, false
 	s, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
@@ -54,25 +55,26 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 	defer s.Close()
 	x := seg.indexes.Load()
 	if x == nil {
-		x, _ = openIndexes(seg.path, seg.baseOffset, false) // without them the search begins at the first batch
+		const trimFiles = false
+		x, _ = openIndexes(seg.path, seg.baseOffset, trimFiles) // after an error, the search begins at the first batch
 		defer x.release()
 	}
-	pos, least := int64(0), seg.baseOffset // least is the lowest base offset that the batch at pos may have
+	pos, minOffset := int64(0), seg.baseOffset // minOffset is the lowest base offset that the batch at pos may have
 	for _, offset := range offsets {
 		// Skip ahead with the index if that helps, and then read headers up to the first batch with records at or after
 		// offset.
 		if at, base := seg.seek(s, x, offset); at > pos {
-			pos, least = at, base
+			pos, minOffset = at, base
 		}
 		for {
-			b, err := s.BatchAt(pos, least, math.MinInt32, false) // any leader epoch; only the header
-			bad, ok := seg.badAt(pos)
-			inCorruptRange := ok && pos >= bad.From
+			b, err := s.BatchAt(pos, minOffset, anyEpoch, headerOnly)
+			nextBad, ok := seg.badAt(pos) // the first corrupt range at or after pos
+			inCorruptRange := ok && pos >= nextBad.From
 			if err != nil || b == nil || inCorruptRange {
-				break
+				break // this offset cannot be checked
 			}
-			if b.LastOffset() < offset || b.Count() == 0 { // after an empty batch, the next one is checked
-				pos, least = pos+int64(b.Size()), b.NextOffset()
+			if b.LastOffset() < offset || b.Count() == 0 { // too early, or empty: try the next batch
+				pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 				continue
 			}
 			if showsEpoch(b) && r.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
@@ -94,7 +96,8 @@ func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
 	start := r.start
 	batches := 0 // how many batches have been read since the last entry began, including its first
-	err := r.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
+	ignoreCorruption := func(skippedRange) {}
+	err := r.replayBatches(start, batchReplay{skipped: ignoreCorruption, batch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
 		}
@@ -107,9 +110,9 @@ func (r *logRecovery) rebuildEpochs() error {
 		case e.Epoch == entries[n-1].Epoch: // the epoch continues
 		case batches > 1: // 5 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong, and is ignored
-		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong
+		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong, and is removed
 			entries = entries[:n-1]
-		default: // 4 9 5: the 9 is taken for a 5
+		default: // 4 9 5: the 9 is wrong, and is replaced with 5
 			entries[n-1].Epoch = e.Epoch
 		}
 		batches++

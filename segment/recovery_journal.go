@@ -65,7 +65,7 @@ func (d *Dir) openJournal() error {
 			return err
 		}
 	}
-	if found.Missing > 0 {
+	if found.Missing > 0 { // commit groups that were written, but are corrupt or absent
 		d.log.Error("commit journal is corrupt; the affected records are lost unless they are already in the segments",
 			"dir", path, "commit_groups", found.Missing)
 		d.stats.CorruptRanges.Add(1)
@@ -81,10 +81,12 @@ func (d *Dir) openJournal() error {
 	}
 
 	// Discard the old journal. It is the evidence of any loss, so save what it has shown first.
-	if found.Missing > 0 || len(lost) > 0 || d.replayed.persisted.Load() {
+	savedByEarlierStartup := d.replayed.persisted.Load()
+	if found.Missing > 0 || len(lost) > 0 || savedByEarlierStartup {
 		d.replayed.persist(d)
 	}
-	if err := d.unlistJournal(); err != nil { // or the next start would report the discarded files as lost
+	// .millrace_ends lists the journal's files. Take them off that list, or the next start would report them as lost.
+	if err := d.unlistJournal(); err != nil {
 		return err
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
@@ -130,8 +132,8 @@ const (
 // DirOptions.JournalBytes is set, the journals of all log dirs on a file system take at most a sixteenth of it together.
 // But each journal gets at least journal.MinFiles files of minJournalBytes.
 func (d *Dir) journalSize() (bytes int64, files int) {
-	total, _ := d.Usage()
-	share := total / 16 / max(d.opts.Device.dirs, 1)
+	diskBytes, _ := d.Usage()
+	share := diskBytes / 16 / max(d.opts.Device.dirs, 1) // for this log dir's journal
 	if d.opts.JournalBytes > 0 {
 		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}
@@ -175,21 +177,21 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		// The directory exists without partition.metadata. Treat that like a corrupt file.
 		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
 	}
-	last := entries[len(entries)-1].TopicID
+	newestID := entries[len(entries)-1].TopicID
 	// Topic IDs are random, so two that differ in only a few bytes show a corrupt file and not another topic.
-	if err == nil && dirmeta.CorruptTopicID(id, last) {
-		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, last)
+	if err == nil && dirmeta.CorruptTopicID(id, newestID) {
+		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, newestID)
 	}
 	if errors.Is(err, dirmeta.ErrCorrupt) {
 		// The log does not open until an operator repairs the file. Its acknowledged records must be kept until then.
 		d.log.Error("partition.metadata is missing or corrupt; using the topic ID of the newest journal entry",
 			"dir", path, "err", err)
-		id, err = last, nil
+		id, err = newestID, nil
 	}
 	if err != nil {
 		return err
 	}
-	recoveryPoint := int64(0)
+	recoveryPoint := int64(0) // without a recovery point, no entry is skipped as too old
 	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 		recoveryPoint, _ = d.recoveryPoints.Get(topic, partition)
 	}
@@ -208,7 +210,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 }
 
 // replaySegment replays the entries of one segment in the partition directory dir, and calls flush for the file. It skips
-// entries whose topic ID is not id, and those that end at or below recoveryPoint. It overwrites the slice.
+// entries whose topic ID is not id, and those that end at or below recoveryPoint. It modifies entries.
 func (d *Dir) replaySegment(dir string, id [16]byte, recoveryPoint int64, entries []journal.Entry, flush func(fd int) error) error {
 	entries = slices.DeleteFunc(entries, func(e journal.Entry) bool { return e.TopicID != id || e.End <= recoveryPoint })
 	if len(entries) == 0 {
@@ -223,7 +225,7 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recoveryPoint int64, entrie
 		return err
 	}
 	defer unix.Close(fd)
-	var end int64
+	var end int64 // the offset after the last replayed record
 	for len(entries) > 0 {
 		var e journal.Entry
 		e, entries = joinAdjacent(entries)
@@ -270,7 +272,7 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 
 // containsBatch reports whether the segment file already has an intact copy of batch b at pos. It compares the length and
 // the bytes from the CRC on. The base offset and the leader epoch come before the CRC, and either copy could have them
-// wrong. The segment's values are taken as right, unless a crash has torn its header.
+// wrong. The segment's values are trusted, unless a crash has torn its header.
 func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	const sector = 512
 	const crcAt = 17 // position of the CRC in a batch; the bytes that it covers follow it
@@ -280,7 +282,8 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	}
 	// If a sector boundary lies before the CRC, the sector with the start of the header may never have been written. The
 	// bytes up to that boundary, head, are then zeros.
-	head := own[:min((sector-pos%sector)%sector, crcAt)]
+	toBoundary := (sector - pos%sector) % sector
+	head := own[:min(toBoundary, crcAt)]
 	torn := len(head) < crcAt && scan.AllZero(head) && !scan.AllZero(b[:len(head)])
 	return !torn
 }
@@ -294,19 +297,20 @@ func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 			return
 		}
 		// Search byte by byte for valid batches whose offsets rise and lie within those of the entry.
-		least := e.Segment // the lowest base offset that the next batch may have
+		minOffset := e.Segment // the lowest base offset that the next batch may have; at first that of the segment
 		for at := 0; at+headerSize <= len(e.Data); {
 			b := batch.Batch(e.Data[at:])
 			size := int64(b.Length()) + batch.LogOverhead
-			if b.Magic() != 2 || size < headerSize || size > int64(len(b)) || b.BaseOffset() < least || b.LastOffsetDelta() < 0 ||
-				b.NextOffset() > e.End || !b[:size].ValidCRC() {
+			framed := b.Magic() == 2 && size >= headerSize && size <= int64(len(b))
+			offsetsFit := b.BaseOffset() >= minOffset && b.LastOffsetDelta() >= 0 && b.NextOffset() <= e.End
+			if !framed || !offsetsFit || !b[:size].ValidCRC() {
 				at++
 				continue
 			}
 			if !yield(int64(at), b[:size]) {
 				return
 			}
-			at, least = at+int(size), b.NextOffset()
+			at, minOffset = at+int(size), b.NextOffset()
 		}
 	}
 }
@@ -321,7 +325,8 @@ const replayedFile = ".millrace_replayed"
 // checked.
 //
 // Nothing is missing if the journal was intact. If it was corrupt, the offsets are the only evidence that the records
-// after the corruption count, so they are persisted in case this startup is interrupted.
+// after the corruption were acknowledged and must not be truncated. They are then persisted, in case this startup is
+// interrupted.
 type replayedOffsets struct {
 	*checkpointfile.File
 	persisted atomic.Bool // replayedFile exists
@@ -330,7 +335,7 @@ type replayedOffsets struct {
 // load reads the offsets that an interrupted startup left.
 func (r *replayedOffsets) load(d *Dir) (err error) {
 	r.File, err = checkpointfile.LoadOwn(d.disk, filepath.Join(d.opts.Path, replayedFile))
-	r.persisted.Store(err != nil || r.Len() > 0)
+	r.persisted.Store(err != nil || r.Len() > 0) // a missing file is not an error, and has no entries
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",
 			"err", err)
@@ -350,17 +355,18 @@ const (
 
 // markAll notes that every log with a directory may have lost its newest records. why is replayedSuspect or replayedFileLost.
 func (r *replayedOffsets) markAll(d *Dir, why int32) error {
-	entries, err := os.ReadDir(d.opts.Path)
+	entries, err := os.ReadDir(d.opts.Path) // even with an error, mark the entries that were read
 	for _, e := range entries {
 		_, _, isPartition := dirmeta.ParsePartition(e.Name())
-		if _, isFuture := dirmeta.ParseFuture(e.Name()); isPartition || isFuture {
-			r.Set(e.Name(), why, 0)
+		_, isFuture := dirmeta.ParseFuture(e.Name()) // a replica that is being moved to this log dir
+		if isPartition || isFuture {
+			r.Set(e.Name(), why, 0) // the offset is unused
 		}
 	}
 	return err
 }
 
-// mayHaveHeld reports whether a corrupt or incomplete journal may have held records of a log from offset on.
+// mayHaveHeld reports whether a corrupt or incomplete journal may have held records of a log at or after offset.
 //
 // A lost journal file does not count for the metadata log. The file may have been unused, and damage to the metadata log
 // stops the node. If that log did lose records, the end offset stored in endsFile reveals it.

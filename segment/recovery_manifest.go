@@ -54,12 +54,13 @@ func (s *manifestCache) forget(tp topicPartition) *manifest.Entry {
 // is the set of directories in which files still await removal. Log.mu must be held.
 func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	n := len(l.segments)
-	// Leave out a log that has no files, one that was closed with unwritten batches, one that is not at the usual path of
-	// its partition, and one with deleted files that recovery has to remove.
-	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || deleting[l.path] {
+	hasNoFiles := n == 0 || l.directory.absent()
+	hasUnwrittenBatches := l.lifecycle == logAbandoned
+	atUnusualPath := l.path != l.dir.logPath(topicPartition{l.topic, l.partition})
+	if hasNoFiles || hasUnwrittenBatches || atUnusualPath || deleting[l.path] {
 		return nil
 	}
-	s := &manifest.Entry{Topic: l.topic, Partition: l.partition, TopicID: l.files.topicID, Epochs: l.epochs.Entries()}
+	entry := &manifest.Entry{Topic: l.topic, Partition: l.partition, TopicID: l.files.topicID, Epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
 		mayBeCorrupt := len(seg.badRanges()) > 0 || seg.suspect.Load()
 		indexIncomplete := seg.rebuildingIndex || seg.aborts.dirty
@@ -67,7 +68,7 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		if mayBeCorrupt || indexIncomplete || awaitsSeal {
 			return nil
 		}
-		s.Segments = append(s.Segments, manifest.Segment{BaseOffset: seg.baseOffset, Size: seg.size})
+		entry.Segments = append(entry.Segments, manifest.Segment{BaseOffset: seg.baseOffset, Size: seg.size})
 	}
 	last := l.segments[n-1]
 	// openFromManifest makes the last segment idle, trusts its timestamps and indexes, and derives the log end offset
@@ -79,24 +80,26 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		return nil // the active segment needs its aborted transactions in memory, and only recovery loads them
 	}
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
-		// openFromManifest takes lastEpoch from the leader epochs. They lack it if its batches are below the log start offset.
+		// openFromManifest would restore lastEpoch from l.epochs, and so set it too low. That happens if all batches of
+		// lastEpoch are below the log start offset.
 		return nil
 	}
-	s.NextOffset = last.nextOffset
-	s.PlainFrom = l.PlainFrom()
-	s.FirstTimestamp = last.firstTimestamp
-	s.MaxTimestamp, s.MaxTimestampAt = last.maxTimestamp, last.maxTimestampAt
-	// Even without producers, the state is needed if it knows where the last abort marker is.
+	entry.NextOffset = last.nextOffset
+	entry.PlainFrom = l.PlainFrom()
+	entry.FirstTimestamp = last.firstTimestamp
+	entry.MaxTimestamp, entry.MaxTimestampAt = last.maxTimestamp, last.maxTimestampAt
+	// The producer snapshot also records where the last abort marker is, so it may be needed even without producers.
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
-		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
+		entry.Producers = l.producers.AppendSnapshot(nil)
+		if len(entry.Producers) > maxManifestSnapshotBytes {
 			return nil
 		}
 	}
-	s.DirMtimeNs, s.MetadataMtimeNs = mtimeNs(l.path), l.directory.metadataMtimeNs
-	if s.DirMtimeNs == 0 || s.MetadataMtimeNs == 0 { // unknown, so a change could not be detected
+	entry.DirMtimeNs, entry.MetadataMtimeNs = mtimeNs(l.path), l.directory.metadataMtimeNs
+	if entry.DirMtimeNs == 0 || entry.MetadataMtimeNs == 0 { // unknown, so a change could not be detected
 		return nil
 	}
-	return s
+	return entry
 }
 
 // mtimeNs returns the modification time of a file in nanoseconds, or 0 after an error.
@@ -120,60 +123,60 @@ func (s *manifestCache) topicID(topic string, partition int32, path string) (id 
 }
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
-func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
+func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	// Compare the entry with the checkpoint files, the modification times and the sizes of the segments.
-	rp, known := r.dir.recoveryPoints.Get(r.topic, r.partition)
+	recoveryPoint, hasRecoveryPoint := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
-	start = max(start, s.Segments[0].BaseOffset)
-	end := max(s.NextOffset, start)
-	recoveryPointDiffers := known && rp != end
-	if s.TopicID != r.topicID || recoveryPointDiffers {
+	start = max(start, entry.Segments[0].BaseOffset)
+	end := max(entry.NextOffset, start)
+	recoveryPointDiffers := hasRecoveryPoint && recoveryPoint != end
+	if entry.TopicID != r.topicID || recoveryPointDiffers {
 		return false
 	}
-	if mtimeNs(r.path) != s.DirMtimeNs || mtimeNs(r.metadataPath()) != s.MetadataMtimeNs {
+	if mtimeNs(r.path) != entry.DirMtimeNs || mtimeNs(r.metadataPath()) != entry.MetadataMtimeNs {
 		return false
 	}
-	segments := make([]*segment, len(s.Segments))
-	for i, of := range s.Segments {
-		seg := newSegment(r.path, of.BaseOffset)
-		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != of.Size {
+	segments := make([]*segment, len(entry.Segments))
+	for i, listed := range entry.Segments {
+		seg := newSegment(r.path, listed.BaseOffset)
+		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != listed.Size {
 			return false
 		}
-		seg.size, seg.nextOffset = of.Size, s.NextOffset
+		seg.size, seg.nextOffset = listed.Size, entry.NextOffset
 		if i < len(segments)-1 {
-			seg.nextOffset = s.Segments[i+1].BaseOffset
+			seg.nextOffset = entry.Segments[i+1].BaseOffset
 			seg.endUnverified = true
 		}
 		seg.markRecoveredSealed()
 		segments[i] = seg
 	}
-	if len(s.Producers) > 0 && r.producers.DecodeSnapshot(s.Producers) != nil {
+	if len(entry.Producers) > 0 && r.producers.DecodeSnapshot(entry.Producers) != nil {
 		return false
 	}
 
 	// Everything matches, so restore the state of the log.
 	highWatermark, _ := r.dir.highWatermarks.Get(r.topic, r.partition)
-	r.producers.FirstUnstable(highWatermark) // forgets the transactions that have ended below it
+	r.producers.FirstUnstable(highWatermark) // called only to forget the transactions that have ended below it
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
 	last.createdMs = r.dir.nowMs()
 	last.timesKnown = true
-	last.firstTimestamp = s.FirstTimestamp
-	last.maxTimestamp, last.maxTimestampAt = s.MaxTimestamp, s.MaxTimestampAt
+	last.firstTimestamp = entry.FirstTimestamp
+	last.maxTimestamp, last.maxTimestampAt = entry.MaxTimestamp, entry.MaxTimestampAt
 	r.segments = segments
-	r.epochs = epoch.NewCache(s.Epochs)
+	r.epochs = epoch.NewCache(entry.Epochs)
 	last.lastEpoch = r.epochs.Latest()
-	// Drop the epochs that start beyond the end. leader-epoch-checkpoint may differ from the entry in epochs without
-	// records, so r.epochFile.newest stays unset, and the file is written again once the log has been appended to.
-	r.epochs.TruncateFromEnd(end + 1)
+	r.epochs.TruncateFromEnd(end + 1) // drops the epochs that start beyond the end
+	// r.epochFile.newest is left unset, so that leader-epoch-checkpoint is written again once the log has been appended
+	// to. That file and the manifest may disagree about epochs that have no records.
 	r.start = start
-	r.plainFrom = s.PlainFrom
+	r.plainFrom = entry.PlainFrom
 	r.end = end
-	if !known { // the file of recovery points was corrupt
+	if !hasRecoveryPoint { // the file of recovery points was corrupt
 		r.dir.recoveryPoints.Set(r.topic, r.partition, end)
 	}
 	r.checkpoint.recoveryPoint = end
-	r.directory.metadataMtimeNs = s.MetadataMtimeNs
+	r.directory.metadataMtimeNs = entry.MetadataMtimeNs
 	r.gapsBelow = r.legalGapsBelow(last.baseOffset)
 	r.checkpoint.snapshotPath = r.snapshotPath(end)
 	return true
@@ -222,8 +225,8 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifest.Entry) {
 	deleting := d.deleter.PendingDirs()
 	for _, l := range logs {
 		l.mu.Lock()
-		if s := l.manifestEntry(deleting); s != nil {
-			list = append(list, s)
+		if entry := l.manifestEntry(deleting); entry != nil {
+			list = append(list, entry)
 		}
 		l.mu.Unlock()
 	}
@@ -231,7 +234,7 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifest.Entry) {
 }
 
 // consumeCleanShutdown loads the manifest, and reports whether there was a clean-shutdown marker. It durably removes both
-// files, so that a crash of this process is not taken for a clean shutdown.
+// files, so that a crash of this process is not mistaken for a clean shutdown.
 func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	markerPath := filepath.Join(d.opts.Path, cleanShutdownFile)
 	manifestPath := filepath.Join(d.opts.Path, manifestFile)
@@ -249,7 +252,8 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, manifestPath)
 	}
-	// Check this before removing anything. If the log dir is refused, Kafka finds its clean-shutdown marker again.
+	// Refuse a log dir with old message formats before removing anything, so that Kafka finds its clean-shutdown marker
+	// again.
 	if err := d.checkMessageFormats(); err != nil {
 		return clean, err
 	}

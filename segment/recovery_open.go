@@ -21,15 +21,16 @@ func (r *logRecovery) open() error {
 		return err
 	}
 	r.directory.set(directoryCreated)
-	// After a clean shutdown, use the log's entry in the manifest if the files still match it. forget returns the entry.
-	if s := r.dir.manifest.forget(topicPartition{r.topic, r.partition}); s != nil && r.openFromManifest(s) {
+	// After a clean shutdown, take the log's entry out of the manifest, and use it if the files still match it.
+	entry := r.dir.manifest.forget(topicPartition{r.topic, r.partition})
+	if entry != nil && r.openFromManifest(entry) {
 		r.directory.set(directoryDurable)
 		r.loadDamage()
 		r.checkRecoveredEnd()
 		return nil
 	}
-	// With a manifest, OpenDir has not looked for old message formats. But this log's files may have changed since the
-	// shutdown.
+	// The log must be recovered from its files. If there is a manifest, OpenDir has skipped its check for old message
+	// formats. Do that check here, because this log's files may have changed since the shutdown.
 	if r.dir.manifest.loaded() {
 		if err := r.dir.checkMessageFormat(r.path); err != nil {
 			return err
@@ -55,8 +56,8 @@ func (r *logRecovery) open() error {
 	if len(r.segments) > 0 {
 		r.directory.set(directoryDurable)
 	} else if !r.dir.clean {
-		// The directory may have no segment because the flush of partition.metadata failed. Another flush would then
-		// write nothing, so write the file again (recovery_rewrite.go).
+		// The last shutdown was unclean. The directory may have no segment because the flush of partition.metadata failed.
+		// After a failed flush, another flush writes nothing, so write the file again (recovery_rewrite.go).
 		meta := r.metadataPath()
 		if err := r.dir.rewriteFile(meta); err != nil {
 			return err
@@ -84,18 +85,18 @@ func (r *logRecovery) dropEmptyFirstSegment() error {
 // of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
 // two different records at one offset.
 func (r *logRecovery) openWithoutDirectory() error {
-	recordedEnd, _ := r.dir.RecordedEnd(r.topic, r.partition) // the recovery point or the stored end offset, if higher
-	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
+	recordedEnd, _ := r.dir.RecordedEnd(r.topic, r.partition) // the higher of the recovery point and the stored end offset
+	oldStart, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	if recordedEnd > 0 {
 		r.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
-			"dir", r.path, "offset", max(recordedEnd, start))
+			"dir", r.path, "offset", max(recordedEnd, oldStart))
 		r.dir.stats.CorruptRanges.Add(1)
-		r.start = max(recordedEnd, start)
+		r.start = max(recordedEnd, oldStart)
 		r.end = r.start
 		r.checkpoint.recoveryPoint = recordedEnd
 		r.dir.recoveryPoints.Set(r.topic, r.partition, recordedEnd)
 		r.loadDamage()
-		r.noteDamage(start)
+		r.noteDamage(oldStart) // all records are lost
 		r.checkRecoveredEnd()
 		return r.dir.compaction.forget(r.logID)
 	}
@@ -126,9 +127,10 @@ func (r *logRecovery) recoverRestart() error {
 }
 
 // acknowledgedEnd returns an offset that the log had reached on disk before the crash. The offsets below it must not be
-// assigned again, even if their records are lost: recovery makes those a corrupt range. For internal topics, which have a
-// space priority other than Data, it returns 0. Their owners must be able to read every offset, and no client remembers
-// their offsets.
+// assigned again, even if their records are lost: recovery makes those a corrupt range.
+//
+// For internal topics, which have a space priority other than Data, it returns 0. The broker must be able to read every
+// offset of those, and may assign their offsets again because no client remembers them.
 func (r *logRecovery) acknowledgedEnd() int64 {
 	if r.cfg.SpacePriority != space.Data {
 		return 0
@@ -144,7 +146,7 @@ func (r *logRecovery) loadDamage() {
 	}
 }
 
-// checkRecoveredEnd marks the log as damaged at its end if other records show that the log was once longer.
+// checkRecoveredEnd marks the log as damaged at its end if the stored offsets or the journal show that the log was once longer.
 func (r *logRecovery) checkRecoveredEnd() {
 	end := r.end
 	// Only with Flush durability is the high watermark taken as evidence. The other modes acknowledge records from
@@ -164,20 +166,22 @@ func (r *logRecovery) checkRecoveredEnd() {
 	if r.dir.replayed.mayHaveHeld(&r.logFiles, end) && len(r.segments) > 0 {
 		r.noteDamage(end)
 	}
-	// Lower a damaged offset that is beyond the end, as it is if a crash has interrupted a truncation.
+	// If a crash has interrupted a truncation, r.damagedAt may lie beyond the end. noteDamage then lowers it to the end.
 	if r.damagedAt != notDamaged {
 		r.noteDamage(end)
 	}
 }
 
-// noteDamage records, in memory, that records from offset on may be missing. The lowest such offset is kept.
+// noteDamage records, in memory, that records at or after offset may be missing. The lowest such offset is kept.
 func (r *logRecovery) noteDamage(offset int64) {
 	if offset >= r.damagedAt {
 		return
 	}
 	r.damagedAt = offset
-	if !r.afterTruncation { // for an open log, Log.integrity updates Dir.damage
-		r.dir.damage.Set(r.topic, r.partition, offset) // thousands of logs may be damaged, so housekeeping saves those together
+	// Log.Truncate also runs a recovery. That log is open, and its Log.integrity updates Dir.damage.
+	if !r.afterTruncation {
+		// Housekeeping writes the file later, once for what may be thousands of damaged logs.
+		r.dir.damage.Set(r.topic, r.partition, offset)
 	}
 }
 

@@ -21,14 +21,14 @@ import (
 // The CRC of a batch covers neither its base offset nor its leader epoch, so those are checked against the neighboring
 // batches (checkGap).
 //
-// The arguments of Scanner.BatchAt are a position, the lowest acceptable base offset and leader epoch, and whether to
-// check the CRC. It returns nil for an invalid batch. Its result is valid only until the next call of the scanner.
+// Scanner.BatchAt returns nil for an invalid batch, and for one whose base offset or leader epoch is below the given
+// minimum. Its result is valid only until the next call of the scanner.
 
 // largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads.
 const largeRecoveryBytes = 1 << 20
 
-// segmentRecovery finds the end of one segment and rebuilds the missing part of its indexes. In its methods, least is
-// the lowest offset that the next batch may have.
+// segmentRecovery finds the end of one segment and rebuilds the missing part of its indexes. In its methods, minOffset
+// is the offset at which the segment ends so far, and so the lowest base offset that the batch at position pos may have.
 type segmentRecovery struct {
 	*logRecovery
 	seg           *segment
@@ -50,12 +50,13 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	defer r.scan.Close()
-	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, 0); err != nil { // before the indexes are replaced
+	// Refuse a file that begins in an old message format, before its indexes are replaced.
+	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, 0); err != nil {
 		return err
 	}
 
 	// Scan from the last trusted index entry to the end of the data.
-	pos, least, err := r.openIndexes(fileSize)
+	pos, minOffset, err := r.openIndexes(fileSize)
 	if err != nil {
 		return err
 	}
@@ -64,13 +65,13 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		r.dir.recoverySlots <- struct{}{}
 		defer func() { <-r.dir.recoverySlots }()
 	}
-	pos, least, err = r.walk(pos, least, fileSize)
+	pos, minOffset, err = r.walk(pos, minOffset, fileSize)
 	if err != nil {
 		return err
 	}
 	r.read = pos - begin
 	seg := r.seg
-	seg.size, seg.nextOffset = pos, least
+	seg.size, seg.nextOffset = pos, minOffset
 	seg.lastEpoch = r.epoch
 	seg.timesKnown = true
 	seg.createdMs = r.dir.nowMs()
@@ -83,7 +84,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 
 	// Complete the indexes. If there was no disk space for them, the last segment keeps its entries in memory.
 	if r.x == nil {
-		if r.next >= 0 {
+		if isLast := r.next < 0; !isLast {
 			seg.pendingEntries = nil // the first lookup that finds disk space rebuilds the indexes
 		}
 		return nil
@@ -97,7 +98,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	seg.indexes.Store(r.x)
-	if begin > 0 { // the old index files were kept, and their flush may have failed
+	keptOldIndexes := begin > 0
+	if keptOldIndexes { // their flush before the crash may have failed
 		return r.rewriteIndexes()
 	}
 	return nil
@@ -111,11 +113,13 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	if r.seg.endsBad() {
 		end = fileSize // a corrupt range at the end is kept
 	}
-	changed := end != fileSize || r.seg.nextOffset > r.recoveryPoint
-	// After a crash, write the batches above the recovery point again, in case their flush had failed. If the file is not
-	// truncated below, rewrite also sets its size again.
+	hasNewBatches := r.seg.nextOffset > r.recoveryPoint
+	changed := end != fileSize || hasNewBatches
+	// After a crash, write the batches above the recovery point again, in case their flush had failed. For the same
+	// reason, set the file's size again, unless the truncation that follows does so.
 	if r.mustRewrite() {
-		if err := r.rewrite(end == fileSize); err != nil {
+		setSize := end == fileSize
+		if err := r.rewrite(setSize); err != nil {
 			return err
 		}
 	} else if !changed {
@@ -126,8 +130,8 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
-	if !r.afterTruncation {
-		r.seg.unsynced = true // see recovery_sync.go
+	if !r.afterTruncation { // at startup, only note that a flush is due
+		r.seg.unsynced = true
 		r.pending.modified = r.pending.modified || changed
 		return nil
 	}
@@ -139,19 +143,21 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 
 // openIndexes opens the trusted part of the indexes, or creates new ones. It returns the position and offset from which
 // the segment must be scanned.
-func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err error) {
+func (r *segmentRecovery) openIndexes(fileSize int64) (pos, minOffset int64, err error) {
+	const anyEpoch, headerOnly = math.MinInt32, false
 	seg := r.seg
-	// Size the offset index for the most entries that a file of this size can need. An entry has 8 bytes.
+	// Size the offset index for the most entries that a file of this size can need, with two to spare.
 	entries := fileSize/r.cfg.IndexStride() + 2
-	bytes := min(int(entries*8), maxIndexBytes(&r.cfg))
-	// An unreadable first batch is left for readers to report.
-	if first, err := r.scan.BatchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
+	bytes := min(int(entries*offsetIndexEntryBytes), maxIndexBytes(&r.cfg))
+	// Read the first timestamp, which lastTrustedEntry needs. An unreadable first batch is left for readers to report.
+	if first, err := r.scan.BatchAt(0, seg.baseOffset, anyEpoch, headerOnly); err == nil && first != nil {
 		seg.firstTimestamp = first.MaxTimestamp()
 	}
+	// Keep the existing indexes if they can be trusted.
 	if x, err := reopenIndexes(seg.path, seg.baseOffset, bytes); err == nil {
-		if pos, least, ok := r.lastTrustedEntry(x); ok {
+		if pos, minOffset, ok := r.lastTrustedEntry(x); ok {
 			r.x = x
-			return pos, least, nil
+			return pos, minOffset, nil
 		}
 		if x.offsets.Entries() == 0 && x.times.Entries() == 0 {
 			r.x = x // the indexes of a small log are empty, so they cannot be wrong
@@ -159,8 +165,10 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		}
 		x.release()
 	}
+	// Otherwise replace them with empty ones, and scan the whole segment.
 	if r.dir.canRebuildIndexes(bytes) {
-		r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
+		const noTempSuffix = ""
+		r.x, err = createIndexes(seg.path, noTempSuffix, seg.baseOffset, bytes)
 	} else if err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix); err == nil {
 		err = unix.ENOSPC // the disk is nearly full, so do without indexes as if creating them had failed
 	}
@@ -176,105 +184,108 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 // lastTrustedEntry finds the last index entry below the recovery point, checks it against the log, and drops the entries
 // after it. It returns the position and the base offset of that entry's batch, and sets the segment's largest timestamp
 // so far. ok is false if there is no such entry or the indexes cannot be trusted.
-func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok bool) {
+func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, minOffset int64, ok bool) {
+	const anyEpoch, headerOnly = math.MinInt32, false
 	seg := r.seg
-	entry, at := x.offsets.Lookup(r.recoveryPoint - 1) // a batch's last offset and its position; at is 0 without an entry
+	lastOffset, at := x.offsets.Lookup(r.recoveryPoint - 1) // at is the batch's position, or 0 if there is no entry
 	timeIndexLost := x.times.Entries() == 0 && seg.firstTimestamp >= 0
 	if at == 0 || r.recoveryPoint <= seg.baseOffset || timeIndexLost {
 		return 0, 0, false
 	}
-	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, math.MinInt32, false)
-	if err != nil || b == nil || b.LastOffset() != entry {
+	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, anyEpoch, headerOnly)
+	if err != nil || b == nil || b.LastOffset() != lastOffset {
 		return 0, 0, false
 	}
-	least = b.BaseOffset()
-	if x.offsets.Truncate(entry+1) != nil || x.times.Truncate(entry+1) != nil {
+	minOffset = b.BaseOffset()
+	if x.offsets.Truncate(lastOffset+1) != nil || x.times.Truncate(lastOffset+1) != nil {
 		return 0, 0, false
 	}
 	if ts, offset, found := x.times.Last(); found {
 		seg.maxTimestamp, seg.maxTimestampAt = ts, offset
 	}
 	// If both indexes end with the same batch, the time index is up to date. Otherwise it may lack its last entries.
-	if seg.maxTimestampAt != entry {
+	if seg.maxTimestampAt != lastOffset {
 		r.scanRecentTimestamps(x, int64(at))
 	}
-	return int64(at), least, true
+	return int64(at), minOffset, true
 }
 
 // scanRecentTimestamps scans the timestampScanBytes before position at for a larger timestamp than the time index has,
 // because that index may have reached the disk later than the offset index. It stops at anything it cannot read, which
 // is left for readers to report.
 func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
+	const anyEpoch, withCRC = math.MinInt32, true
 	seg := r.seg
-	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
-	for pos, least := int64(from), seg.baseOffset; pos < at; {
-		b, err := r.scan.BatchAt(pos, least, math.MinInt32, true)
+	lastOffset, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
+	for pos, minOffset := int64(from), seg.baseOffset; pos < at; {
+		b, err := r.scan.BatchAt(pos, minOffset, anyEpoch, withCRC)
 		if err != nil || b == nil || b.NextOffset() > r.recoveryPoint {
 			return
 		}
 		atIndexEntry := pos == int64(from) && from > 0
-		if atIndexEntry && b.LastOffset() != entry {
+		if atIndexEntry && b.LastOffset() != lastOffset {
 			return // the offset index is wrong
 		}
 		if seg.countTimestamp(b) {
 			seg.timesAt = pos
 		}
-		pos, least = pos+int64(b.Size()), b.NextOffset()
+		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 	}
 }
 
 // walk accepts batches from pos on, and returns the position and offset at which the segment ends.
-func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err error) {
-	r.epoch = math.MinInt32 // the epoch of the first batch is checked like any other
+func (r *segmentRecovery) walk(pos, minOffset, fileSize int64) (endPos, endOffset int64, err error) {
+	const headerOnly, withCRC = false, true
+	r.epoch = math.MinInt32 // below any epoch, so that the first batch begins a new one and goes through checkGap
 	for pos < fileSize {
 		// Read the header. The CRC is checked only for a batch that reaches the recovery point.
-		b, err := r.scan.BatchAt(pos, least, r.epoch, false)
+		b, err := r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly)
 		if err != nil {
 			return 0, 0, err
 		}
 		if b != nil && b.LastOffset() >= r.recoveryPoint {
-			if b, err = r.scan.BatchAt(pos, least, r.epoch, true); err != nil {
+			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, withCRC); err != nil {
 				return 0, 0, err
 			}
 		}
 		// A jump of the offset or the epoch may be real, or may be a corrupt header.
-		if b != nil && r.hasGap(b, least) {
-			if to, offset, wrong, err := r.checkGap(b, pos, least); err != nil {
+		if b != nil && r.hasGap(b, minOffset) {
+			if to, offset, wrong, err := r.checkGap(b, pos, minOffset); err != nil {
 				return 0, 0, err
 			} else if wrong {
-				r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
-				pos, least = to, offset
+				r.recordCorrupt(badRange{From: pos, To: to, FromOffset: minOffset, ToOffset: offset})
+				pos, minOffset = to, offset
 				continue
 			}
-			if b, err = r.scan.BatchAt(pos, least, r.epoch, false); err != nil { // checkGap invalidated b
+			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly); err != nil { // checkGap invalidated b
 				return 0, 0, err
 			}
 		}
 		if b != nil {
-			pos, least = r.accept(b, pos)
+			pos, minOffset = r.accept(b, pos)
 			continue
 		}
 		// There is no valid batch at pos. Either the segment ends here, or the scan continues after a corrupt range.
-		to, offset, found, err := r.classifyInvalid(pos, least, fileSize)
+		to, offset, corrupt, err := r.classifyInvalid(pos, minOffset, fileSize)
 		if err != nil {
 			return 0, 0, err
 		}
-		if !found {
-			return pos, least, nil
+		if !corrupt {
+			return pos, minOffset, nil
 		}
-		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
-		pos, least = to, offset
+		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: minOffset, ToOffset: offset})
+		pos, minOffset = to, offset
 	}
 	gapIsLegal := r.next >= 0 && r.next <= r.gapsBelow // Kafka's compaction leaves gaps between segments
-	if r.endsEarly(least) && !gapIsLegal {
+	if r.endsEarly(minOffset) && !gapIsLegal {
 		// Every batch in the file is valid, but the file is too short. Record the lost offsets as a corrupt range of one
 		// byte beyond the end of the file, so that the segment still ends at the required offset.
 		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
-			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
-		r.addBadRange(badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
+			"file", r.seg.path+logSuffix, "position", pos, "from_offset", minOffset, "to_offset", r.requiredEnd())
+		r.addBadRange(badRange{From: pos, To: pos + 1, FromOffset: minOffset, ToOffset: r.requiredEnd()})
 		return pos + 1, r.requiredEnd(), nil
 	}
-	return pos, least, nil
+	return pos, minOffset, nil
 }
 
 // recordCorrupt logs a corrupt range and adds it to the segment.
@@ -294,8 +305,8 @@ func (r *segmentRecovery) addBadRange(b badRange) {
 }
 
 // hasGap reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
-func (r *segmentRecovery) hasGap(b batch.Batch, least int64) bool {
-	return b.BaseOffset() != least || b.LeaderEpoch() > r.epoch
+func (r *segmentRecovery) hasGap(b batch.Batch, minOffset int64) bool {
+	return b.BaseOffset() != minOffset || b.LeaderEpoch() > r.epoch
 }
 
 // These bound how far the leader epoch of the last batch may exceed the newest known one before it counts as corrupt.
@@ -307,10 +318,11 @@ const (
 	maxUnflushedEpochJump = 1 << 20
 )
 
-// plausibleEpoch reports whether the batch that ends before offset next can have this leader epoch.
-func (r *segmentRecovery) plausibleEpoch(epoch int32, next int64) bool {
+// plausibleEpoch reports whether the batch that ends just before endOffset can have this leader epoch. If the log has no
+// epochs yet, any epoch is plausible.
+func (r *segmentRecovery) plausibleEpoch(epoch int32, endOffset int64) bool {
 	known, limit := int64(r.epochs.Latest()), int64(maxEpochJump)
-	if next > r.recoveryPoint {
+	if endOffset > r.recoveryPoint {
 		limit = maxUnflushedEpochJump
 	}
 	return known < 0 || int64(epoch) <= known+limit
@@ -320,21 +332,22 @@ func (r *segmentRecovery) plausibleEpoch(epoch int32, next int64) bool {
 // offset or epoch would make all later batches look like a torn write. The header is corrupt if the following batch
 // contradicts it or, when none follows, if its offset or epoch is impossible. In that case wrong is true, the corrupt
 // range ends at position to, and offset is the first offset after it.
-func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
-	next, epoch := b.NextOffset(), b.LeaderEpoch()
-	flipped := r.hasFlippedOffset(b, least)
-	to, offset = pos+int64(b.Size()), least+int64(b.LastOffsetDelta())+1 // where b would end without the gap
-	following, err := r.scan.BatchAt(to, least, r.epoch, true)           // invalidates b
+func (r *segmentRecovery) checkGap(b batch.Batch, pos, minOffset int64) (to, offset int64, wrong bool, err error) {
+	const withCRC = true
+	claimedEnd, epoch := b.NextOffset(), b.LeaderEpoch()
+	flipped := r.hasFlippedOffset(b, minOffset)
+	to, offset = pos+int64(b.Size()), minOffset+int64(b.LastOffsetDelta())+1 // where b would end without the gap
+	following, err := r.scan.BatchAt(to, minOffset, r.epoch, withCRC)        // invalidates b
 	if err != nil {
 		return 0, 0, false, err
 	}
 	if following == nil {
-		overlapsNextSegment := r.next >= 0 && next > r.next
+		overlapsNextSegment := r.next >= 0 && claimedEnd > r.next
 		flippedAtLogEnd := r.next < 0 && flipped
 		wrong = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, offset)
 		return to, offset, wrong, nil
 	}
-	wrong = following.BaseOffset() < next || following.LeaderEpoch() < epoch
+	wrong = following.BaseOffset() < claimedEnd || following.LeaderEpoch() < epoch
 	return to, following.BaseOffset(), wrong, nil
 }
 
@@ -342,11 +355,11 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset 
 // the recovery point, that its base offset differs from the expected one in a single bit, and that the gap has no other
 // explanation. A real gap either ends at or below the log start offset, or comes from compaction and spans less than 2^31
 // offsets.
-func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, least int64) bool {
+func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, minOffset int64) bool {
 	base := b.BaseOffset()
-	oneBitDiffers := bits.OnesCount64(uint64(base^least)) == 1
+	oneBitDiffers := bits.OnesCount64(uint64(base^minOffset)) == 1
 	mayBeDeleted := base <= r.start
-	mayBeCompacted := r.cfg.Compact && base-least <= math.MaxInt32
+	mayBeCompacted := r.cfg.Compact && base-minOffset <= math.MaxInt32
 	return oneBitDiffers && b.NextOffset() > r.recoveryPoint && !mayBeDeleted && !mayBeCompacted
 }
 
@@ -358,14 +371,14 @@ func (r *segmentRecovery) requiredEnd() int64 {
 	return max(r.recoveryPoint, r.replayedTo)
 }
 
-// endsEarly reports whether a segment that ends at offset least has lost records. It returns false if all missing records
+// endsEarly reports whether a segment that ends at endOffset has lost records. It returns false if all missing records
 // are below the log start offset, because an Async log may never have written records that were deleted.
-func (r *segmentRecovery) endsEarly(least int64) bool {
-	return least < r.requiredEnd() && r.start < r.requiredEnd()
+func (r *segmentRecovery) endsEarly(endOffset int64) bool {
+	return endOffset < r.requiredEnd() && r.start < r.requiredEnd()
 }
 
-// classifyInvalid decides whether invalid data at pos is corruption or a torn write. If found is true, the data had been
-// acknowledged and is corrupt up to position to, where the log continues with offset. Otherwise the log ends at pos.
+// classifyInvalid decides whether invalid data at pos is corruption or a torn write. If corrupt is true, the data had
+// been acknowledged, and the corrupt range ends at position toPos and offset toOffset. Otherwise the log ends at pos.
 //
 // A write is at most maxWrite long unless it is a single batch, only one write is in flight, and its blocks may reach the
 // disk in any order. Valid batches within that distance may therefore belong to the same unacknowledged write, and prove
@@ -374,74 +387,76 @@ func (r *segmentRecovery) endsEarly(least int64) bool {
 //   - The segment is known to have reached a later offset.
 //   - A valid batch lies further away than one write, so the write at pos had completed.
 //   - The invalid batch is intact except for one bit (wasComplete).
-func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
+func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos, toOffset int64, corrupt bool, err error) {
+	const headerOnly = false
 	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
 		return 0, 0, false, err
 	}
-	// Search for the next valid batch. If there is one, later is true and at is its position. Otherwise zeros tells
-	// whether the rest of the file has only zeros.
-	at, later, zeros, err := r.scan.Next(pos+1, least, r.epoch)
+	// Search for the next valid batch.
+	validPos, validFollows, restIsZeros, err := r.scan.Next(pos+1, minOffset, r.epoch)
 	if err != nil {
 		return 0, 0, false, err
 	}
-	if later {
-		b, err := r.scan.BatchAt(at, least, r.epoch, false)
+	if validFollows {
+		b, err := r.scan.BatchAt(validPos, minOffset, r.epoch, headerOnly)
 		if err != nil {
 			return 0, 0, false, err
 		}
-		offset := b.BaseOffset()
-		far := at-pos > maxWrite+blockSize
+		validOffset := b.BaseOffset()
+		far := validPos-pos > maxWrite+blockSize
 		// endsEarly ignores records below the log start offset. If the invalid data holds only such records and begins
-		// below requiredEnd, treat it as corrupt too, so that the valid batches after it are kept. The invalid data must
-		// not include the log start offset: that batch may begin below the recovery point and yet have been written after
-		// it.
-		deletedRangeWasOnDisk := least < r.requiredEnd() && offset <= r.start
-		wasOnDisk := r.endsEarly(least) || deletedRangeWasOnDisk
-		// The next valid batch is near. Look for another one beyond the reach of a single write.
+		// below requiredEnd, treat it as corrupt too, so that the valid batches after it are kept. This does not apply to
+		// invalid data that includes the log start offset. The batch with that offset may begin below the recovery point,
+		// although it was written after the recovery point was set, so it can be a torn write.
+		deletedRangeWasOnDisk := minOffset < r.requiredEnd() && validOffset <= r.start
+		wasOnDisk := r.endsEarly(minOffset) || deletedRangeWasOnDisk
 		if !far && !wasOnDisk {
-			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
+			// The next valid batch is near. Look for another one beyond the reach of a single write.
+			_, far, _, err = r.scan.Next(pos+maxWrite+blockSize, validOffset, r.epoch)
+			if err != nil {
 				return 0, 0, false, err
 			}
 		}
 		if wasOnDisk || far {
-			return at, offset, true, nil
+			return validPos, validOffset, true, nil
 		}
-		_, found, err = r.wasComplete(pos, least)
-		return at, offset, found, err
+		_, corrupt, err = r.wasComplete(pos, minOffset)
+		return validPos, validOffset, corrupt, err
 	}
 	// No valid batch follows, so a corrupt range reaches to the end of the file.
-	if r.endsEarly(least) {
+	if r.endsEarly(minOffset) {
 		return fileSize, r.requiredEnd(), true, nil
 	}
-	if zeros { // the normal end of a preallocated file
+	if restIsZeros { // the normal end of a preallocated file
 		return 0, 0, false, nil
 	}
-	offset, found, err = r.wasComplete(pos, least)
-	return fileSize, offset, found, err
+	toOffset, corrupt, err = r.wasComplete(pos, minOffset)
+	return fileSize, toOffset, corrupt, err
 }
 
-// wasComplete reports whether the invalid batch at pos was written completely and has only a flipped bit. If so, it returns the
-// offset after the batch. Otherwise the log ends at pos, and is marked as damaged unless an incomplete write explains the batch.
-func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bool, err error) {
-	cause, next, err := r.scan.Diagnose(pos, least)
+// wasComplete reports whether the invalid batch at pos was written completely and has only a flipped bit. If so, it
+// returns the offset after the batch. Otherwise the log ends at pos. wasComplete then logs the truncation, and marks the
+// log as damaged unless an incomplete write explains the batch.
+func (r *segmentRecovery) wasComplete(pos, minOffset int64) (next int64, complete bool, err error) {
+	cause, next, err := r.scan.Diagnose(pos, minOffset)
 	switch {
 	case err != nil:
 		return 0, false, err
-	case cause == scan.FlippedBit && next > least:
+	case cause == scan.FlippedBit && next > minOffset:
 		return next, true, nil
 	case cause == scan.Changed: // all sectors of the batch were written, so a torn write does not explain it
 		r.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
-			"file", r.seg.path+logSuffix, "position", pos, "offset", least)
-		r.noteDamage(max(least, r.start))
+			"file", r.seg.path+logSuffix, "position", pos, "offset", minOffset)
+		r.noteDamage(max(minOffset, r.start))
 		r.dir.saveDamage() // now, because the truncation removes the evidence
 	default:
-		r.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
+		r.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", minOffset)
 	}
 	return 0, false, nil
 }
 
 // accept adds a batch to the segment and returns the position and offset after it.
-func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
+func (r *segmentRecovery) accept(b batch.Batch, pos int64) (nextPos, nextOffset int64) {
 	seg := r.seg
 	r.epoch = b.LeaderEpoch()
 	last := b.LastOffset()

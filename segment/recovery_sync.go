@@ -30,7 +30,7 @@ type unsyncedLogs struct {
 }
 
 // add registers a recovered log, or reports that the caller must sync it now.
-func (u *unsyncedLogs) add(l *Log) (now bool) {
+func (u *unsyncedLogs) add(l *Log) (syncNow bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.started {
@@ -80,12 +80,13 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 }
 
 // flushRecoveredLogs flushes the logs. flushAll uses one syncfs for many logs, but only on kernels where syncfs reports
-// every failure. On other kernels it flushes each log by itself. To save most of those flushes, the unmodified logs get
-// one syncfs even there. They were idle at the crash, and recovery has only set their file sizes again
-// (recovery_rewrite.go).
+// every failure. On other kernels it flushes each log by itself. There, flushRecoveredLogs first calls syncfs for the
+// unmodified logs, and leaves only the modified ones to flushAll. The unmodified logs were idle at the crash, and
+// recovery has only set their file sizes again (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
-	if !d.disk.SyncfsReportsErrors() && len(logs)-len(modified) > vfs.MaxSingleSyncs {
+	unmodified := len(logs) - len(modified)
+	if !d.disk.SyncfsReportsErrors() && unmodified > vfs.MaxSingleSyncs {
 		if err := d.syncAll(); err != nil {
 			return err
 		}
@@ -94,7 +95,8 @@ func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	return d.flushAll(len(logs), func(i int) error { return d.retryOnEMFILE(logs[i].flushRecovered) })
 }
 
-// flushRecovered flushes the files that recovery touched. It does nothing if the log was deleted meanwhile.
+// flushRecovered flushes the files that recovery touched. It does nothing if the log was flushed, closed or deleted
+// meanwhile.
 func (l *Log) flushRecovered() error {
 	l.mu.Lock()
 	var files []string
@@ -115,7 +117,7 @@ func (l *Log) flushRecovered() error {
 // syncBeforeAppend flushes the recovered segments if SyncRecovered has not done so yet. Once new batches follow the
 // recovered ones, a crash must not change where the recovered ones end. The next checkpoint advances the recovery point.
 //
-// It must be called within runFileOp, with Log.mu held. It releases Log.mu during the flush.
+// It must be called within runFileOp (log_fileop.go), with Log.mu held. It releases Log.mu during the flush.
 func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil

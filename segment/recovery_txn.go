@@ -13,7 +13,7 @@ import (
 // which entries may be missing (replayAbortsFrom). After the scan, rebuildAborts derives the missing entries from the
 // batches, and writeTxnIndexes stores them.
 
-// replayAbortsFrom notes that the transaction indexes may lack abort markers from offset on.
+// replayAbortsFrom notes that the transaction indexes may lack the abort markers at or after offset.
 func (r *logRecovery) replayAbortsFrom(offset int64) {
 	if !r.abortsMissing || offset < r.abortsFrom {
 		r.abortsMissing, r.abortsFrom = true, offset
@@ -42,11 +42,11 @@ func (r *logRecovery) txnDamage(start int64) int64 {
 // be left from batches that were lost or truncated, so rebuildAborts derives those from the log.
 func (r *segmentRecovery) loadAborts() error {
 	seg := r.seg
-	txns, err := index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
+	txns, err := index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset) // a missing index is empty, and no error
 	if errors.Is(err, index.ErrCorrupt) {
 		r.dir.log.Warn("transaction index does not match its checksum; rebuilding it from the log", "file", seg.path+txnSuffix, "cause", err)
 	}
-	// No entry of such an index can be trusted, so rebuild all of it. An index that Kafka wrote has no checksum.
+	// Rebuild the whole index if it is corrupt, or if it has no checksum, as when Kafka wrote it.
 	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, index.ErrNoChecksum) {
 		seg.aborts.dirty = true
 		r.replayAbortsFrom(seg.baseOffset)
@@ -58,7 +58,7 @@ func (r *segmentRecovery) loadAborts() error {
 	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
 		r.unindexed = append(r.unindexed, seg)
 	}
-	return err
+	return err // any other error of the read; txns is then empty
 }
 
 // rebuildLostAborts derives the aborted transactions of the scanned segments that have no transaction index, in case the
@@ -71,7 +71,7 @@ func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
 		return nil
 	}
 	for _, s := range lost {
-		s.aborts.txns = nil // rebuildAborts adds entries only at the end
+		s.aborts.txns = nil // rebuildAborts can only append entries, so have it derive all of them
 		r.replayAbortsFrom(s.baseOffset)
 	}
 	return r.rebuildAborts(snapshots)
@@ -84,11 +84,12 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 	if !r.abortsMissing {
 		return nil
 	}
-	producers, from := r.producersAt(snapshots, r.segments[0].baseOffset, r.abortsFrom, r.cfg.ProducerExpirationMs)
+	producers, snapshotOffset := r.producersAt(snapshots, r.segments[0].baseOffset, r.abortsFrom, r.cfg.ProducerExpirationMs)
 	abortsAt := func(offset int64) *segmentAborts { return &r.segments.at(offset).aborts }
-	return r.replayBatches(from, batchReplay{
+	return r.replayBatches(snapshotOffset, batchReplay{
 		batch: func(b batch.Batch) {
-			t, ended := producers.Update(b, b.BaseOffset(), 0)
+			const nowMs = 0 // no producer of this temporary state is expired, so the time does not matter
+			t, ended := producers.Update(b, b.BaseOffset(), nowMs)
 			// t.LastOffset is the offset of the marker. Add the transaction unless its segment has it already.
 			if ended && t.Aborted && t.LastOffset >= max(r.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
 				abortsAt(t.LastOffset).add(t, producers)

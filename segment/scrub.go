@@ -92,10 +92,10 @@ func (s *scrubber) suspect(l *Log, seg *segment) {
 
 func (s *scrubber) run() {
 	defer close(s.done)
-	next := time.NewTimer(min(scrubDelay, s.interval))
-	defer next.Stop()
+	nextPass := time.NewTimer(min(scrubDelay, s.interval))
+	defer nextPass.Stop()
 	if !s.periodic {
-		next.Stop()
+		nextPass.Stop() // only requested scrubs run
 	}
 	for {
 		select {
@@ -103,11 +103,11 @@ func (s *scrubber) run() {
 			return
 		case <-s.wake:
 			s.scrubSuspects()
-		case begun := <-next.C:
+		case begun := <-nextPass.C:
 			if !s.pass() {
 				return
 			}
-			next.Reset(max(s.interval-time.Since(begun), 0))
+			nextPass.Reset(max(s.interval-time.Since(begun), 0))
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (s *scrubber) scrubSuspects() {
 // only if the log dir is closing. After sealWaitTries it gives up and returns true, and scrub then skips the segment.
 func (s *scrubber) awaitSealed(x suspect) bool {
 	for range sealWaitTries {
-		if x.log.rollIfActive(x.seg) {
+		if doneWaiting := x.log.rollIfActive(x.seg); doneWaiting {
 			return true
 		}
 		if !wait.Sleep(s.ctx.Done(), sealWaitInterval) {
@@ -166,58 +166,61 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 // scrub verifies one segment, and makes its corrupt ranges known to readers. It returns false if the log dir is closing.
 // A failed scrub still returns true, so that the caller goes on to the next segment.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
-	// Check that the file can be opened. If not, the whole segment counts as one corrupt range, and there is nothing to
-	// read.
+	// If the file cannot be opened, checkFile sets seg.openFailure. The whole segment then counts as one corrupt range,
+	// and there is nothing to read.
 	l.integrity.checkFile(seg)
 	if seg.openFailure.Load() != nil {
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil
 	}
-	pass := &segmentScrub{log: l, seg: seg}
-	opened, err := pass.open(s.pace)
+	check := &segmentScrub{log: l, seg: seg}
+	opened, err := check.open(s.pace)
 	if err != nil {
 		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
-	if !opened { // without an error, the segment is gone, or could not be rolled on a full disk
+	// Even without an error, opened is false if the segment is gone, or is unsealed because a full disk kept it from rolling.
+	if !opened {
 		seg.allowScrubRetry()
 		return err != nil || s.ctx.Err() == nil
 	}
-	defer pass.Scanner.Close()
+	defer check.Scanner.Close()
 
 	// Read the segment. A read error is logged only if the segment was not truncated or removed meanwhile.
-	err = pass.Run()
-	s.dir.stats.ScrubbedBytes.Add(pass.ReadBytes)
-	if pass.Stopped { // pace has seen that the log dir is closing
+	err = check.Run()
+	s.dir.stats.ScrubbedBytes.Add(check.ReadBytes)
+	if check.Stopped { // pace has seen that the log dir is closing
 		return false
 	}
-	if err != nil && l.hasSealed(seg, pass.size) {
+	if err != nil && l.hasSealed(seg, check.size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
 
 	// Record the corrupt ranges, unless the fault is not in this segment.
-	if len(pass.Found) > 0 && !s.dir.diskReadable() {
+	if len(check.Found) > 0 && !s.dir.diskReadable() {
 		seg.allowScrubRetry()
 		return true // the whole disk is unreadable, which the next write reports
 	}
-	if len(pass.Found) > 0 {
+	if len(check.Found) > 0 {
 		seg.writeCorruptMarker(l.dir.disk)
 	}
-	// The read that failed may have seen corruption that is only in the page cache, which a direct read bypasses. Drop
-	// the cached pages, so that later reads get the bytes that were just verified.
+	// The read that made the segment suspect may have seen corruption that is only in the page cache, which the scrub
+	// bypasses. Drop the cached pages, so that later reads get the bytes that were just verified.
 	if seg.suspect.Load() {
-		_ = unix.Fadvise(pass.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
+		_ = unix.Fadvise(check.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
-	published := l.markCorrupt(seg, pass.size, pass.Found)
-	// After a complete scrub all corrupt ranges are known, so the segment is no longer suspect. If it has none, it needs
-	// no marker file either.
-	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
+	published := l.markCorrupt(seg, check.size, check.Found)
+	// After a complete scrub all corrupt ranges are known, so clear seg.suspect. A segment that was suspect and has no
+	// corrupt range needs no marker file either.
+	complete := err == nil && published
+	wasSuspect := complete && seg.suspect.Swap(false)
+	if wasSuspect && len(seg.badRanges()) == 0 {
 		seg.removeCorruptMarker(l.dir.disk)
 	}
 	return true
 }
 
-// allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay. A read makes that request only
-// when it is the first to set one of the two flags.
+// allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay. It clears the two flags that
+// suppress repeated requests: one for reads that hit a corrupt range, and one for reads of a suspect segment.
 func (s *segment) allowScrubRetry() {
 	time.AfterFunc(scrubRetryDelay, func() {
 		s.corruptionLogged.Store(false)

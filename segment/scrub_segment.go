@@ -27,7 +27,7 @@ type segmentScrub struct {
 // bytes that it has read, to limit its rate, and stops if wait returns false.
 func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	l, seg := p.log, p.seg
-	path, size, next := l.segmentExtent(seg)
+	path, size, nextOffset := l.segmentExtent(seg)
 	p.size = size
 	if !l.hasSealed(seg, size) {
 		return false, nil
@@ -44,19 +44,19 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 		}
 		return false, err
 	}
-	file := l.dir.files.Adopt(fd)
+	file := l.dir.files.Adopt(fd) // file.Release closes fd
 	// Check that the opened file is this segment's. A segment leaves the log before a newer one can take its path, so the
 	// file is the right one if the segment is still in the log.
 	if !l.hasSealed(seg, size) {
 		file.Release()
 		return false, nil
 	}
-	sc, err := scanAndClose(fd, p.size, file.Release)
+	sc, err := scanAndClose(fd, p.size, file.Release) // sc now owns the file; after an error the file is closed
 	if err != nil {
 		return false, err
 	}
-	scheduleReads(sc, l.dir.Device().scrubs)
-	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
+	scheduleReads(sc, l.dir.Device().scrubs) // each read waits its turn as background work of the disk
+	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: nextOffset, Known: seg.badRanges(), Pace: wait}
 	// Treat a batch as corrupt if its leader epoch, which no CRC covers, contradicts the log's epochs. Do so only if
 	// another replica can repair the batch: otherwise a batch with a wrong epoch is better than none.
 	if l.replicated.Load() {
@@ -86,7 +86,7 @@ func (l *Log) segmentExtent(seg *segment) (path string, size, nextOffset int64) 
 
 // rollIfActive rolls the segment if it is the active one. It reports whether there is nothing more to wait for: the
 // segment is sealed, is gone, or cannot be rolled.
-func (l *Log) rollIfActive(seg *segment) bool {
+func (l *Log) rollIfActive(seg *segment) (doneWaiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp() // another roll may be in progress
@@ -97,7 +97,8 @@ func (l *Log) rollIfActive(seg *segment) bool {
 	if seg.rolled() || seg.rebuildingIndex || l.swapping {
 		return false
 	}
-	// An empty segment cannot be rolled. After a successful roll the result is false, because sealing is still to come.
+	// Give up if the segment is empty or the roll fails. After a successful roll, the caller must still wait for the seal.
+	// rollExpired, which retention uses too, can roll even on a full disk.
 	return seg.size == 0 || l.roller.rollExpired(seg, l.dir.nowMs()) != nil
 }
 

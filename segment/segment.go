@@ -47,7 +47,7 @@ type segment struct {
 	// are on disk there. Invariant: flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // the preallocated size of the file; valid while out is open
-	reopenedAt                         int64 // size when last reopened; a slab's bytes below it may come from the file
+	reopenedAt                         int64 // size when the idle segment was reopened; slabs may have unverified bytes below it
 	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
 	durableOffset                      int64 // one past the last offset below durablePos
 	writtenOffset                      int64 // the records below this offset are wholly in the file
@@ -80,9 +80,9 @@ type segment struct {
 	growing         bool                    // the file worker is enlarging the indexes
 	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
-	// bad holds the corrupt ranges that recovery found, in order. Once more are found, scrubbed holds the whole list, and
-	// takes precedence; see badRanges. The slice in scrubbed is replaced under Log.mu and never modified, so it may be
-	// read without the lock.
+	// bad holds the corrupt ranges that recovery found, in order. If further ranges are found later, scrubbed holds the
+	// whole list, and takes precedence; see badRanges. The slice in scrubbed is replaced under Log.mu and never modified,
+	// so it may be read without the lock.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
 	// suspect is set if the segment may have corrupt ranges that are not in the list yet: it was corrupt before this
@@ -175,7 +175,7 @@ func (s *segment) addBadRanges(found ...badRange) {
 	s.scrubbed.Store(&all)
 }
 
-// badAt returns the first corrupt range that ends after pos.
+// badAt returns the corrupt range that contains pos or, if none does, the first one after pos.
 func (s *segment) badAt(pos int64) (badRange, bool) {
 	for _, b := range s.badRanges() {
 		if b.To > pos {

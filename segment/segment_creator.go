@@ -56,36 +56,38 @@ func (n *segmentCreator) add(c pendingSegment) {
 // later segment, and the log would begin there, after offsets that consumers have yet to read.
 func (n *segmentCreator) run() {
 	n.mu.Lock()
-	batch := n.waiting
+	pending := n.waiting
 	n.waiting = nil
 	n.mu.Unlock()
-	errs := make([]error, len(batch))
-	fresh := make([]bool, len(batch)) // the segment's partition directory is new
-	// For a large batch, one sync of the whole file system replaces the syncs of the single directories.
-	useSyncfs := vfs.PreferSyncfs(n.dir.disk, len(batch))
-	slices.SortFunc(batch, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
-	byLog := map[*Log][]int{}
-	for i, c := range batch {
+	errs := make([]error, len(pending))
+	fresh := make([]bool, len(pending)) // the segment's partition directory is new
+	// For many segments, one sync of the whole file system replaces the syncs of the single directories.
+	useSyncfs := vfs.PreferSyncfs(n.dir.disk, len(pending))
+	slices.SortFunc(pending, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
+	byLog := map[*Log][]int{} // indexes into pending, errs and fresh, in offset order
+	for i, c := range pending {
 		byLog[c.log] = append(byLog[c.log], i)
 	}
 	logs := slices.Collect(maps.Keys(byLog))
 
 	// Rename the files, for different logs in parallel. The errors are collected in errs.
 	_ = vfs.Parallel(len(logs), func(k int) error {
-		// next[0] is the segment whose turn it is. It is missing from this batch if it waits in n.noSpace.
-		next := logs[k].segmentsAwaitingName()
+		// unnamed[0] is the segment whose turn it is. It is missing from pending if it waits in n.noSpace. unnamed is empty
+		// if the log was closed, and rename then does nothing.
+		unnamed := logs[k].segmentsAwaitingName()
 		for _, i := range byLog[logs[k]] {
-			if len(next) > 0 && next[0] != batch[i].seg {
+			if len(unnamed) > 0 && unnamed[0] != pending[i].seg {
 				// An earlier segment of the log is still unnamed. ENOSPC makes this one wait with it.
 				errs[i] = unix.ENOSPC
 				continue
 			}
 			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
-				fresh[i], err = batch[i].rename(!useSyncfs)
+				syncDir := !useSyncfs
+				fresh[i], err = pending[i].rename(syncDir)
 				return err
 			})
-			if errs[i] == nil && len(next) > 0 {
-				next = next[1:]
+			if errs[i] == nil && len(unnamed) > 0 {
+				unnamed = unnamed[1:]
 			}
 		}
 		return nil
@@ -100,7 +102,7 @@ func (n *segmentCreator) run() {
 	}
 
 	// Finish each segment, or keep it for a retry if the disk is full.
-	for i, c := range batch {
+	for i, c := range pending {
 		needsRootSync := fresh[i] || useSyncfs
 		if errs[i] == nil && needsRootSync {
 			errs[i] = rootErr
@@ -222,7 +224,7 @@ func (c pendingSegment) abandon() {
 	if !l.lifecycle.closed() {
 		l.setLifecycle(logAbandoned)
 	}
-	l.changed.Broadcast()
+	l.changed.Broadcast() // wakes those who wait for the log's batches to be written
 	l.mu.Unlock()
 	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written", "file", c.seg.path+logSuffix, "records", lost)
 }

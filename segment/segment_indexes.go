@@ -46,7 +46,7 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 		s.pendingEntries = nil
 	}
 	s.indexBytes = bytes
-	s.growing = false
+	s.growing = false                            // new entries go to x again, instead of to pendingEntries
 	s.growAt = bytes / offsetIndexEntryBytes / 2 // half full
 	s.indexes.Store(x)
 }
@@ -98,11 +98,12 @@ func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, er
 	return &indexes{offsets, times}, nil
 }
 
-// openIndexes opens and checks the indexes of a segment for lookups. If sealed is set, it also cuts off any preallocated
-// zeros at the end of the files. That is not safe for an idle segment, which an append may be reopening at the same time.
-func openIndexes(path string, base int64, sealed bool) (*indexes, error) {
+// openIndexes opens and checks the indexes of a segment for lookups. If trimFiles is set, it also cuts off any
+// preallocated zeros at the end of the files. That is safe only for a sealed segment: an append may be reopening an idle
+// one at the same time.
+func openIndexes(path string, base int64, trimFiles bool) (*indexes, error) {
 	openOffset, openTime := index.ViewOffset, index.ViewTime
-	if sealed {
+	if trimFiles {
 		openOffset, openTime = index.OpenOffset, index.OpenTime
 	}
 	offsets, err := openOffset(path+offsetSuffix, base)
@@ -174,7 +175,7 @@ func (l *Log) growIndexes(seg *segment) {
 		// Keep the old indexes, and retry when the entries have doubled. Once the old indexes are full, lookups scan from
 		// their last entry.
 		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", seg.path, "err", err)
-		seg.takeIndexes(x, seg.indexBytes)
+		seg.takeIndexes(x, seg.indexBytes) // adds the entries that became pending meanwhile
 		seg.growAt = 2 * entries
 		return
 	}
@@ -188,7 +189,8 @@ func (l *Log) growIndexes(seg *segment) {
 func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
 	x, err := reopenIndexes(path, base, bytes)
 	if err != nil && !vfs.IsNoSpace(err) && !vfs.IsOutOfFiles(err) {
-		return createIndexes(path, "", base, bytes)
+		const noTempSuffix = ""
+		return createIndexes(path, noTempSuffix, base, bytes)
 	}
 	return x, err
 }
@@ -282,13 +284,14 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 	if err != nil && seg.openFailure.Load() != nil {
 		return nil, nil // a rebuild would have to read the .log file, which cannot be opened
 	}
-	if err != nil {
+	if err != nil { // the indexes are missing or invalid, so rebuild them
 		// Released reports that the disk is full and its reserve has been released. The rebuild may then fail for every
 		// lookup, so the warning is left out.
 		if !l.dir.space.Released() {
 			l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 		}
-		if x, err = l.repairIndexes(seg); vfs.IsNoSpace(err) {
+		x, err = l.repairIndexes(seg)
+		if vfs.IsNoSpace(err) {
 			return nil, nil
 		} else if err != nil {
 			return nil, l.explainOpenError(seg, err)
@@ -318,9 +321,12 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 // addIndexEntry reports whether the caller should request larger indexes. A caller that does so sets s.growAt to
 // math.MaxInt, which prevents a second request.
 func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
-	// Indexes that are still in memory get files when this batch takes the segment to inMemorySegmentBytes.
+	// Indexes that are still in memory must be enlarged, which gives them files, when this batch takes the segment to
+	// inMemorySegmentBytes.
 	needsFiles := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
-	grow = needsFiles && s.indexBytes <= inMemoryIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
+	inMemory := s.indexBytes <= inMemoryIndexBytes
+	alreadyRequested := s.growAt == math.MaxInt
+	grow = needsFiles && inMemory && !alreadyRequested && s.indexes.Load() != nil
 	if s.bytesSinceIndex > int(intervalBytes) {
 		e := indexEntry{lastOffset: last, pos: uint32(pos), maxTs: s.maxTimestamp, maxTsAt: s.maxTimestampAt}
 		x := s.indexes.Load()

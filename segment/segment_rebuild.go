@@ -38,9 +38,8 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The new files are already truncated to size, so they are opened with sealed set to false, which leaves them
-	// unchanged.
-	return openIndexes(seg.path, seg.baseOffset, false)
+	const trimFiles = false // the new files have no preallocated zeros
+	return openIndexes(seg.path, seg.baseOffset, trimFiles)
 }
 
 // replaceIndexes writes new indexes under temporary names, and renames them once they are complete and durable. If it
@@ -78,8 +77,9 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 		scratch.countTimestamp(b)
 		scratch.addIndexEntry(b.LastOffset(), pos, b.Size(), interval)
 	})
-	_ = x.addLargestTimestamp(scratch)
-	if err = errors.Join(err, x.offsets.Close(), x.times.Close()); err != nil {
+	_ = x.addLargestTimestamp(scratch) // the time index has a slot reserved for this entry
+	err = errors.Join(err, x.offsets.Close(), x.times.Close())
+	if err != nil {
 		return err
 	}
 
@@ -195,7 +195,7 @@ func (l *Log) repairIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.rebuildingIndex = false
-	l.changed.Broadcast()
+	l.changed.Broadcast() // wakes the appends that have waited
 	return x, err
 }
 
@@ -223,8 +223,8 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 		return false
 	}
 	defer scan.Close()
-	// Read the header at position 0, with any leader epoch and without checking the CRC.
-	first, err := scan.BatchAt(0, seg.baseOffset, math.MinInt32, false)
+	const anyEpoch, headerOnly = math.MinInt32, false
+	first, err := scan.BatchAt(0, seg.baseOffset, anyEpoch, headerOnly)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
 

@@ -17,7 +17,7 @@ import (
 // ends when a patch restores the file from another replica, when the segment is truncated away, or when the file can be
 // opened again.
 //
-// The receiver integrity is the part of a Log that records what the log has lost or cannot read. segment.openMu serializes
+// The type integrity is the part of a Log that records what the log has lost or cannot read. segment.openMu serializes
 // opening and renaming the files of a segment.
 
 // reopenInterval is the time between two attempts to open such a file.
@@ -63,7 +63,7 @@ func (g *integrity) checkFilesAfter(err error) {
 			if !seg.openMu.TryLock() {
 				continue
 			}
-			seg.openMu.Unlock()
+			seg.openMu.Unlock() // checkFile takes it again
 		}
 		g.checkFile(seg)
 	}
@@ -93,6 +93,7 @@ func (g *integrity) checkFile(seg *segment) {
 			return // the error is transient, or the whole disk is unreadable, which the next write reports
 		}
 	}
+	// Record the outcome. failure is the outcome of the previous check, and nil if the file could be opened then.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch failure := seg.openFailure.Load(); {
@@ -117,7 +118,7 @@ func (g *integrity) checkFile(seg *segment) {
 	}
 }
 
-// isStored reports whether seg is a part of the log that is read from a file which is opened on demand. Log.mu must be held.
+// isStored reports whether seg is still in the log, and its file is opened on demand. Log.mu must be held.
 func (g *integrity) isStored(seg *segment) bool {
 	inLog := g.log.canModify() && !seg.dropped && seg.named
 	sealedWithData := seg.sealed() && seg.size > 0
@@ -128,7 +129,7 @@ func (g *integrity) isStored(seg *segment) bool {
 // noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
 func (g *integrity) noteOpenFailure(seg *segment, err error) {
 	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
-	// seg.scrubbed holds the current list of corrupt ranges.
+	// Replace the corrupt ranges that readers see, which are in seg.scrubbed, with one that covers the segment.
 	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
 	g.noteCorruption()
 	g.log.dir.stats.CorruptRanges.Add(1)

@@ -97,7 +97,7 @@ func (w *Builder) Build(dst []byte) (Batch, error) {
 	be := binary.BigEndian
 	b.SetBaseOffset(w.BaseOffset)
 	b.SetLeaderEpoch(w.LeaderEpoch)
-	b[posMagic] = 2
+	b[posMagic] = 2 // message format v2
 	be.PutUint16(b[posAttributes:], attrs)
 	be.PutUint32(b[posLastOffsetDelta:], uint32(w.count-1))
 	be.PutUint64(b[posBaseTimestamp:], uint64(w.baseTimestamp))

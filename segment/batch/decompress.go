@@ -48,7 +48,8 @@ func putBuffer(b *[]byte) {
 func decompress(c Codec, src []byte, limit int) (*[]byte, error) {
 	buf := getBuffer()
 	var err error
-	if *buf, err = decompressInto(*buf, c, src, limit); err == nil {
+	*buf, err = decompressInto(*buf, c, src, limit)
+	if err == nil {
 		return buf, nil
 	}
 	putBuffer(buf)
@@ -87,8 +88,8 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
 }
 
-// UsualDecompressedBytes is the decompressed size up to which the broker accepts a batch however small its compressed size
-// is, provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
+// UsualDecompressedBytes is the decompressed size up to which the broker accepts a batch with any compression ratio,
+// provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
 const UsualDecompressedBytes = 64 << 20
 
 // grow returns the next size of a buffer whose current size is too small. The result is normally the wanted size. But a
@@ -106,7 +107,8 @@ func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for {
 		if len(dst) == cap(dst) {
 			// Double the buffer, up to the limit. The one extra byte shows whether the output exceeds the limit.
-			dst = append(make([]byte, 0, min(grow(len(dst), max(2*len(dst), 4096)), limit)+1), dst...)
+			size := min(grow(len(dst), max(2*len(dst), 4096)), limit)
+			dst = append(make([]byte, 0, size+1), dst...)
 		}
 		n, err := r.Read(dst[len(dst):min(cap(dst), limit+1)])
 		dst = dst[:len(dst)+n]
@@ -207,7 +209,10 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 // isOneLZ4Frame reports whether src is a single standard frame, complete with its end mark. The library also reads
 // legacy, skippable and concatenated frames, which the Java consumer does not.
 func isOneLZ4Frame(src []byte) bool {
-	const headerSize, uncompressedBit = 7, 1 << 31
+	const (
+		headerSize      = 7 // without the optional content size
+		uncompressedBit = 1 << 31
+	)
 	if len(src) < headerSize || !bytes.HasPrefix(src, lz4Magic) {
 		return false
 	}
@@ -285,7 +290,8 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 	maxSize := min(limit, int(maxExpansion(Zstd, int64(len(src)))))
 	// The first guess is the largest of the room in dst, 4 times the input and the declared size. Each retry quadruples
 	// it.
-	for size := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize)); ; size = grow(size, max(4*size, zstdMaxBlock)) {
+	firstGuess := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize))
+	for size := firstGuess; ; size = grow(size, max(4*size, zstdMaxBlock)) {
 		size = min(size, maxSize)
 		if cap(dst) < size+zstdHeadroom {
 			dst = make([]byte, 0, size+zstdHeadroom)
@@ -295,7 +301,7 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 		switch {
 		case tooSmall && size == limit, len(out) > limit:
 			return dst, ErrBomb
-		case err == nil:
+		case err == nil: // even if tooSmall is set, because the output has fit into the headroom
 			return dst[:len(out)], nil
 		case !tooSmall || size == maxSize: // the input is corrupt
 			return dst, err
@@ -305,7 +311,8 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 }
 
 // xerialHeader begins the framing of snappy-java, which Java clients write: the magic, the version and the lowest
-// compatible version, both 1. Each block follows its length, a big-endian uint32. Other clients write one raw block.
+// compatible version, both 1. Each block begins with its length, a big-endian uint32. Other clients write one raw
+// block.
 var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1}
 
 const xerialMagicSize = 8

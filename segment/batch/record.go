@@ -30,7 +30,7 @@ type Header struct {
 //	length varint | attributes int8 | timestamp delta varlong | offset delta varint |
 //	key length varint | key | value length varint | value | header count varint | headers
 func readRecord(b []byte) (r Record, size int, err error) {
-	// The length does not count itself, so the smallest one is minRecordSize less one byte.
+	// minRecordSize includes one byte for the length field, and the length does not.
 	length, n := varint32(b)
 	if n <= 0 || length < minRecordSize-1 || int(length) > len(b)-n {
 		return r, 0, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(b))
@@ -132,7 +132,7 @@ func varint32(b []byte) (v int32, n int) {
 	return longVarint32(b)
 }
 
-// longVarint32 is the rest of varint32, with a fast path for two bytes.
+// longVarint32 is varint32 for a b that does not begin with a one-byte varint. It has a fast path for two bytes.
 func longVarint32(b []byte) (v int32, n int) {
 	if len(b) > 1 && b[1] < 0x80 {
 		u := uint32(b[0]&0x7f) | uint32(b[1])<<7

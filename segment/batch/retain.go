@@ -46,7 +46,8 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 		*keptRecords = make([]byte, 0, len(records))
 	}
 	r := retention{b: b, newest: math.MinInt64}
-	if *keptRecords, err = r.walk(*keptRecords, records, o.Keep); err != nil {
+	*keptRecords, err = r.walk(*keptRecords, records, o.Keep)
+	if err != nil {
 		return nil, 0, err
 	}
 	needsHorizon := r.tombstones || o.Expires
@@ -76,14 +77,14 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	}
 	out = Batch(dst[start:])
 	if setsHorizon {
-		out[posAttributes+1] |= attrDeleteHorizon
+		out[posAttributes+1] |= attrDeleteHorizon // in the low byte of the attributes
 	}
 	binary.BigEndian.PutUint64(out[posBaseTimestamp:], uint64(base))
 	binary.BigEndian.PutUint32(out[posCount:], uint32(r.kept))
 	if !b.IsLogAppendTime() { // with LogAppendTime, the max timestamp is the time of every record and must stay
 		out.SetMaxTimestamp(r.newest)
 	}
-	out.finish()
+	out.finish() // sets the length and the CRC
 	return out, r.kept, nil
 }
 
@@ -146,6 +147,7 @@ func AppendSubset(dst []byte, b Batch, records [][]byte) []byte {
 		dst = append(dst, r...)
 	}
 	out := Batch(dst[start:])
+	// attrHidden marks a batch with records that consumers must not see. A subset has only records that they are sent.
 	binary.BigEndian.PutUint16(out[posAttributes:], uint16(b.Attributes()&^(codecMask|attrHidden)))
 	binary.BigEndian.PutUint32(out[posCount:], uint32(len(records)))
 	out.finish()
@@ -156,7 +158,7 @@ func AppendSubset(dst []byte, b Batch, records [][]byte) []byte {
 func Empty(dst []byte, b Batch) Batch {
 	start := len(dst)
 	out := Batch(append(dst, b[:HeaderSize]...)[start:])
-	out[posAttributes+1] &^= codecMask | attrDeleteHorizon
+	out[posAttributes+1] &^= codecMask | attrDeleteHorizon             // both are in the low byte
 	binary.BigEndian.PutUint64(out[posBaseTimestamp:], math.MaxUint64) // NoTimestamp
 	binary.BigEndian.PutUint32(out[posCount:], 0)
 	out.finish()
@@ -178,7 +180,7 @@ func Filler(dst []byte, base, last int64, leaderEpoch int32) Batch {
 	return out
 }
 
-// EndBefore shortens the offset range of a batch for a consumer, which then continues at offset.
+// EndBefore makes the offset range of b end just before offset, so that a consumer of b continues at offset.
 // b must have no record at or after offset.
 func (b Batch) EndBefore(offset int64) {
 	binary.BigEndian.PutUint32(b[posLastOffsetDelta:], uint32(offset-1-b.BaseOffset()))
@@ -193,7 +195,8 @@ func (b Batch) EndBefore(offset int64) {
 // marker without a producer. Some clients deliver a marker as a record, but all of them drop records before their
 // position. The marker's record therefore lies at offset-1.
 func Skip(offset, end int64) Batch {
-	b := Marker{ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, Commit: true}.Batch(0)
+	const timestampMs = 0
+	b := Marker{ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, Commit: true}.Batch(timestampMs)
 	b.SetBaseOffset(offset - 1)
 	b.EndBefore(offset + min(end-offset, math.MaxInt32))
 	return b

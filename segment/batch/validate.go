@@ -72,7 +72,7 @@ func validateFrame(b []byte) error {
 		return fmt.Errorf("%w: invalid magic %d", ErrCorrupt, m)
 	}
 	switch n := h.Length(); {
-	case n < minLength:
+	case n < minLength: // less than a batch without records has
 		return fmt.Errorf("%w: invalid length %d", ErrCorrupt, n)
 	case h.Size() > len(b):
 		return fmt.Errorf("%w: batch of %d bytes is truncated to %d", ErrNotOneBatch, h.Size(), len(b))
@@ -149,6 +149,7 @@ func (b Batch) ValidateStored() error {
 		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
 	case b.Codec() > Zstd:
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
+	// attrHidden is Millrace's own bit, for a batch with records that consumers must not see.
 	case b.Attributes()&^(knownAttributes|attrControl|attrDeleteHorizon|attrHidden) != 0:
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
 	case b.IsControl() && count > 0 && !isSingleMarker: // count is 0 if compaction has removed the marker

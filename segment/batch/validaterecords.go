@@ -96,6 +96,7 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 	if err := w.all(records, b.Count()); err != nil {
 		return nil, err
 	}
+	// An error of CheckContent is returned in place of the errors in w.
 	if errs, err := checkContents(records, o.CheckContent); err != nil {
 		return errs, err
 	}
@@ -222,8 +223,9 @@ func (w *walk) all(records []byte, count int32) error {
 // has no headers and is smaller than 1 MiB. It returns size 0 for any other record, and possibly for a record close to the
 // end of b. The caller must then use readRecord.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
-	// Lengths stay zigzag-encoded: twice the length, or 1 for null. Any other odd value is a negative length, or the -1
-	// that shortUvarint returns for a long varint. So one test of the low bit rejects both.
+	// Lengths stay zigzag-encoded, so length>>1 is the number of bytes. Null is encoded as 1, which also gives 0 bytes. Any
+	// other odd value is a negative length, or the -1 that shortUvarint returns for a long varint. So one test of the low
+	// bit rejects both.
 	const null = 1
 	// head is the most that is read before the key: the attributes, the timestamp delta, and three short varints (length,
 	// offset delta and key length).
@@ -232,7 +234,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 		return 0, false, 0
 	}
 	length, at := shortUvarint(b, 0)
-	end := at + length>>1
+	end := at + (length >> 1)
 	if length&1 != 0 || end > len(b) {
 		return 0, false, 0
 	}
@@ -260,7 +262,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 		return 0, false, 0
 	}
 	// What is left must be the value and a header count of zero.
-	if at+valueLength>>1+1 != end || b[end-1] != 0 {
+	if at+(valueLength>>1)+1 != end || b[end-1] != 0 {
 		return 0, false, 0
 	}
 	return timestampDelta, keyLength == null, end
@@ -292,7 +294,7 @@ func (w *walk) checkRules(i int32, ts int64, nullKey bool) {
 	switch {
 	case nullKey && w.keys:
 		w.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")
-	case ts != NoTimestamp:
+	case ts != NoTimestamp: // the key is in order, so the fault is the timestamp
 		message := ""
 		if len(w.errors) < maxRecordErrors { // a small compressed batch can hold millions of records
 			message = fmt.Sprintf(

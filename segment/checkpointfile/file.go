@@ -62,6 +62,7 @@ func Load(fs vfs.FS, path string) (*File, error) {
 // corrupt.
 func LoadOwn(fs vfs.FS, path string) (*File, error) {
 	f, err := Load(fs, path)
+	// Load accepts both a missing and an empty file. Stat tells them apart, because it fails for a missing one.
 	if info, statErr := os.Stat(path); err == nil && statErr == nil && info.Size() == 0 {
 		err = fmt.Errorf("%w: %s is empty", ErrCorrupt, path)
 	}
@@ -115,9 +116,9 @@ func (f *File) Forget(topic string, partition int32) error {
 	f.Remove(topic, partition)
 	key := Key{topic, partition}
 	f.mu.Lock()
-	onDisk := f.removed[key] || f.removing[key]
+	mayBeOnDisk := f.removed[key] || f.removing[key]
 	f.mu.Unlock()
-	if !onDisk {
+	if !mayBeOnDisk {
 		return nil
 	}
 	return f.Write()

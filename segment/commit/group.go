@@ -116,11 +116,13 @@ func (p *Pipeline) submitGroup() bool {
 		return false
 	}
 	g, j := p.groups.filling, p.opts.Journal
+	// During a checkpoint, the pacer spaces the groups so that the journal's room lasts.
 	if delay := p.pacer.delay(time.Now()); delay > 0 {
 		p.groups.wakeAfter(delay, p.opts.Engine)
 		return false
 	}
-	if !p.copier.finish(g) {
+	// Close the group to further logs, and have their bytes copied into it.
+	if copied := p.copier.finish(g); !copied {
 		return false // the copier wakes the writer when it is done
 	}
 	// Claim returns how large a group the journal can take now, and reserves that room until Place or Unclaim.
@@ -131,17 +133,20 @@ func (p *Pipeline) submitGroup() bool {
 		}
 		// The journal has lost its room since the group was filled, or the log dir is offline. End the group as not
 		// durable. Its logs still have their bytes, and push themselves again.
-		p.finishGroup(g, false)
+		const durable = false
+		p.finishGroup(g, durable)
 		return true
 	}
 
-	// Describe the write, update the two kinds of backpressure, and hand the write to the engine.
+	// Describe the write.
 	g.place = j.Place(g.content)
 	g.iov[0] = uring.Iovec(g.place.Bytes)
 	g.op.Fd, g.op.Off = g.place.Fd, g.place.Offset
 	g.op.Iov, g.op.Bytes = g.iov[:], len(g.place.Bytes)
 	g.op.Durable = true
 	g.begun = time.Now()
+
+	// Charge the group to both kinds of backpressure, which may delay the next group. Then hand the write to the engine.
 	p.pacer.charge(g.begun, g.content.Size(), j.Remaining(p.opts.Dir.JournalMayGrow()))
 	p.writes.owedBytes = g.content.Size()
 	p.groups.inFlight++
@@ -168,7 +173,8 @@ func (p *Pipeline) completeGroup(g *group) {
 	p.finishGroup(g, g.op.Err == nil && p.opts.Dir.Err() == nil)
 }
 
-// finishGroup ends the commit of each member and empties the group.
+// finishGroup ends the commit of each member and empties the group. durable says whether the group is on disk. Only then
+// does g.place.Generation, which identifies the journal file, mean anything.
 func (p *Pipeline) finishGroup(g *group, durable bool) {
 	g.content.Reset()
 	g.closed = false

@@ -43,7 +43,7 @@ type Pipeline struct {
 
 	// Used by the writer only.
 	taken    []Log // the previous pending list, reused
-	pass     Pass
+	pass     Pass  // the journal's room and the memory pressure, as read for the current pass of the loop
 	writes   writes
 	groups   groups
 	copier   copier
@@ -91,6 +91,7 @@ func (p *Pipeline) Pending() int {
 
 // Wake wakes the writer if it sleeps.
 func (p *Pipeline) Wake() {
+	// Only the caller that clears the flag wakes the engine. The Load saves an atomic write while the writer is awake.
 	if p.sleeping.Load() && p.sleeping.CompareAndSwap(true, false) {
 		p.opts.Engine.Wake()
 	}
@@ -158,8 +159,8 @@ func (p *Pipeline) run(started chan<- error) {
 			break
 		}
 
-		// Step 3: sleep. From here on, new work wakes the writer. Work that arrived earlier did not, so look once more. If
-		// the swap fails, a waker has cleared the flag and wakes the engine, so Wait will return.
+		// Step 3: sleep. Once sleeping is set, new work wakes the writer. Work that arrived earlier sent no wake-up, so look
+		// once more. If the swap fails, Wake has cleared the flag and wakes the engine, so Wait returns at once.
 		p.sleeping.Store(true)
 		if p.mustNotSleep(closing) && p.sleeping.CompareAndSwap(true, false) {
 			continue
@@ -177,7 +178,7 @@ func (p *Pipeline) run(started chan<- error) {
 		if len(p.done) > 0 {
 			p.finishDone()
 		}
-		if err != nil {
+		if err != nil { // Wait failed. Unlike a normal exit, this one leaves the memory mapped; see die.
 			p.copier.stop()
 			p.die(err)
 			return
@@ -204,7 +205,8 @@ func (p *Pipeline) takePending() (closing bool) {
 	p.mu.Unlock()
 	p.pass = Pass{JournalRoom: p.opts.Journal.Room(), Pressure: p.opts.Memory.Pressure()}
 	for _, l := range p.taken {
-		if isNext := p.groups.waiting.Len() == 0; !p.dispatch(l, isNext) {
+		isNext := p.groups.waiting.Len() == 0
+		if !p.dispatch(l, isNext) {
 			p.groups.waiting.Push(l)
 		}
 	}
@@ -251,10 +253,11 @@ func (p *Pipeline) startReady() {
 		p.fillGroup() // may queue direct commits
 		if p.submitGroup() {
 			p.pass.JournalRoom = p.opts.Journal.Room()
-			continue
+			continue // fill the next group
 		}
-		if again = p.writes.canStartCommit(); again {
-			continue
+		again = p.writes.canStartCommit()
+		if again {
+			continue // start the commits that fillGroup has queued before any write-back
 		}
 		for p.writes.canStartWriteback(p.opts.Memory) {
 			p.startWrite(p.writes.writebacks.Pop(), writeback)

@@ -16,7 +16,8 @@ const (
 	// a depth of 16 was a sixth to a third faster than 4.
 	WriteDepth = 16
 	// writebackDepth limits the write-backs in flight, because they compete with commits for the disk: with 1,024
-	// partitions, a limit of 6 was a quarter faster than 15. The limit does not apply while Memory.HighUsage is true.
+	// partitions, a limit of 6 was a quarter faster than 15. The limit does not apply while unwritten data fills
+	// more than half of its memory (Memory.HighUsage).
 	writebackDepth = 6
 	// reservedWritebacks is the number of Writes that direct commits must leave for queued write-backs. Otherwise a stream
 	// of direct commits would starve write-back, and the journal could never be recycled.
@@ -117,8 +118,9 @@ func (s *writes) canStartWriteback(memory Memory) bool {
 func (p *Pipeline) startWrite(l Log, kind writeKind) {
 	s := &p.writes
 	w := s.free[len(s.free)-1]
+	// StartCommit and StartWriteback fill in w, and report whether it is to be submitted.
 	switch {
-	case kind == directCommit && l.StartCommit(p.pass, w):
+	case kind == directCommit && l.StartCommit(p.pass, w): // submitted below
 	case kind == writeback && l.StartWriteback(p.pass, w):
 		s.writebacksInFlight++
 	default:

@@ -34,9 +34,9 @@ func (x *candidate) outranks(other *candidate) bool {
 	return x.ratio > other.ratio
 }
 
-// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. free says for
-// each lane whether it has a free thread; logs of the other lanes are passed over. choose also updates the dirty ratio
-// metric and c.busyLogs, and forgets the history of logs that no longer exist.
+// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. free is
+// indexed by lane, and a log is passed over if its lane has no free thread. choose also updates the dirty ratio metric
+// and c.busyLogs, and forgets the history of logs that no longer exist.
 func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
@@ -83,21 +83,21 @@ func (c *Cleaner) mayRun(l *segment.Log) bool {
 	if _, runs := c.running[l]; runs {
 		return false
 	}
-	m := c.histories[l]
-	return m == nil || !c.opts.Now().Before(m.retryAt)
+	h := c.histories[l]
+	return h == nil || !c.opts.Now().Before(h.retryAt)
 }
 
 // evaluationFailed treats a log whose indexes or first batches cannot be read like one whose pass failed.
-// The error is logged unless the log has failed before, or a segment was merely removed during the evaluation.
+// Only the first failure in a row is reported, and none if a segment was merely removed during the evaluation.
 func (c *Cleaner) evaluationFailed(l *segment.Log, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m := c.historyOf(l)
-	if m.failed == nil && !errors.Is(err, segment.ErrSegmentGone) {
+	h := c.historyOf(l)
+	if h.failed == nil && !errors.Is(err, segment.ErrSegmentGone) {
 		c.opts.Logger.Error("failed to check whether log needs compaction; will retry",
 			"topic", l.Topic(), "partition", l.Partition(), "err", err)
 	}
-	c.recordResult(m, err)
+	c.recordResult(h, err)
 }
 
 // maxOverdueMs is how long expired tombstones and markers wait for their log to become dirty enough: one week.
@@ -135,7 +135,7 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 		return x, err
 	}
 	c.mu.Lock()
-	lastPassIncomplete := c.histories[l] != nil && c.histories[l].more
+	lastPassIncomplete := c.histories[l] != nil && c.histories[l].more // its offset map filled up
 	c.mu.Unlock()
 	cannotWait := late || lastPassIncomplete
 	x.urgent = dirty > 0 && cannotWait
@@ -145,9 +145,9 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	if c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
 		x.expiryMs = beforeAllHorizons
 	}
-	// HorizonMs is the earliest delete horizon in the log. Expired tombstones are removed at once from a log with no dirty
-	// segments. Otherwise they wait for the dirty ratio, up to maxOverdueMs, so that the whole log is not rewritten each
-	// time a delete horizon passes.
+	// HorizonMs is the earliest delete horizon in the log, or math.MaxInt64 if there is none. Expired tombstones are removed
+	// at once from a log with no dirty segments. Otherwise they wait for the dirty ratio, up to maxOverdueMs, so that the
+	// whole log is not rewritten each time a delete horizon passes.
 	expiredInCleanLog := dirty == 0 && x.state.HorizonMs <= x.expiryMs
 	overdue := x.state.HorizonMs <= x.expiryMs-maxOverdueMs
 	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expiredInCleanLog || overdue

@@ -119,14 +119,16 @@ func (c *Cleaner) run() {
 	var behind debt
 	for idle := true; c.ctx.Err() == nil; {
 		cfg := c.opts.Config()
-		// idle is from the previous round. It says that compaction was paused, or that a configured thread had no work.
+		// Update the debt. It returns to zero if the previous round ended idle.
 		behind.update(cfg, c.opts.AppendedBytes(), c.mapped.Load(), idle)
 		// Start as many passes as possible.
 		for c.ctx.Err() == nil && c.startPass(&passes, cfg, &behind) {
 		}
-		// Sleep until a pass ends, Wake is called or the pause is over.
+		// Sleep until a pass ends, Wake is called or the pause is over. The cleaner is idle if compaction is paused, or if a
+		// configured thread is still free.
 		pause := max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff)
-		if idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane]; !idle {
+		idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane]
+		if !idle {
 			pause = min(pause, debtInterval)
 		}
 		backoff := time.NewTimer(pause)
@@ -158,7 +160,7 @@ func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *d
 	}
 	// Count the memory of the pass's offset map before the pass allocates it, so that the next call sees it.
 	mapBytes := entryBytes * mapSlots(mapShare(cfg, job.lane), cfg.LoadFactor, dirtyRecords(job.state))
-	isBehind := behind.bytes >= debtPerThread
+	isBehind := behind.bytes >= debtPerThread // the debt calls for at least one more thread
 	c.mapBytes.Add(mapBytes)
 	passes.Go(func() {
 		// Only a pass that helps to catch up keeps the normal priority.
@@ -180,25 +182,31 @@ const (
 )
 
 // clean runs one pass over a log that choose has marked as running.
-func (c *Cleaner) clean(j candidate, cfg Config) {
+func (c *Cleaner) clean(job candidate, cfg Config) {
 	began := c.opts.ClusterTime()
-	// more reports that the offset map filled up, so that the log needs another pass.
-	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs, lane: j.lane}
-	more, err := p.run()
+	p := &pass{
+		cleaner: c, ctx: c.ctx, cfg: cfg,
+		log: job.log, state: job.state, lane: job.lane,
+		nowMs: began.UnixMilli(), expiryMs: job.expiryMs,
+	}
+	more, err := p.run() // more: the offset map filled up, so the log needs another pass
 	c.mu.Lock()
-	delete(c.running, j.log)
-	m := c.historyOf(j.log)
-	m.more = more && err == nil
-	previous := m.failed
-	c.recordResult(m, err)
+	delete(c.running, job.log)
+	h := c.historyOf(job.log)
+	h.more = more && err == nil
+	previousFailure := h.failed
+	c.recordResult(h, err)
+	isFirstFailure := h.failed != nil && previousFailure == nil
 	c.mu.Unlock()
-	log := c.opts.Logger.With("topic", j.log.Topic(), "partition", j.log.Partition())
+
+	// Report the result. There is no message for a pass that was merely interrupted, as by Close.
+	log := c.opts.Logger.With("topic", job.log.Topic(), "partition", job.log.Partition())
 	switch {
 	case err == nil:
-		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
+		log.Debug("compacted log", "from", job.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
 	case errors.Is(err, errExpands):
 		log.Info("log is very highly compressed; compacting it on a separate thread")
-	case m.failed != nil && previous == nil: // only the first failure in a row is logged
+	case isFirstFailure: // only the first failure in a row is logged
 		log.Error("failed to compact log; will retry", "err", err)
 	case segment.IsTransient(err):
 		log.Warn("failed to compact log for lack of disk space or file descriptors; will retry", "err", err)
@@ -209,37 +217,37 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 var retryBackoff = wait.Backoff{First: time.Minute, Max: time.Hour}
 
 // recordResult records how a pass ended and when the log may be retried. c.mu must be held.
-func (c *Cleaner) recordResult(m *history, err error) {
+func (c *Cleaner) recordResult(h *history, err error) {
 	now := c.opts.Now()
 	switch {
 	case err == nil:
 		c.stats.Runs++
 		c.stats.LastRun = now
-		m.failed, m.fails = nil, 0
+		h.failed, h.fails = nil, 0
 	case errors.Is(err, errExpands):
-		m.lane = slowLane // the log is very highly compressed; it is retried without a pause
+		h.lane = slowLane // the log is very highly compressed; it is retried without a pause
 	case errors.Is(err, segment.ErrSegmentGone), errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrDirOffline),
 		errors.Is(err, context.Canceled):
 		// The log itself is healthy. It is retried if it still exists.
-		m.retryAt = now.Add(time.Second)
+		h.retryAt = now.Add(time.Second)
 	case segment.IsTransient(err):
 		// The machine lacks disk space or file descriptors, which does not make the log uncleanable.
 		c.stats.NoSpace++
-		m.retryAt = now.Add(retryBackoff.First)
+		h.retryAt = now.Add(retryBackoff.First)
 	default:
 		c.stats.Failures++
-		m.failed = err
-		m.retryAt = now.Add(retryBackoff.Delay(m.fails))
-		m.fails++
+		h.failed = err
+		h.retryAt = now.Add(retryBackoff.Delay(h.fails))
+		h.fails++
 	}
 }
 
 // historyOf returns the history of l, creating it if necessary. c.mu must be held.
 func (c *Cleaner) historyOf(l *segment.Log) *history {
-	m := c.histories[l]
-	if m == nil {
-		m = &history{}
-		c.histories[l] = m
+	h := c.histories[l]
+	if h == nil {
+		h = &history{}
+		c.histories[l] = h
 	}
-	return m
+	return h
 }

@@ -20,15 +20,15 @@ type pass struct {
 	nowMs    int64             // base of new delete horizons
 	expiryMs int64             // delete horizons up to this time have expired
 
-	offsets   *offsetMap
+	offsets   *offsetMap                   // offsets.latest is the last offset of the log that the map covers
 	producers map[int64]segment.LastRecord // the last batches of the active producers, by producer ID
 	horizonMs int64                        // earliest delete horizon of a kept batch
 	buf       []byte                       // reused for each rewritten batch
-	pacer     pacer
-	slot      batch.Slot // bounds the memory for decompression, and may wait for it
+	pacer     pacer                        // makes the pass sleep briefly at short intervals
+	slot      batch.Slot                   // bounds the memory for decompression, and may wait for it
 	lane      lane
-	// expansion is the size of the decompressed records so far, minus usualRatio times the bytes read from disk. It shows
-	// whether the log is so highly compressed that it belongs in the slow lane.
+	// expansion is by how many bytes the decompressed records so far exceed usualRatio times their size on disk. Above
+	// maxExpansionBytes, the log belongs in the slow lane, which is the extra thread for highly compressed logs.
 	expansion int64
 }
 
@@ -66,11 +66,12 @@ func (p *pass) run() (more bool, err error) {
 // readKeys creates the offset map and fills it from the dirty segments. more reports that the map filled up.
 func (p *pass) readKeys() (more bool, err error) {
 	from := p.state.FirstDirty
-	if p.offsets, err = newOffsetMap(mapShare(p.cfg, p.lane), p.cfg.LoadFactor, dirtyRecords(p.state)); err != nil {
+	p.offsets, err = newOffsetMap(mapShare(p.cfg, p.lane), p.cfg.LoadFactor, dirtyRecords(p.state))
+	if err != nil {
 		p.offsets = &offsetMap{} // run closes the map even after an error
 		return false, err
 	}
-	p.offsets.latest = from - 1
+	p.offsets.latest = from - 1 // nothing is covered yet
 	txns := newTransactions()
 	for _, s := range p.state.Segments {
 		if s.NextOffset <= from {
@@ -114,7 +115,8 @@ var errFull = errors.New("offset map is full")
 // mapKeys adds the keys of b to the offset map and advances offsets.latest. It returns errFull if a key did not fit.
 // offsets.latest is then the offset just before that record.
 func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
-	if err := p.account(len(b), 0); err != nil {
+	const written = 0
+	if err := p.account(len(b), written); err != nil {
 		return err
 	}
 	p.cleaner.mapped.Add(int64(len(b)))
@@ -125,11 +127,13 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 	m := p.offsets
 	full := false
 	// Markers have no user keys, and an aborted record must not supersede an earlier record of its key.
-	if !b.IsControl() && v != discardable {
+	isAborted := v == discardable // for a batch that is not a marker
+	if !b.IsControl() && !isAborted {
 		err = p.forEach(b, func(r *batch.Record) error {
 			p.countRecord(r)
 			offset := b.BaseOffset() + int64(r.OffsetDelta)
-			// A record lies below FirstDirty if the previous pass ended inside this batch.
+			// A record lies below FirstDirty if the previous pass ended inside this batch. Once the map is full, the rest
+			// of the batch is passed over.
 			if r.Key == nil || offset < p.state.FirstDirty || full {
 				return nil
 			}
@@ -155,13 +159,13 @@ func (p *pass) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	return p.slot.Do(b, func(limit int) error { return batch.ForEach(b, limit, f) })
 }
 
-// countRecord adds the size of r to p.expansion, and sleeps briefly if the pacer says so.
+// countRecord adds the size of r, plus a fixed recordCost, to p.expansion. It sleeps briefly if the pacer says so.
 func (p *pass) countRecord(r *batch.Record) {
 	p.expansion += int64(recordCost + len(r.Key) + len(r.Value) + len(r.RawHeaders))
 	p.pacer.countRecord()
 }
 
-// expect adds the aborted transactions of s to txns.
+// expect tells txns which transactions of s will abort. It must be called before s is scanned.
 func (p *pass) expect(txns *transactions, s segment.Sealed) error {
 	list, err := s.Aborted(nil)
 	if err != nil {

@@ -46,10 +46,10 @@ type groupPass struct {
 	changed bool  // a batch was removed or rewritten
 }
 
-// batch writes the part of b that is kept.
+// batch is called with each batch b of the group, and writes the part of b that is kept.
 func (g *groupPass) batch(b batch.Batch) error {
 	g.next = b.NextOffset()
-	g.out.Passed(b.LeaderEpoch()) // the padding at the end of the new segment gets the last epoch
+	g.out.Passed(b.LeaderEpoch()) // if Replace pads the segment with an empty batch, that batch gets the last epoch
 	v, err := g.txns.read(b)
 	if err != nil {
 		return err
@@ -59,11 +59,13 @@ func (g *groupPass) batch(b batch.Batch) error {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	// filter returns b itself, not a copy, if it keeps b unchanged.
-	if len(left) != len(b) || &left[0] != &b[0] {
+	isUnchanged := len(left) == len(b) && &left[0] == &b[0]
+	if !isUnchanged {
 		g.changed = true
 	}
 	if left == nil {
-		return g.account(len(b), 0)
+		const written = 0
+		return g.account(len(b), written)
 	}
 	g.txns.markKept(left)
 	// Track the earliest delete horizon, because its expiry makes the cleaner schedule another pass. A horizon that this
@@ -83,11 +85,12 @@ func (g *groupPass) batch(b batch.Batch) error {
 // needed by its transaction: discardable stands for aborted records, and for a marker whose transaction has no batches left.
 func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= g.expiryMs
-	mayRemove := expired && b.NextOffset() != g.state.End // the last readable record always stays
-	keepsMarker := b.IsControl() && !mayRemove
-	// Aborted records go at once, but a marker goes only after its delete horizon.
+	// Aborted records are removed at once. A marker is removed only after its delete horizon, and never if it is the last
+	// record that consumers can read.
+	isLastReadable := b.NextOffset() == g.state.End
+	keepsMarker := b.IsControl() && (!expired || isLastReadable)
 	if v == discardable && !keepsMarker {
-		return g.header(b), nil
+		return g.header(b), nil // nil, unless the header is still needed
 	}
 	if b.BaseOffset() > g.offsets.latest { // beyond the end of the pass
 		return b, nil
@@ -106,6 +109,7 @@ func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	}
 	var left batch.Batch
 	var kept int32
+	// The slot grants memory for decompression, and limit is how much.
 	err := g.slot.Do(b, func(limit int) (err error) {
 		o.Limit = limit
 		left, kept, err = batch.Retain(g.buf[:0], b, o)
@@ -173,7 +177,7 @@ func (g *groupPass) holdsProducerState(b batch.Batch) bool {
 	case last.LastOffset >= 0: // the producer has written data in its current epoch
 		return last.NeedsDataBatch(b)
 	}
-	// The producer has only a marker in its current epoch, so that marker is the only record of the epoch.
+	// The producer has written no data in its current epoch, so only a marker shows that epoch in the log.
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 

@@ -37,20 +37,22 @@ func newTransactions() *transactions {
 // spans.
 func (t *transactions) expect(list []segment.AbortedTxn) {
 	t.known = append(t.known, list...)
+	// Sort by first offset. The difference is clamped to -1, 0 or 1, so that it fits in an int.
 	slices.SortFunc(t.known, func(a, b segment.AbortedTxn) int { return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1)) })
 }
 
 // begin moves the aborted transactions to which b may belong from t.known to t.aborted. If reading starts inside a
 // segment, some of the segment's transactions have ended before b although their markers were never read. begin drops
-// those transactions, so that later batches of the same producers are not taken for aborted.
+// those transactions, so that later batches of the same producers do not count as aborted.
 func (t *transactions) begin(b batch.Batch) {
-	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() {
+	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() { // it has ended before b
 		delete(t.aborted, b.ProducerID())
 	}
 	for len(t.known) > 0 && t.known[0].FirstOffset <= b.LastOffset() {
 		next := t.known[0]
 		t.known = t.known[1:]
-		// A transaction that spans segments is listed more than once, and must keep the state that it already has.
+		// Skip a transaction that has ended before b. Also skip one that is in t.aborted already: it spans segments, and
+		// must keep its state.
 		if next.LastOffset >= b.BaseOffset() && t.aborted[next.ProducerID] == nil {
 			t.aborted[next.ProducerID] = &transaction{AbortedTxn: next}
 		}
@@ -128,6 +130,8 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 	if err != nil {
 		return needed, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
+	// End the producer's open transaction. txn is the transaction that b ends: from t.others for a commit, and from
+	// t.aborted for an abort.
 	id := b.ProducerID()
 	txn, aborted := t.others[id], t.aborted[id]
 	if kind != commitMarker && kind != abortMarker {
@@ -136,7 +140,8 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 	delete(t.others, id)
 	if kind == abortMarker {
 		delete(t.aborted, id)
-		if aborted == nil && txn != nil && txn.records {
+		readAsCommitted := txn != nil && txn.records
+		if aborted == nil && readAsCommitted {
 			// The index did not announce this abort, so the transaction's records were treated as committed. Going on
 			// would expose them to read_committed consumers.
 			return needed, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",

@@ -141,7 +141,8 @@ func (d *Deleter) run() {
 	}
 }
 
-// dueJob returns a job that is due. If there is none, it ends the effect of Expedite and returns nil.
+// dueJob returns a job that is due. After Expedite all jobs are due, and once none is left, dueJob ends that state and
+// calls OnExpedited. It returns nil if no job is due.
 func (d *Deleter) dueJob() *job {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -168,7 +169,8 @@ func (d *Deleter) runJob(j *job) error {
 	var left []string // the paths that remain to be deleted
 	defer func() { d.reschedule(j, left) }()
 	for i, path := range j.paths {
-		// First truncate the large files in steps. shrink skips a file that a reader has open, and returns errInUse.
+		// First truncate the large files in steps. shrink skips a file that a reader has open, and returns errInUse. Its only
+		// other error is errClosed.
 		switch err := d.shrink(path); {
 		case errors.Is(err, errClosed):
 			left = append(left, j.paths[i:]...)
@@ -177,7 +179,7 @@ func (d *Deleter) runJob(j *job) error {
 			left = append(left, path)
 			continue
 		}
-		// Then remove the path, even if a file is still open. step removes it before it reports errClosed.
+		// Then remove the path, even if a file is still open. If step returns errClosed, it has still run the removal.
 		if err := d.step(func() { d.removeOrRetry(path) }); err != nil {
 			left = append(left, j.paths[i+1:]...)
 			return err
@@ -209,13 +211,13 @@ func (d *Deleter) reschedule(j *job, left []string) {
 	}
 }
 
-// step calls piece when the scheduler allows it, or at once after Expedite. Afterwards it returns errClosed if the Deleter
-// is closing.
-func (d *Deleter) step(piece func()) error {
+// step calls op, which is one truncation or removal, when the scheduler allows it, or at once after Expedite. Afterwards
+// it returns errClosed if the Deleter is closing.
+func (d *Deleter) step(op func()) error {
 	if d.expedited.Load() {
-		piece()
+		op()
 	} else {
-		d.opts.Queue.Do(piece)
+		d.opts.Queue.Do(op)
 	}
 	if wait.IsClosed(d.quit) {
 		return errClosed

@@ -36,6 +36,7 @@ var (
 const lockTimeout = 3 * time.Second
 
 // Lock locks a log dir until the returned file is closed. It returns ErrLocked if the log dir is in use.
+// It takes two locks on the same file: a flock, and then the fcntl lock that keeps Apache Kafka out.
 func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -86,7 +87,8 @@ func IsLocked(dir string) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
-	// Both brokers hold an fcntl lock. F_OFD_GETLK sets the type to F_UNLCK if no other lock is in the way.
+	// Millrace and Kafka both hold an fcntl lock. F_OFD_GETLK sets the type to F_UNLCK if no other lock is in the way.
+	// If the call fails, as on a file system without such locks, the log dir counts as not locked.
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	locked := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
 	if err := unix.Access(path, unix.W_OK); err != nil {
@@ -95,8 +97,8 @@ func IsLocked(dir string) (bool, error) {
 	return locked, nil
 }
 
-// NewDirectoryID returns a random UUID in Kafka's encoding. It avoids a leading '-', which tools would take for an
-// option.
+// NewDirectoryID returns a random UUID in Kafka's encoding. It avoids a leading '-', which would look like a
+// command-line option.
 func NewDirectoryID() string {
 	for {
 		var u [16]byte
@@ -139,16 +141,17 @@ func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
 	path := filepath.Join(dir, PartitionFile)
 	id := base64.RawURLEncoding.EncodeToString(topicID[:])
 	content := []byte("version: 0\ntopic_id: " + id)
+	const syncNow = false // the file is synced later, with the first segment
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return vfs.Create(disk, path, content, false) // synced with the first segment
+		return vfs.Create(disk, path, content, syncNow)
 	}
 	if err != nil {
 		return err
 	}
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		// A power loss before the file was first synced leaves it empty or zeroed, so this counts as having no ID.
-		return vfs.Replace(disk, path, content, false)
+		return vfs.Replace(disk, path, content, syncNow)
 	}
 	found := topicIDIn(b)
 	if raw, err := base64.RawURLEncoding.DecodeString(found); err != nil || !bytes.Equal(raw, topicID[:]) {

@@ -62,11 +62,13 @@ func (f *File) parse(content []byte) {
 	f.stored = (len(content) + pageBytes - 1) / pageBytes
 	f.content = make([]byte, f.stored*pageBytes)
 	f.dirty = slices.Repeat([]bool{true}, f.stored)
-	content = append(content, f.content[len(content):]...) // pad with zeros to whole pages
+	// Pad content to whole pages. f.content is still all zeros, and serves as the padding.
+	content = append(content, f.content[len(content):]...)
 	for at := 0; at < len(content); {
-		key, ok := decode(content[at : at+sectorBytes-at%sectorBytes]) // a record ends within its sector
+		sectorEnd := at + sectorBytes - at%sectorBytes // a record ends within its sector
+		key, ok := decode(content[at:sectorEnd])
 		if _, seen := f.records[key]; !ok || seen {
-			at += recordAlign
+			at += recordAlign // try the next position at which a record can begin
 			continue
 		}
 		encode(f.content[at:], key, offsetOf(content[at:]))
@@ -184,18 +186,18 @@ func (f *File) update() error {
 	return nil
 }
 
-// takeDirty finds the first dirty page whose number is at least from, copies it to f.page and marks it as clean. It returns
-// the page's number, or -1 if there is none. f.writeMu must be held.
-func (f *File) takeDirty(from int) int {
+// takeDirty finds the first dirty page at or after firstPage, copies it to f.page and marks it as clean. It returns the
+// page's number, or -1 if there is none. f.writeMu must be held.
+func (f *File) takeDirty(firstPage int) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	i := slices.Index(f.dirty[from:], true)
+	i := slices.Index(f.dirty[firstPage:], true)
 	if i < 0 {
 		return -1
 	}
-	f.dirty[from+i] = false
-	copy(f.page[:], f.content[(from+i)*pageBytes:])
-	return from + i
+	f.dirty[firstPage+i] = false
+	copy(f.page[:], f.content[(firstPage+i)*pageBytes:])
+	return firstPage + i
 }
 
 // writePage writes f.page as page i of the file, and creates the file if necessary. f.writeMu must be held.
@@ -252,11 +254,11 @@ func (f *File) flush() error {
 		err = vfs.SyncDir(f.fs, filepath.Dir(f.path))
 		f.named = err == nil
 	}
-	f.unsynced = err != nil
+	f.unsynced = err != nil // a full disk, or a failed SyncDir
 	return err
 }
 
-// Close closes the file without writing it.
+// Close closes the file without writing it. Write fails from then on, and Update must not be called.
 func (f *File) Close() {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

@@ -47,7 +47,7 @@ func (c *Cache) Assign(epoch int32, start int64) {
 }
 
 // EndOffsetFor answers an OffsetForLeaderEpoch query. It returns the largest epoch at or below the given one, and its end
-// offset: the start of the next epoch. For the newest epoch, that is the parameter end, the log end offset.
+// offset: the start of the next epoch. The caller passes the log end offset as end, because the newest epoch ends there.
 //
 // An epoch older than all entries is returned as it is, and ends where the first entry begins, because its records were
 // deleted and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
@@ -56,7 +56,7 @@ func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
 		if e.Epoch <= epoch {
 			return e.Epoch, end
 		}
-		end = e.StartOffset
+		end = e.StartOffset // the epoch before e ends where e begins
 	}
 	if epoch >= 0 && len(c.entries) > 0 {
 		return epoch, c.entries[0].StartOffset
@@ -101,9 +101,9 @@ func (c *Cache) TruncateFromStart(offset int64) {
 //
 // The segment contradicts a newer epoch that claims to start before nextOffset, and such an entry would cause every append
 // to be refused. DropContradicted removes these entries from the end of the cache, and reports whether there were any.
-// If it has removed any and lastEpoch is not in the cache, it assigns lastEpoch at baseOffset.
+// If it has removed any, it also makes lastEpoch the newest epoch, beginning at baseOffset at the latest.
 func (c *Cache) DropContradicted(lastEpoch int32, nextOffset, baseOffset int64) bool {
-	n := len(c.entries)
+	n := len(c.entries) // the number of entries that stay
 	for n > 0 && c.entries[n-1].Epoch > lastEpoch && c.entries[n-1].StartOffset < nextOffset {
 		n--
 	}

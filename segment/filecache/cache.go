@@ -46,7 +46,7 @@ func (s *Slot) Close() {
 }
 
 // Cache tracks the open files of one log dir. It evicts them by the clock algorithm: a hand moves round a ring of slots,
-// clears the reference bit of each file that has it set, and closes each file whose bit was already clear.
+// clears the used bit of each file that has it set, and closes each file whose bit was already clear. TryRetain sets the bit.
 type Cache struct {
 	softLimit, hardLimit int
 
@@ -97,7 +97,7 @@ func (c *Cache) Fill(s *Slot, path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.TryRetain() // one reference for the slot and one for the caller; cannot fail
+	f.TryRetain() // the caller's reference, because the slot gets the first one; cannot fail
 	c.Put(s, f)
 	return f, nil
 }
@@ -111,7 +111,7 @@ func (c *Cache) Put(s *Slot, f *File) {
 		s.listed = true
 		c.ring = append(c.ring, s)
 	}
-	// Each step clears a reference bit or closes a file, so two rounds are enough.
+	// Each step clears a used bit or closes a file, so two rounds of the ring are enough. s itself is not evicted.
 	for tries := min(2*len(c.ring), maxEvictionScan); len(c.ring) > c.softLimit && tries > 0; tries-- {
 		c.advanceHand(s)
 	}
@@ -123,10 +123,10 @@ func (c *Cache) makeRoom() error {
 	if c.open.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
 		return nil
 	}
-	defer c.closer.wait() // after c.mu is released
+	defer c.closer.wait() // runs last, without c.mu, and so also waits for the files that are evicted below
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Two rounds reach every unused file: the first clears its reference bit, and the second closes it.
+	// Two rounds reach every unused file: the first clears its used bit, and the second closes it.
 	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.hardLimit); tries-- {
 		c.advanceHand(nil)
 	}
@@ -153,9 +153,9 @@ func (c *Cache) CloseUnused() {
 func (c *Cache) AwaitClosed() { c.closer.wait() }
 
 // advanceHand moves the clock hand over one slot, and empties the slot unless its file was used since the last round. A
-// file that is being read is kept, because the next reader would open it a second time. The slot except, which may be nil,
-// is kept too. c.mu must be held.
-func (c *Cache) advanceHand(except *Slot) {
+// file that is being read is kept, because the next reader would open it a second time. If keep is not nil, that slot is
+// never emptied. c.mu must be held.
+func (c *Cache) advanceHand(keep *Slot) {
 	if len(c.ring) == 0 {
 		return
 	}
@@ -164,7 +164,7 @@ func (c *Cache) advanceHand(except *Slot) {
 	}
 	victim := c.ring[c.hand]
 	f := victim.file.Load()
-	if victim == except || takeUsed(f) {
+	if victim == keep || takeUsed(f) {
 		c.hand++
 		return
 	}
@@ -179,10 +179,10 @@ func (c *Cache) advanceHand(except *Slot) {
 	c.ring = c.ring[:last]
 }
 
-// takeUsed clears the reference bit of f, which may be nil. It reports whether the bit was set or f is being read.
+// takeUsed clears the used bit of f, which may be nil. It reports whether the bit was set or f is being read.
 func takeUsed(f *File) bool {
 	if f == nil {
 		return false
 	}
-	return f.used.Swap(false) || f.Shared()
+	return f.used.Swap(false) || f.Shared() // the slot holds one reference, so any other is a reader's
 }

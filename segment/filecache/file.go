@@ -29,9 +29,9 @@ type File struct {
 	cache      *Cache
 	counted    bool // it was opened by Cache.Open, and counts towards the limits
 	refs       atomic.Int32
-	used       atomic.Bool    // the reference bit of the clock algorithm
+	used       atomic.Bool    // set by TryRetain, and cleared by the clock hand of the Cache
 	stable     atomic.Int64   // the bytes below this position no longer change
-	unreadable atomic.Bool    // see Unreadable
+	unreadable atomic.Bool    // a read has failed; see Unreadable
 	verified   verifiedRanges // ranges whose batches were checked, and whose pages have stayed cached since
 }
 
@@ -116,6 +116,7 @@ func (f *File) load(queue *iosched.Queue, off int64, n int) error {
 	stable := f.stable.Load()
 	f.WithFd(func(fd int) {
 		f.verified.forgetEvicted(fd, off, off+int64(n)) // see NoteRead
+		// The file is too short if it lacks requested bytes that were marked as stable.
 		var st unix.Stat_t
 		if unix.Fstat(fd, &st) == nil && st.Size < min(off+int64(n), stable) {
 			f.Unreadable()
@@ -124,7 +125,7 @@ func (f *File) load(queue *iosched.Queue, off int64, n int) error {
 	return pagecache.Load(queue, f, off, n, stable)
 }
 
-// Prefetch starts to load the bytes from off on in the background, unless they are cached or the disk is busy with other
+// Prefetch starts a background load of up to prefetchBytes at off, unless they are cached or the disk is busy with other
 // prefetches. It does not block.
 func (f *File) Prefetch(off int64) {
 	end := min(off+prefetchBytes, f.stable.Load())
@@ -141,15 +142,16 @@ func (f *File) Prefetch(off int64) {
 	}()
 }
 
-// ReadAtLeast reads between least and len(b) bytes at pos, or fewer if the file ends. If block is false and fewer than least
-// bytes can be read from the page cache, it returns ErrNotCached.
-func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, error) {
-	// First try without waiting. Even a non-blocking read of missing pages would start I/O, so check for them before.
+// ReadAtLeast reads between minBytes and len(b) bytes at pos, or fewer if the file ends. If block is false and fewer than
+// minBytes can be read from the page cache, it returns ErrNotCached.
+func (f *File) ReadAtLeast(b []byte, pos int64, minBytes int, block bool) (int, error) {
+	const nonBlocking, blocking = false, true
+	// First try without waiting. Even a non-blocking read of missing pages would start I/O, so read only if all are cached.
 	n, err := 0, ErrNotCached
 	if pagecache.Resident(f.Fd, pos, pos+int64(len(b))) {
-		n, err = f.pread(b, pos, false)
+		n, err = f.pread(b, pos, nonBlocking)
 	}
-	if err == nil && n < least {
+	if err == nil && n < minBytes {
 		n, err = 0, ErrNotCached
 	}
 	if err == nil || !block {
@@ -157,7 +159,7 @@ func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, err
 	}
 	// Load the pages first, so that the disk's scheduler controls the I/O, and then read them.
 	_ = f.Load(pos, len(b)) // the pread below reports any error
-	return f.pread(b, pos, true)
+	return f.pread(b, pos, blocking)
 }
 
 // pread reads once at pos. If block is false, it returns ErrNotCached instead of waiting for the disk.
@@ -185,7 +187,9 @@ func (f *File) pread(b []byte, pos int64, block bool) (n int, err error) {
 // preadNowait calls preadv2 with RWF_NOWAIT. It avoids unix.Preadv2, which allocates its iovecs on the heap.
 func preadNowait(fd int, b []byte, pos int64) (int, error) {
 	v := unix.Iovec{Base: &b[0], Len: uint64(len(b))}
-	n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(pos), 0,
+	const iovecs = 1
+	const posHigh = 0 // the upper half of the position, which only 32-bit kernels use
+	n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), iovecs, uintptr(pos), posHigh,
 		unix.RWF_NOWAIT)
 	runtime.KeepAlive(&v)
 	if errno != 0 {

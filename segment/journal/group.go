@@ -134,7 +134,8 @@ func (g *Group) Add(e *Entry, n int) {
 	binary.LittleEndian.PutUint64(h[posEnd:], uint64(e.End))
 	g.n += entryHeader
 	g.n += copy(g.mem[g.n:], e.Name)
-	binary.LittleEndian.PutUint16(h[posCheck:], checkEntry(h[:entryHeader+len(e.Name)]))
+	headerAndName := h[:entryHeader+len(e.Name)] // extends h over the name, which follows it in mem
+	binary.LittleEndian.PutUint16(h[posCheck:], checkEntry(headerAndName))
 	g.missing = n
 	g.entries++
 }
@@ -150,9 +151,10 @@ func (g *Group) Fill(data []byte) {
 // may call it, while the group's owner calls only Empty and Size. Calling it is optional: Place copies what is left.
 func (g *Group) Copy() {
 	for _, p := range g.uncopied {
-		g.completeTo(p.at + copy(g.mem[p.at:], p.data))
+		n := copy(g.mem[p.at:], p.data)
+		g.completeTo(p.at + n)
 	}
-	g.completeTo(g.n)
+	g.completeTo(g.n) // covers what Add has written after the last piece
 	g.forgetPieces()
 }
 
@@ -178,7 +180,8 @@ func (g *Group) checkFilled() {
 // Size returns the size of the group in bytes, including padding.
 func (g *Group) Size() int { return int(padded(g.n + trailerBytes)) }
 
-// seal fills in the header and returns the bytes to write. concurrent means that the previous group is in flight.
+// seal fills in the header and the trailer, and returns the bytes to write. u holds the generation and salt of the file
+// that the group goes to. concurrent means that the previous group is in flight.
 func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	entries := g.entries
 	if concurrent {
@@ -203,7 +206,7 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	return out
 }
 
-// zeroFill returns the sealed group followed by zeros, up to n bytes or the group's capacity.
+// zeroFill returns the sealed group followed by zeros: n bytes in all, or the group's capacity if that is less.
 func (g *Group) zeroFill(n int64) []byte {
 	out := g.mem[:min(n, int64(len(g.mem)))]
 	clear(out[g.Size():])
@@ -225,8 +228,8 @@ func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 // look like groups do not have its salt.
 type incarnation struct{ generation, salt uint64 }
 
-// resembles reports whether u and v are equal, allowing for corruption of either the generation or up to 8 bits of the
-// salt. Two random salts differ in about 32 bits.
+// resembles reports whether u and v are equal except for corruption: either the salts are equal, or the generations are
+// equal and the salts differ in at most 8 bits. Two random salts differ in about 32 bits.
 func (u incarnation) resembles(v incarnation) bool {
 	fewSaltBitsFlipped := u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
 	return u.salt == v.salt || fewSaltBitsFlipped
@@ -241,7 +244,7 @@ type parsedGroup struct {
 	entries    int
 	concurrent bool   // the previous group may not have been written
 	repaired   bool   // body is a corrected copy
-	before     []byte // the bytes between the previous valid group and this one; corrupt, if any
+	before     []byte // the invalid bytes between the previous valid group and this one; usually empty
 }
 
 // incarnationOf returns the incarnation in the header at the start of b, without checking any CRC. ok is false if b is
@@ -267,25 +270,26 @@ func sizeIn(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b[posLengt
 func sequenceIn(b []byte) uint64 { return binary.LittleEndian.Uint64(b[posSequence:]) }
 
 // parseGroup parses the group at the start of b. ok is false if there is no complete, valid group. Even then,
-// t.incarnation holds what the header claims.
-func parseGroup(b []byte) (t parsedGroup, ok bool) {
-	if t.incarnation, ok = incarnationOf(b); !ok {
-		return t, false
+// g.incarnation holds what the header claims.
+func parseGroup(b []byte) (g parsedGroup, ok bool) {
+	g.incarnation, ok = incarnationOf(b)
+	if !ok {
+		return g, false
 	}
 	n := int64(binary.LittleEndian.Uint32(b[posLength:]))
 	if n < groupHeader || n > int64(len(b)) {
-		return t, false
+		return g, false
 	}
 	if !validHeader(b) || crc32.Checksum(b[groupHeader:n], castagnoli) != binary.LittleEndian.Uint32(b[posBodyCRC:]) {
-		return t, false
+		return g, false
 	}
-	t.sequence = sequenceIn(b)
+	g.sequence = sequenceIn(b)
 	entries := binary.LittleEndian.Uint32(b[posEntries:])
-	t.entries = int(entries &^ concurrentFlag)
-	t.concurrent = entries&concurrentFlag != 0
-	t.size = padded(int(n))
-	t.body = b[groupHeader:n]
-	return t, true
+	g.entries = int(entries &^ concurrentFlag)
+	g.concurrent = entries&concurrentFlag != 0
+	g.size = padded(int(n))
+	g.body = b[groupHeader:n]
+	return g, true
 }
 
 // appendTo appends the group's entries, whose data points into the file. An invalid entry in a group with a valid CRC

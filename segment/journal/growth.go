@@ -22,8 +22,9 @@ const (
 	targetFillTime = 5 * time.Second
 )
 
-// NeedsFile reports whether Prepare should be called: there is no spare, and the current file is half full or there is
-// none. A journal whose files have reached the maximum size keeps two spares. No file is needed at the limit of maxFiles.
+// NeedsFile reports whether Prepare should be called to create a spare. A journal wants one spare, or two if it is so busy
+// that its current file has the maximum size. No file is created while the current file is less than half full, or when
+// the journal has maxFiles files.
 func (j *Journal) NeedsFile() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -43,12 +44,13 @@ func (j *Journal) needsFile() bool {
 	return len(j.spare) < wantedSpares
 }
 
-// nextBytes returns the size of the next file. A journal needs a second file at any load, so the second file is larger
-// only if the first has filled too quickly. The need for a further file shows that the files are too small. j.mu must be
-// held.
+// nextBytes returns the size of the next file. If a third or later file is needed, the files are too small, so the next
+// one is larger. A second file is needed at any load, so it is larger only if the first has filled too quickly. j.mu must
+// be held.
 func (j *Journal) nextBytes() int64 {
-	size := j.largest()
+	size := j.largest() // 0 if there is no file yet
 	if j.files == 1 {
+		// The file was put into use at currentSince, and has taken j.placed bytes since.
 		shareOfHalfFile := float64(j.placed) / float64(size/2)
 		shareOfFillTime := float64(time.Since(j.currentSince)) / float64(targetFillTime)
 		if shareOfHalfFile <= shareOfFillTime { // at this load, half a file lasts for targetFillTime
@@ -73,9 +75,10 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 	if !hasRoom(size) {
 		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
 	}
+
+	// Name and count the file under the lock, and create it without the lock.
 	j.mu.Lock()
-	// Count the file under the lock, and create it without the lock.
-	j.names++
+	j.names++ // files are numbered in the order of their creation
 	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
 	j.files++
 	j.mu.Unlock()
@@ -85,13 +88,16 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 			j.drop(f)
 		}
 	}
+
+	// Add the file to the spares, or take it out of the count again.
 	j.mu.Lock()
 	if err != nil {
 		j.files--
 		j.mu.Unlock()
 		return fmt.Errorf("create journal file: %w", err)
 	}
-	// The new file replaces any smaller spares, which were recycled while it was being created.
+	// The new file replaces any smaller spares, which were recycled while it was being created. j.spare has the
+	// smallest first.
 	var outgrown []*File
 	for len(j.spare) > 0 && j.spare[0].size < size {
 		outgrown, j.spare = append(outgrown, j.spare[0]), j.spare[1:]

@@ -44,7 +44,7 @@ type Journal struct {
 	changed        sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
 	current        *File     // nil before the first group, and after Rotate has ended the file
 	currentSince   time.Time // when the latest file was put into use
-	placed         int64     // bytes of the groups since then
+	placed         int64     // bytes of the groups since then; nextBytes sizes a new file by this rate
 	full           []*File   // oldest generation first; to be recycled
 	spare          []*File   // the largest comes last
 	files          int       // current, full and spare files, and one that Prepare is creating
@@ -91,21 +91,24 @@ func (j *Journal) Room() int64 {
 // available until Place or Unclaim. With no group in flight it equals Room. Only the writer may call it.
 //
 // While a group is in flight, Claim allows a second one only in the rest of the current file. A new file must wait, so that
-// a reader of a full file sees all of its groups. Claim returns 0 in these cases:
+// a reader of a full file sees all of its groups. Claim returns 0, and still needs its Unclaim, in these cases:
 //
 //   - Depth groups are in flight already.
-//   - The journal uses buffered I/O (j.flags is 0). The kernel then reports a write error once per file, to whichever
-//     caller comes first.
-//   - The group in flight is the first of its file (j.first). Scan takes a file without a first group for unused.
-//   - The group in flight is followed by zeros (j.lastZeroFill), which could overwrite the second group.
+//   - The journal uses buffered I/O. The kernel then reports a write error only once per file, possibly to the
+//     wrong one of the two writes.
+//   - Rotate has ended the current file, so the second group would need a new file.
+//   - The group in flight is the first of its file. Scan ignores a file whose first group was not written.
+//   - The group in flight is followed by zeros, which could overwrite the second group.
 func (j *Journal) Claim() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = true
+	buffered := j.flags == 0
+	firstInFlight, zerosInFlight := j.first > j.done, j.lastZeroFill > j.done
 	switch inFlight := j.sequence - j.done; {
 	case inFlight == 0:
 		return j.room()
-	case inFlight == Depth || j.flags == 0 || j.current == nil || max(j.first, j.lastZeroFill) > j.done:
+	case inFlight == Depth || buffered || j.current == nil || firstInFlight || zerosInFlight:
 		return 0
 	}
 	return j.current.size - j.current.used
@@ -133,11 +136,11 @@ func (j *Journal) room() int64 {
 
 // Place seals a group that fits the Claim, and returns where to write it. Only the writer may call it. The writer must call
 // Done after the write.
-func (j *Journal) Place(t *Group) Place {
+func (j *Journal) Place(g *Group) Place {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = false
-	n := int64(t.Size())
+	n := int64(g.Size())
 	// If the group does not fit, begin a new generation in the largest spare. Neither panic can happen to a group that
 	// fits the Claim.
 	if j.current == nil || j.current.size-j.current.used < n {
@@ -153,27 +156,28 @@ func (j *Journal) Place(t *Group) Place {
 		j.currentSince = time.Now()
 		j.placed = 0
 		j.generation++
-		j.current.incarnation = incarnation{j.generation, rand.Uint64()}
+		j.current.incarnation = incarnation{generation: j.generation, salt: rand.Uint64()}
 		j.first = j.sequence + 1
 	}
 	f := j.current
 	// Number the group, seal it, and give it the next n bytes of the file.
 	j.sequence++
-	concurrent := j.done != j.sequence-1
-	sealed := t.seal(f.incarnation, j.sequence, concurrent)
+	concurrent := j.done != j.sequence-1 // the previous group is still in flight
+	sealed := g.seal(f.incarnation, j.sequence, concurrent)
 	p := Place{Fd: f.fd, Offset: f.used, Bytes: sealed, Generation: f.generation, sequence: j.sequence}
 	f.used += n
 	// If a small group reaches blocks that were never written, extend its write with zeros; see zeroFillBytes.
 	if f.used > f.written {
 		f.written = f.used
 		if n <= smallGroupBytes {
-			p.Bytes = t.zeroFill(min((f.used/zeroFillBytes+1)*zeroFillBytes, f.size) - p.Offset)
+			zerosEnd := min((f.used/zeroFillBytes+1)*zeroFillBytes, f.size)
+			p.Bytes = g.zeroFill(zerosEnd - p.Offset)
 			f.written = p.Offset + int64(len(p.Bytes))
 			j.lastZeroFill = j.sequence
 		}
 	}
 	j.placed += n
-	j.changed.Broadcast()
+	j.changed.Broadcast() // the claim has ended
 	return p
 }
 
@@ -188,11 +192,11 @@ func (j *Journal) retire() {
 // Done records that a group is on disk.
 func (j *Journal) Done(p Place) {
 	j.mu.Lock()
-	switch {
 	// At most two groups are in flight, so p is either group done+1 or group done+2.
-	case p.sequence != j.done+1:
+	switch {
+	case p.sequence != j.done+1: // p is the later group, and the earlier one is still in flight
 		j.doneOutOfOrder = true
-	case j.doneOutOfOrder: // the later group has completed before this one
+	case j.doneOutOfOrder: // p is the earlier group, and the later one has completed already
 		j.done += 2
 		j.doneOutOfOrder = false
 	default:
@@ -294,7 +298,7 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		f := j.full[0]
 		j.mu.Unlock()
-		// The file stays in j.full until this is durable, so Live goes on counting its generation.
+		// Zero the first header on disk. Until then the file stays in j.full, so Live still counts its generation.
 		if err := j.invalidate(f.fd); err != nil {
 			return fmt.Errorf("recycle %s: %w", f.path, err)
 		}
@@ -302,7 +306,7 @@ func (j *Journal) Recycle(generation uint64) error {
 		j.full = j.full[1:]
 		f.used = 0
 		f.incarnation = incarnation{}
-		if f.size < j.largest() {
+		if f.size < j.largest() { // the journal has grown to larger files, so close and remove this one
 			j.files--
 			j.mu.Unlock()
 			j.drop(f)

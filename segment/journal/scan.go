@@ -125,13 +125,14 @@ func Read(paths ...string) (s Scanned, err error) {
 	if err = s.join(files); err != nil {
 		return s, err
 	}
-	// If a file without a valid group lies between two other files, join has seen the gap in the sequence numbers.
+	// Handle the files without a valid group. One that lies between two other files needs no case, because join has
+	// already counted the gap in the sequence numbers.
 	for _, f := range invalidFiles {
-		u, _ := incarnationOf(f.content)
+		inHeader, _ := incarnationOf(f.content)
 		switch n := len(files); {
-		case n == 0 || u.generation > files[n-1].groups[0].generation: // the newest file, whose group may be torn
-			s.salvageLast(f.content, u)
-		case u.generation < files[0].groups[0].generation:
+		case n == 0 || inHeader.generation > files[n-1].groups[0].generation: // the newest file, whose group may be torn
+			s.salvageLast(f.content, inHeader)
+		case inHeader.generation < files[0].groups[0].generation:
 			// The oldest file. Its group is not torn, because no group is written while the first of a file is in flight.
 			s.Missing++
 			s.Unattributed = true
@@ -145,57 +146,59 @@ func Read(paths ...string) (s Scanned, err error) {
 
 // join collects the entries of files, which are sorted by generation, and counts the missing groups.
 func (s *Scanned) join(files []scannedFile) (err error) {
-	last := uint64(0)
+	const noneTorn = 0 // tells salvage that all the groups were written completely
+	last := uint64(0)  // the sequence of the previous valid group; 0 before the first
 	// afterGap is a group that was in flight together with its predecessor, and whose predecessor is absent. The crash may
 	// have come before that predecessor was written, so the gap is judged only when it is known whether more groups follow.
 	var afterGap *parsedGroup
 	for i := range files {
 		for k := range files[i].groups {
-			t := &files[i].groups[k]
+			g := &files[i].groups[k]
 			if afterGap != nil {
-				// At most two groups are in flight, so t was placed only after the absent group was on disk.
+				// At most two groups are in flight, so g was placed only after the absent group was on disk.
+				// That group is therefore corrupt, not torn. Its remains are in the bytes before afterGap.
 				s.Missing++
-				salvaged, _ := s.salvage(afterGap.before, afterGap.incarnation, 0)
+				salvaged, _ := s.salvage(afterGap.before, afterGap.incarnation, noneTorn)
 				s.Unattributed = s.Unattributed || salvaged == 0
 				afterGap = nil
 			}
 
-			// Count the groups that are missing between the previous valid group and t.
+			// Count the groups that are missing between the previous valid group and g.
 			missing := uint64(0)
 			switch {
-			case last != 0 && t.sequence == last+2 && t.concurrent:
-				afterGap = t
+			case last != 0 && g.sequence == last+2 && g.concurrent: // only g's predecessor is absent
+				afterGap = g
 			case last != 0:
-				missing = max(t.sequence, last+1) - last - 1
-			case len(t.before) > 0: // the first valid group is not at the start of its file
+				missing = max(g.sequence, last+1) - last - 1 // 0 unless g.sequence is above last+1
+			case len(g.before) > 0: // the first valid group is not at the start of its file
 				missing = 1 // at least
 			}
 			if missing > 0 {
 				s.Missing += missing
-				// Salvage them. If t is the first valid group of its file, they may begin at the end of the previous file.
-				salvaged := uint64(0)
+				// Salvage them. If g is the first valid group of its file, they may begin at the end of the previous file.
+				salvaged := uint64(0) // the number of groups whose entries were all found
 				if k == 0 && i > 0 {
-					salvaged, _ = s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, 0)
+					salvaged, _ = s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, noneTorn)
 				}
-				// If t's predecessor was still in flight when t was placed, the predecessor may be torn. 0 means none.
-				torn := uint64(0)
-				if t.concurrent {
-					torn = t.sequence - 1
+				// If g's predecessor was still in flight when g was placed, the predecessor may be torn.
+				torn := uint64(noneTorn)
+				if g.concurrent {
+					torn = g.sequence - 1
 				}
-				more, rest := s.salvage(t.before, t.incarnation, torn)
+				salvagedHere, rest := s.salvage(g.before, g.incarnation, torn)
 				// Before the first valid group, the number of missing groups is unknown, so any bytes left may be one.
 				mayMissMore := last == 0 && len(rest) > 0
-				s.Unattributed = s.Unattributed || salvaged+more < missing || mayMissMore
+				s.Unattributed = s.Unattributed || salvaged+salvagedHere < missing || mayMissMore
 			}
 
-			// Add t itself.
-			if t.repaired {
+			// Add g itself.
+			if g.repaired {
 				s.Repaired++
 			}
-			last = t.sequence
+			last = g.sequence
 			s.Groups++
-			if s.Entries, err = t.appendTo(s.Entries); err != nil {
-				return fmt.Errorf("journal group %d: %w", t.sequence, err)
+			if s.Entries, err = g.appendTo(s.Entries); err != nil {
+				return fmt.Errorf("journal group %d: %w", g.sequence, err)
 			}
 		}
 	}
@@ -211,14 +214,15 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 }
 
 // recoverFault turns a fault on a mapped file into an error. Defer it with the result of debug.SetPanicOnFault(true).
-// An unreadable file is never skipped, because it may hold the only copy of records.
-func recoverFault(path string, old bool, err *error) {
+// what names the file or files in the error. An unreadable file is never skipped, because it may hold the only copy of
+// records.
+func recoverFault(what string, old bool, err *error) {
 	debug.SetPanicOnFault(old)
 	if p := recover(); p != nil {
 		if _, fault := p.(interface{ Addr() uintptr }); !fault {
 			panic(p)
 		}
-		*err = fmt.Errorf("read journal %s: %w: %v", path, unix.EIO, p)
+		*err = fmt.Errorf("read journal %s: %w: %v", what, unix.EIO, p)
 	}
 }
 
@@ -251,17 +255,17 @@ func readUsed(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var head [groupHeader]byte
+	var head, zeros [groupHeader]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
-		// A file that is shorter than a header is truncated if it has any content, and unused otherwise.
-		if errors.Is(err, io.EOF) && differentBytes(head[:], make([]byte, groupHeader)) > 0 {
+		// A file that is shorter than a header is unused if it holds only zeros, and truncated otherwise.
+		if errors.Is(err, io.EOF) && differentBytes(head[:], zeros[:]) > 0 {
 			err = io.ErrUnexpectedEOF
 		} else if errors.Is(err, io.EOF) {
 			err = nil
 		}
 		return nil, err
 	}
-	if differentBytes(head[:], make([]byte, groupHeader)) <= 1 {
+	if differentBytes(head[:], zeros[:]) <= 1 {
 		return nil, nil
 	}
 	info, err := f.Stat()
@@ -284,7 +288,7 @@ func readUsed(path string) ([]byte, error) {
 // corrupt if a valid header of our version follows, or if the group is otherwise valid and its version differs from ours in
 // one bit. A later format must therefore choose a version that differs in more bits.
 func isOfAnotherVersion(b []byte) bool {
-	// The magic is either ours, or not that of any version.
+	// Another version would have a different magic with the same prefix, magicFamily. The byte after it is the version.
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
 	}
@@ -307,36 +311,36 @@ func isOfAnotherVersion(b []byte) bool {
 // corruption is likely to flip.
 func (f *scannedFile) parse() {
 	b := f.content
-	u, _ := incarnationOf(b)
-	confirmed := validHeader(b) // u comes from a valid header
+	current, _ := incarnationOf(b) // read even from a corrupt header
+	confirmed := validHeader(b)    // current comes from a valid header
 	f.rest = b
 	for last := uint64(0); len(b) > 0; {
-		t, ok := parseGroup(b)
+		g, ok := parseGroup(b) // sets g.incarnation even if the group is invalid
 		// Repair an invalid group only if its header has the right salt or generation. One wrong byte cannot spoil both.
-		claimed, _ := incarnationOf(b)
-		mayBeOfIncarnation := claimed.salt == u.salt || claimed.generation == u.generation
+		inHeader, _ := incarnationOf(b)
+		mayBeOfIncarnation := inHeader.salt == current.salt || inHeader.generation == current.generation
 		if !ok && mayBeOfIncarnation {
 			if repaired, valid := repairGroup(b); valid {
-				t, ok = repaired, true
-				t.repaired = true
+				g, ok = repaired, true
+				g.repaired = true
 			}
 		}
-		if ok && !confirmed && u.resembles(t.incarnation) {
-			u, confirmed = t.incarnation, true
+		if ok && !confirmed && current.resembles(g.incarnation) {
+			current, confirmed = g.incarnation, true
 		}
 		// An intact header announces more bytes than the file has.
-		if !ok && validHeader(b) && t.incarnation == u && sizeIn(b) > int64(len(b)) {
+		if !ok && validHeader(b) && g.incarnation == current && sizeIn(b) > int64(len(b)) {
 			f.truncated = true
 		}
-		if ok && t.incarnation == u && t.sequence > last {
-			t.before = f.rest[:len(f.rest)-len(b)]
-			f.groups = append(f.groups, t)
-			last = t.sequence
-			f.rest = b[min(t.size, int64(len(b))):]
+		if ok && g.incarnation == current && g.sequence > last {
+			g.before = f.rest[:len(f.rest)-len(b)] // the blocks that were skipped since the previous valid group
+			f.groups = append(f.groups, g)
+			last = g.sequence
+			f.rest = b[min(g.size, int64(len(b))):]
 		} else {
-			t.size = Block // no group of this incarnation begins here, so try the next block
+			g.size = Block // no group of this incarnation begins here, so try the next block
 		}
-		b = b[min(t.size, int64(len(b))):]
+		b = b[min(g.size, int64(len(b))):]
 	}
 	// A file is created with whole blocks. If it ends in the last group's padding or in the next header, it was cut short.
 	if len(f.rest) < groupHeader && len(f.content)%Block != 0 {
@@ -345,7 +349,7 @@ func (f *scannedFile) parse() {
 }
 
 // Discard durably removes all journal files in dir. It goes from the oldest to the newest, because after a crash Scan
-// would take a gap between the remaining files for corruption.
+// would report a gap between the remaining files as corruption.
 func Discard(disk vfs.FS, dir string) error {
 	entries, err := os.ReadDir(dir)
 	isEmpty := err == nil && len(entries) == 0
@@ -384,7 +388,7 @@ func generationOf(path string) uint64 {
 	}
 	defer f.Close()
 	var head [groupHeader]byte
-	n, _ := f.ReadAt(head[:], 0)
-	u, _ := incarnationOf(head[:n])
-	return u.generation
+	n, _ := f.ReadAt(head[:], 0) // a short read gives generation 0
+	inHeader, _ := incarnationOf(head[:n])
+	return inHeader.generation
 }

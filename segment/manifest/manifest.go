@@ -9,8 +9,8 @@
 // only if the two match.
 //
 // The current version is 3. Version 2 lacks the last varint of each log, Entry.PlainFrom, and is still read. Version 1 is
-// not read. It had the layout of version 2, but also listed logs with aborted transactions in the last segment, and did
-// not imply that the message formats had been checked.
+// not read, although it has the layout of version 2. It also listed logs with aborted transactions in the last segment,
+// and logs whose message format had not been checked.
 //
 // The package has no state, and any goroutine may call it.
 package manifest
@@ -88,8 +88,9 @@ func (s *Entry) append(b []byte) []byte {
 	b = append(b, s.Topic...)
 	put(int64(s.Partition))
 	b = append(b, s.TopicID[:]...)
-	// The -1 fills a field that is unused.
-	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, -1, int64(len(s.Epochs)))
+	const unusedField = -1
+	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, unusedField,
+		int64(len(s.Epochs)))
 	for _, e := range s.Epochs {
 		put(int64(e.Epoch), e.StartOffset)
 	}
@@ -110,7 +111,7 @@ func ReadFile(path string) (id [16]byte, logs []*Entry, err error) {
 	if logs, err = decode(b); err != nil {
 		return id, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return [16]byte(b[len(magic)+2:]), logs, nil
+	return [16]byte(b[len(magic)+2:]), logs, nil // the ID follows the magic and the version
 }
 
 // decode checks the header and the CRC of a whole manifest, and returns its entries.
@@ -163,7 +164,7 @@ func decodeEntry(b []byte) (*Entry, bool) {
 		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
 	}
 	for range r.VarintArrayLen() {
-		s.Segments = append(s.Segments, Segment{r.Varlong(), r.Varlong()})
+		s.Segments = append(s.Segments, Segment{BaseOffset: r.Varlong(), Size: r.Varlong()})
 	}
 	s.Producers = r.Span(int(r.Varlong()))
 	s.PlainFrom = s.NextOffset // version 2 lacks the field; the log end is always a safe value

@@ -66,16 +66,17 @@ func loadBlock(fd int, off int64) bool { return HugePages() && populateHuge(fd, 
 // HugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux has
 // done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
 var HugePages = sync.OnceValue(func() bool {
-	// The descriptor is invalid on purpose. Only ENOSYS and EPERM mean that the system call is missing or forbidden. The
-	// size of a huge page is blockSize only if ordinary pages have 4 KiB.
-	err := unix.Cachestat(^uint(0), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0)
+	// The call always fails, but with ENOSYS or EPERM only if the system call is missing or forbidden.
+	const invalidFd = ^uint(0)
+	err := unix.Cachestat(invalidFd, &unix.CachestatRange{}, &unix.Cachestat_t{}, 0)
+	// The size of a huge page is blockSize only if ordinary pages have 4 KiB.
 	return os.Getpagesize() == 4096 && err != unix.ENOSYS && err != unix.EPERM
 })
 
 // populateHuge calls populate for the block at off, asking for one huge page.
 func populateHuge(fd int, off int64) bool {
 	// Open the file again, because the kernel tracks read-ahead per open file. With the shared descriptor, the kernel
-	// would take the next read for a sequential continuation of this read, and would read ahead.
+	// would treat the next read as a sequential continuation of this read, and would read ahead.
 	own, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
@@ -109,8 +110,8 @@ func loadPages(fd int, off, end int64) error {
 	// position until the last page is being read.
 	const stepBytes = 128 << 10
 	for at := off; at < end; at += stepBytes {
-		_ = unix.Fadvise(fd, at, end-at, unix.FADV_WILLNEED)
-		if Resident(fd, end-1, end) {
+		_ = unix.Fadvise(fd, at, end-at, unix.FADV_WILLNEED) // only a hint; the wait below reads any page that is missing
+		if Resident(fd, end-1, end) {                        // also true while the page is being read
 			break
 		}
 	}
@@ -138,20 +139,21 @@ func loadPages(fd int, off, end int64) error {
 // Resident reports whether all pages of bytes [off, end) are in the page cache or being read into it. It returns true
 // if the kernel cannot tell. Unlike a read with RWF_NOWAIT it starts no I/O, and so no uncontrolled read-ahead.
 func Resident(fd int, off, end int64) bool {
-	resident, err := countResident(fd, off, end)
+	resident, err := allResident(fd, off, end)
 	return resident || err != nil
 }
 
 // KnownResident is like Resident, but returns false if the kernel cannot tell.
 func KnownResident(fd int, off, end int64) bool {
-	resident, err := countResident(fd, off, end)
+	resident, err := allResident(fd, off, end)
 	return resident && err == nil
 }
 
-// countResident reports whether cachestat(2) counts as many cached pages as bytes [off, end) span.
-func countResident(fd int, off, end int64) (all bool, err error) {
+// allResident reports whether cachestat(2) counts as many cached pages as bytes [off, end) span.
+func allResident(fd int, off, end int64) (all bool, err error) {
 	var have unix.Cachestat_t
 	err = unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
 	page := int64(os.Getpagesize())
-	return int64(have.Cache) >= (end-1)/page-off/page+1, err
+	spannedPages := (end-1)/page - off/page + 1
+	return int64(have.Cache) >= spannedPages, err
 }

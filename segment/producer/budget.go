@@ -24,12 +24,12 @@ const (
 
 // Stricter rules apply when the number of producers in all logs reaches these multiples of Budget.size.
 const (
-	// From refuseFactor on, a log with minShare producers is full even if its share is larger. A leader then admits a
+	// At refuseFactor, a log with minShare producers is full even if its share is larger. A leader then admits a
 	// new producer only in place of an idle producer.
 	refuseFactor = 1.5
-	// From evictFactor on, a log that has reached its share evicts active producers too.
+	// At evictFactor, a log that has reached its share evicts active producers too.
 	evictFactor = 2
-	// From hardFactor on, a log with minShare producers evicts active producers too. It does so when it gets a new
+	// At hardFactor, a log with minShare producers evicts active producers too. It does so when it gets a new
 	// producer, and when it is loaded (SetBudget).
 	hardFactor = 3
 )
@@ -66,6 +66,7 @@ func (s *State) SetBudget(b *Budget) {
 	s.count(len(s.producers))
 	s.countExpected(len(s.expected))
 	for s.overMinShare(hardFactor) && s.forgetOldest() {
+		// Each call of forgetOldest evicts one producer.
 	}
 }
 
@@ -99,7 +100,7 @@ func (s *State) count(n int) {
 }
 
 // overShare reports whether the log has at least its share of producers, while all logs together have at least factor
-// times Budget.size. With a factor of 1, the second condition means that the Budget is used up.
+// times Budget.size.
 func (s *State) overShare(factor int64) bool {
 	b := s.budget
 	if b == nil || b.producers.Load() < factor*b.size {
@@ -115,7 +116,10 @@ func (s *State) overMinShare(factor float64) bool {
 }
 
 // full reports whether a new producer has to replace an idle one.
-func (s *State) full() bool { return s.overShare(1) || s.overMinShare(refuseFactor) }
+func (s *State) full() bool {
+	const usedUpFactor = 1 // all logs together have used up the Budget
+	return s.overShare(usedUpFactor) || s.overMinShare(refuseFactor)
+}
 
 // oldestIdle returns the least recently active producer that is idle and has no open transaction, or nil.
 func (s *State) oldestIdle(nowMs int64) *producer {

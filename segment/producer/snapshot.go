@@ -33,7 +33,7 @@ const (
 	sectionProducer  = 9     // lastAppendMs and the number of older batches
 	sectionBatch     = 24    // one older batch
 	sectionEnded     = 16    // one transaction whose marker was not below the high watermark
-	sectionAbortsEnd = 8     // less than sectionEnded, so the length of the section tells whether it is there
+	sectionAbortsEnd = 8     // optional; smaller than sectionEnded, so it cannot be mistaken for one more transaction
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
 		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded + sectionAbortsEnd
@@ -59,6 +59,7 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	dst = be.AppendUint32(dst, uint32(len(s.producers)))
 	for p := s.byAge.First; p != nil; p = p.Next {
 		last := Entry{LastSequence: -1, LastOffset: -1, BaseOffset: -1} // stands for no batch
+		// p.batches[:p.n] are the remembered batches, oldest first.
 		if p.n > 0 {
 			last = p.batches[p.n-1]
 		}
@@ -93,7 +94,7 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 		dst = be.AppendUint64(dst, uint64(t.firstOffset))
 		dst = be.AppendUint64(dst, uint64(t.markerOffset))
 	}
-	// If a producer uses transactions, even 0 is written, because DecodeSnapshot would take a missing field as unknown.
+	// If a producer uses transactions, even 0 is written, because DecodeSnapshot reads a missing field as abortsUnknown.
 	if s.abortsEnd > 0 || s.UsesTxns() {
 		dst = be.AppendUint64(dst, uint64(s.abortsEnd))
 	}
@@ -192,7 +193,7 @@ func decodeProducer(b []byte) (*producer, error) {
 	if p.id < 0 || p.epoch < 0 || p.txnFirstOffset < -1 {
 		return nil, fmt.Errorf("%w: producer %d, epoch %d, transaction from %d", ErrCorrupt, p.id, p.epoch, p.txnFirstOffset)
 	}
-	if int32(be.Uint32(b[10:])) < 0 { // no batch of this epoch
+	if lastSequence := int32(be.Uint32(b[10:])); lastSequence < 0 { // no batch of this epoch
 		return p, nil
 	}
 	e, err := decodeBatch(be.Uint32(b[10:]), be.Uint64(b[14:]), be.Uint32(b[22:]), p.lastTimestamp)
@@ -239,6 +240,7 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 		if older > 0 {
 			p.n = 0
 			for ; older > 0; older, b = older-1, b[sectionBatch:] {
+				// The byte positions are: 0 lastSequence | 4 lastOffset | 12 offsetDelta | 16 timestamp
 				e, err := decodeBatch(be.Uint32(b), be.Uint64(b[4:]), be.Uint32(b[12:]), int64(be.Uint64(b[16:])))
 				if err != nil {
 					return nil, fmt.Errorf("producer %d: %w", p.id, err)
@@ -252,7 +254,7 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 }
 
 // replace makes the producers in list the state, and derives the open transactions from them. byID maps the same
-// producers by their ID.
+// producers by their ID. It drops the ended transactions and the guards, and keeps the expected retries and the Budget.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	s.producers = byID

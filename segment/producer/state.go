@@ -154,7 +154,7 @@ func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 		return
 	}
 	if s.expected == nil || s.expectedFull() {
-		s.expected = map[int64]expected{}
+		s.expected = map[int64]expected{} // at the limit, this drops all entries
 	}
 	s.expected[id] = expected{sequence: b.BaseSequence(), epoch: b.ProducerEpoch(), atMs: nowMs}
 	s.countExpected(len(s.expected))
@@ -201,9 +201,9 @@ func (p *producer) checkMarker(b batch.Batch) error {
 // Update applies a batch that was appended at baseOffset or is being replayed from the log. It refuses nothing. nowMs
 // is the broker's clock. If b is a marker that ends a transaction, Update returns that transaction and true.
 func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
-	// The snapshot did not say where the last abort marker is. This batch follows the snapshot, so its offset is an
-	// upper bound.
 	if s.abortsEnd == abortsUnknown {
+		// The state comes from a snapshot that did not say where the last abort marker is. b is the first batch after
+		// that snapshot, so all abort markers so far are below baseOffset.
 		s.abortsEnd = baseOffset
 	}
 	id := b.ProducerID()
@@ -259,11 +259,12 @@ func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done Compl
 	return done, true
 }
 
-// touch returns the producer, creating it if necessary, and marks it as the most recently active.
+// touch returns the producer, creating it if necessary, and marks it as the most recently active. It also sets the
+// producer's epoch, and a change of epoch drops the remembered batches.
 func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 	p := s.producers[id]
 	if p == nil {
-		delete(s.expected, id)
+		delete(s.expected, id) // only an unknown producer has an expected retry
 		s.countExpected(len(s.expected))
 		s.makeRoom(nowMs) // may evict another producer
 		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirstOffset: -1}
@@ -298,7 +299,7 @@ func (s *State) forgetOldest() bool {
 }
 
 // Expire removes the producers that have been idle for the expiration time, except those with an open transaction. It
-// visits only expired producers. It also evicts producers that exceed the log's share of the Budget.
+// also drops expected retries of that age, and evicts producers that exceed the log's share of the Budget.
 func (s *State) Expire(nowMs int64) {
 	maps.DeleteFunc(s.expected, func(_ int64, e expected) bool { return nowMs-e.atMs >= s.expirationMs })
 	if len(s.expected) == 0 {
@@ -338,14 +339,15 @@ func (s *State) Producers() []Info {
 	return infos
 }
 
-// Below returns a copy of the state without the batches from offset on, and without transactions. It is for a new log
-// that begins at offset, as when a replica moves to another log dir. That log completes the state by applying the
-// batches from offset on. offset must not be above the last stable offset.
+// Below returns a copy of the state without the batches at or above offset, and without transactions. It is for a new log
+// that begins at offset, as when a replica moves to another log dir. That log completes the state by applying
+// those batches. offset must not be above the last stable offset.
 func (s *State) Below(offset int64) *State {
 	below := New(s.expirationMs)
 	for p := s.byAge.First; p != nil; p = p.Next {
-		q := *p
+		q := *p // Push below overwrites the copied list links
 		q.txnFirstOffset = -1
+		// q.batches[:q.n] are the remembered batches, oldest first.
 		for q.n > 0 && q.batches[q.n-1].LastOffset >= offset {
 			q.n--
 		}

@@ -69,7 +69,7 @@ func (s *State) BeginVerification(id int64, epoch int16) (g *Guard, needed bool,
 	}
 	if g = s.guards[id]; g == nil || g.epoch != epoch {
 		if s.guards == nil || len(s.guards) >= maxGuards {
-			s.guards = map[int64]*Guard{}
+			s.guards = map[int64]*Guard{} // at the limit, this revokes all guards
 		}
 		g = &Guard{epoch}
 		s.guards[id] = g
@@ -117,14 +117,14 @@ func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
 // CheckTxn is an additional check for a batch that has passed Check and is not a duplicate.
 func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 	if r.Guard == nil && !r.BumpsEpoch {
-		return nil
+		return nil // each rule below needs one of the two
 	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	switch p := s.producers[id]; {
 	case b.IsControl():
-		// The marker of the open transaction would carry a higher epoch. A marker with the same epoch is a late copy
-		// from the previous transaction, and must not end the open transaction (KIP-1228). The exception is the epoch
-		// math.MaxInt16, which cannot be bumped.
+		// With BumpsEpoch, a marker has a higher epoch than the transaction that it ends. A marker with the epoch of
+		// the open transaction is thus a late copy of the previous transaction's marker, and must not end the open one
+		// (KIP-1228). The exception is the epoch math.MaxInt16, which cannot be bumped.
 		if r.BumpsEpoch && p.inTxn(epoch) && epoch < math.MaxInt16 {
 			return fmt.Errorf("%w: producer %d: marker of epoch %d for an open transaction of the same epoch",
 				ErrInvalidProducerEpoch, id, epoch)

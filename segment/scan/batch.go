@@ -100,7 +100,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 			break
 		}
 		if AllZero(chunk) {
-			pos += max(int64(len(chunk)-batch.HeaderSize), 1)
+			pos += max(int64(len(chunk)-batch.HeaderSize), 1) // a header may begin with the last zeros of this chunk
 			continue
 		}
 		zeros = false
@@ -118,7 +118,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 				candidates = append(candidates, pos+int64(i))
 			}
 		}
-		step := int64(max(len(chunk)-batch.HeaderSize+1, 1))
+		step := int64(max(len(chunk)-batch.HeaderSize+1, 1)) // to the first position that the loop above has not tried
 		for _, c := range candidates {
 			b, err := s.BatchAt(c, minOffset, minEpoch, withCRC)
 			if err != nil {

@@ -112,18 +112,19 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 			return nil, err
 		}
 	}
-	until := min(max(need, s.ahead), len(s.buf))
+	// Read ahead of what is needed, and further next time.
+	readBytes := min(max(need, s.ahead), len(s.buf))
 	s.ahead = min(s.ahead*4, WindowBytes)
 	s.from, s.have = start, 0
 
-	// Fill s.buf[:until], or as much of it as the file has.
-	for s.have < until && start+int64(s.have) < s.size {
-		k, err := s.Pread(s.fd, s.buf[s.have:until], start+int64(s.have))
+	// Fill s.buf[:readBytes], or as much of it as the file has.
+	for s.have < readBytes && start+int64(s.have) < s.size {
+		k, err := s.Pread(s.fd, s.buf[s.have:readBytes], start+int64(s.have))
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if errors.Is(err, unix.EIO) && s.SkipUnreadable != nil {
-			k, err = s.salvage(s.buf[s.have:until], start+int64(s.have))
+			k, err = s.salvage(s.buf[s.have:readBytes], start+int64(s.have))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read at %d: %w", start+int64(s.have), err)
@@ -137,14 +138,15 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 		}
 	}
 	// The reads may have ended before pos+n, or even before pos.
-	return s.buf[pos-start:][:max(min(n, s.have-int(pos-start)), 0)], nil
+	available := max(s.have-int(pos-start), 0)
+	return s.buf[pos-start:][:min(n, available)], nil
 }
 
 func alignUp(n, to int) int { return (n + to - 1) / to * to }
 
 // lostBlock replaces a block that cannot be read, and must make the CRC of its batch fail. Zeros would not do: if the
 // record really holds zeros there, the CRC would match and the unreadable block would go unnoticed.
-var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/16)
+var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/len("unreadable block"))
 
 // salvage reads b block by block, and substitutes lostBlock for the blocks that cannot be read.
 func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {

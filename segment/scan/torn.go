@@ -43,29 +43,30 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 		return Torn, 0, err
 	}
 	header := batch.Batch(bytes.Clone(h))
-	// The right base offset and magic byte are known. If they are off by more than one bit, this is not taken for the
-	// expected batch.
+	// The right base offset and magic byte are known. If more than one of their bits is wrong, these bytes do not
+	// count as the expected batch.
 	wrongBits := bits.OnesCount64(uint64(header.BaseOffset()^baseOffset)) + bits.OnesCount8(uint8(header.Magic())^magicV2)
-	if wrongBits > 1 || firstSectorMayBeOld(header, pos, baseOffset) {
+	if wrongBits > 1 || firstSectorMayBeUnwritten(header, pos, baseOffset) {
 		return Torn, 0, nil
 	}
 
 	// Look for a flipped bit in the fields that the CRC does not cover: base offset, length, leader epoch and magic. The CRC
-	// then matches, given the right length. Try the length with each of its 32 bits flipped, and then as it is: 1<<32 is 0 in
-	// a uint32.
+	// then matches, given the right length. Try the length with each of its 32 bits flipped, and then as it is.
 	length := uint32(header.Length())
 	for bit := range 33 {
-		size := int64(length^1<<bit) + batch.LogOverhead
+		flip := uint32(1) << bit // 0 in the last round, because the bit is shifted out
+		size := int64(length^flip) + batch.LogOverhead
 		if size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
 			continue
 		}
 		valid, err := s.CheckCRC(pos, size)
-		if err != nil || valid { // the bit is in a field that the CRC does not cover
+		if err != nil || valid { // with an error, the other results mean nothing
 			return FlippedBit, baseOffset + int64(header.LastOffsetDelta()) + 1, err
 		}
 	}
 
-	// The CRC does not match, so look at the bytes that it covers. That requires a header without any other fault.
+	// The CRC does not match, so the fault is in the bytes that it covers. With a second fault in the header, the batch
+	// counts as torn.
 	size := int64(length) + batch.LogOverhead
 	if wrongBits > 0 || size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
 		return Torn, 0, nil
@@ -78,19 +79,19 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 	return cause, next, nil
 }
 
-// firstSectorMayBeOld reports whether a torn write may have missed the sector in which the header at pos begins. The
-// part of the header in that sector is then all zeros. Zeros prove nothing if the part is so short that it holds only
-// high bytes of the base offset, and those bytes are zero in the expected baseOffset too.
-func firstSectorMayBeOld(header batch.Batch, pos, baseOffset int64) bool {
+// firstSectorMayBeUnwritten reports whether a torn write may have missed the sector in which the header at pos begins.
+// The part of the header in that sector is then all zeros. But a complete write leaves the same zeros if the part holds
+// only high bytes of the base offset, and those bytes are zero in baseOffset. The result is then false.
+func firstSectorMayBeUnwritten(header batch.Batch, pos, baseOffset int64) bool {
 	part := header[:min(sectorBytes-pos%sectorBytes, batch.HeaderSize)]
 	expected := binary.BigEndian.AppendUint64(nil, uint64(baseOffset))
-	shouldBeZero := len(part) <= len(expected) && AllZero(expected[:len(part)])
-	return AllZero(part) && !shouldBeZero
+	zerosAreCorrect := len(part) <= len(expected) && AllZero(expected[:len(part)])
+	return AllZero(part) && !zerosAreCorrect
 }
 
 // diagnoseContent examines a batch at pos whose CRC is wrong. Its results are those of Diagnose. It may change b.
 func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
-	cause = Changed
+	cause = Changed // the result if nothing below explains the wrong CRC
 	// Look for a sector of zeros after the first sector, which Diagnose has examined.
 	for at := int(sectorBytes - pos%sectorBytes); at < len(b); at += sectorBytes {
 		part := b[at:min(at+sectorBytes, len(b))]

@@ -56,9 +56,12 @@ func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
 func (v *Verifier) Run() error {
 	v.Scanner.SkipUnreadableBlocks(v.pace)
 	pos, minOffset := int64(0), v.BaseOffset // the position of the next batch, and the lowest base offset that it may have
-	// prev describes the previous batch or corrupt range: pos and minOffset as they were there, and its base offset.
-	// base is above minOffset if the batch followed a gap in the offsets.
-	var prev struct{ pos, minOffset, base int64 }
+	// prev describes the previous batch or corrupt range.
+	var prev struct {
+		pos       int64
+		minOffset int64 // the lowest base offset that it could have had
+		base      int64 // its base offset; above prev.minOffset if it followed a gap in the offsets
+	}
 	for pos < v.Size {
 		if i := slices.IndexFunc(v.Known, func(r CorruptRange) bool { return r.From <= pos && pos < r.To }); i >= 0 {
 			pos, minOffset = v.Known[i].To, v.Known[i].ToOffset
@@ -78,7 +81,7 @@ func (v *Verifier) Run() error {
 			} else if misplaced {
 				v.Found = append(v.Found, CorruptRange{From: prev.pos, To: pos, FromOffset: prev.minOffset, ToOffset: base})
 				minOffset = base
-				prev.minOffset, prev.base = base, base
+				prev.minOffset, prev.base = base, base // no gap remains, so the retry does not come here again
 				continue
 			}
 		}
@@ -122,8 +125,8 @@ func (v *Verifier) validBatch(pos, minOffset int64) (batch.Batch, error) {
 }
 
 // previousMisplaced reports whether the batch before pos has a corrupt base offset, a field that the CRC does not cover.
-// That is the case if the batch at pos is valid and its base offset is in [prevMinOffset, minOffset), the offsets that
-// the previous batch skips or claims. offset is the base offset of the batch at pos.
+// That is the case if the batch at pos is valid, except that its base offset is in [prevMinOffset, minOffset). The
+// previous batch cannot really end at minOffset then. offset is the base offset of the batch at pos.
 func (v *Verifier) previousMisplaced(pos, prevMinOffset, minOffset int64) (offset int64, misplaced bool, err error) {
 	b, err := v.Scanner.BatchAt(pos, prevMinOffset, anyEpoch, withCRC)
 	if err != nil || b == nil || b.BaseOffset() >= minOffset {

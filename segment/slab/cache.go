@@ -57,7 +57,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	}
 	// Take the free slabs and the parked slabs off the pool's lists.
 	for _, s := range ch.slabs {
-		if !s.parked {
+		if !s.parked { // s is free, because all used slabs are parked
 			p.free[ch.kind].Remove(s)
 			continue
 		}
@@ -66,7 +66,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	}
 	p.cache.add(ch)
 	p.mapped -= ChunkSize
-	p.minFree = min(p.minFree, p.mapped-p.inUse)
+	p.minFree = min(p.minFree, p.mapped-p.inUse) // the chunk's free slabs have left the pool too
 	return true
 }
 
@@ -102,8 +102,9 @@ func (c *Cache) drop(s *Slab, generation uint32) {
 	if !s.Readable(generation) {
 		return
 	}
-	s.state.Add(1 << 32) // advances the generation
-	if s.chunk.used--; s.chunk.used == 0 {
+	s.state.Add(1 << 32) // advances the generation, which is in the high 32 bits
+	s.chunk.used--
+	if s.chunk.used == 0 {
 		s.chunk.cached.until = time.Now().Add(emptyTimeout)
 		c.chunks.MoveToFront(s.chunk.cached.element)
 	}
@@ -134,7 +135,7 @@ func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 		ch.cached.element = nil
 		ch.pool().cachedBytes.Add(-ChunkSize)
 		for _, s := range ch.slabs {
-			s.state.Add(1 << 32) // advances the generation
+			s.state.Add(1 << 32) // advances the generation, so that no new read can begin
 		}
 		if ch.cached.readers == 0 {
 			return ch.mapping, true

@@ -56,9 +56,9 @@ type chunk struct {
 
 func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }
 
-// mapChunk adds a chunk to the pool and carves it into free slabs of kind k. It prefers memory that the cache can spare
-// to fresh memory, and reports false if there is neither. The caller checks the budget. p.mu must be held, as for all
-// methods of Pool in this file.
+// mapChunk adds a chunk to the pool and carves it into free slabs of kind k. It takes the memory from the cache if the
+// cache can spare a chunk, and otherwise maps fresh memory. It reports false if both fail. The caller checks the budget.
+// p.mu must be held, as for all methods of Pool in this file.
 func (p *Pool) mapChunk(k kind) bool {
 	m, ok := p.cache.takeSurplus()
 	if !ok {

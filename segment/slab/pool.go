@@ -85,14 +85,16 @@ const workingBytes = 256 << 20
 
 // Get returns a slab with one reference, which the caller owns. The slab is of class c, or of any class if memory is
 // short. Its bytes are not zeroed. Get returns nil if the budget is used up by slabs that are being written or read.
-func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false), p.limit) }
+func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false /* cacheable */), p.limit) }
 
 // GetCacheable is like Get, for data that should move to the cache when it would be evicted.
 func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.cache.enabled()), p.limit) }
 
 // GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for appends that the broker cannot work without:
 // transaction markers, internal topics and the metadata log.
-func (p *Pool) GetUrgent(c Class) *Slab { return p.get(kindOf(c, false), p.limit+urgentBytes) }
+func (p *Pool) GetUrgent(c Class) *Slab {
+	return p.get(kindOf(c, false /* cacheable */), p.limit+urgentBytes)
+}
 
 // urgentBytes is how far GetUrgent may exceed the limit.
 const urgentBytes = 4 * ChunkSize
@@ -118,7 +120,7 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 		if s := p.otherFree(k); s != nil {
 			return p.take(s)
 		}
-		// Nothing is free or can be evicted, so exceed the budget.
+		// Nothing is free or can be evicted. Have further reads use the files (HeldByReaders), and exceed the budget.
 		p.heldByReaders.Store(true)
 		if p.mapped+ChunkSize <= limit && p.mapChunk(k) {
 			continue
@@ -199,13 +201,14 @@ func (p *Pool) take(s *Slab) *Slab {
 func (p *Pool) reclaim(k kind) bool {
 	now := time.Now()
 	var firstBusy *Slab // when the scan meets this slab again, it has seen every slab
-	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end.
+	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end. busy counts the busy
+	// slabs that the scan has met.
 	for s, busy := p.oldest.First, 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
 		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
 			return true
 		}
-		// Evicting a cacheable slab would keep its data out of the cache, so the slab is skipped at its first turn. It
-		// is skipped again only if this scan has met no busy slab, and little memory has been skipped.
+		// If s is cacheable, its chunk cannot move yet. Evicting s would keep its data out of the cache, so s is skipped
+		// at its first turn. It is skipped again only if this scan has met no busy slab, and little memory was skipped.
 		maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
 		maySkip := !s.skipped || maySkipAgain
 		if s.chunk.kind.cacheable() && maySkip {
@@ -222,6 +225,7 @@ func (p *Pool) reclaim(k kind) bool {
 		p.unpark(s)
 		p.evictions++
 		p.put(s)
+		// s is free now. If it is of another kind, that helps only once its whole chunk is free.
 		if s.chunk.kind == k {
 			return true
 		}
@@ -266,7 +270,8 @@ func (p *Pool) requeue(s *Slab, now time.Time) {
 // put adds an unreferenced slab to the free list. The caller has already advanced its generation.
 func (p *Pool) put(s *Slab) {
 	p.inUse -= int64(len(s.mem))
-	if s.chunk.used--; s.chunk.used == 0 {
+	s.chunk.used--
+	if s.chunk.used == 0 {
 		p.emptyChunks[s.chunk.kind]++
 	}
 	p.free[s.chunk.kind].PushFront(s) // reuse it first, while it is in the CPU cache
@@ -292,7 +297,7 @@ func (p *Pool) Park(s *Slab) {
 		panic("slab: parked twice")
 	}
 	if p.closed {
-		p.dropLocked(s)
+		p.releaseLocked(s)
 		return
 	}
 	s.parked = true
@@ -313,14 +318,14 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 		p.cache.drop(s, generation)
 	case s.parked:
 		p.unpark(s)
-		p.dropLocked(s)
+		p.releaseLocked(s)
 	}
 }
 
-// dropLocked is Slab.Release for a caller that holds p.mu.
-func (p *Pool) dropLocked(s *Slab) {
+// releaseLocked is Slab.Release for a caller that holds p.mu.
+func (p *Pool) releaseLocked(s *Slab) {
 	v := s.state.Add(^uint64(0)) // subtracts 1 from the references, which are the low 32 bits
-	s.countRelease(v)
+	s.countRelease(v)            // updates p.held
 	if uint32(v) == 0 {
 		s.state.Store((v>>32 + 1) << 32) // the next generation, with no references
 		p.put(s)
@@ -410,10 +415,10 @@ func (p *Pool) Close() {
 	p.cache.expire(p)
 	for s := p.oldest.First; s != nil; s = p.oldest.First {
 		p.unpark(s)
-		p.dropLocked(s)
+		p.releaseLocked(s)
 	}
 	p.mu.Unlock()
-	p.Trim(0)
+	p.Trim(0) // unmaps the empty chunks, and the chunks that expire has marked in the cache
 }
 
 // Stats returns a snapshot of the pool's counters.

@@ -29,6 +29,7 @@ func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	if to-from > Small.Bytes() {
 		class = Medium
 	}
+	// The copy counts as lent memory until its Release.
 	if !s.Readable(generation) || !s.pool.lend(class.Bytes()) {
 		return nil, nil, false
 	}
@@ -53,7 +54,7 @@ type copied struct {
 }
 
 // copies holds unused *copied buffers, indexed by class: Small and Medium.
-var copies [Large]sync.Pool
+var copies [Medium + 1]sync.Pool
 
 func (c *copied) Release() {
 	c.pool.cache.lent.Add(-int64(len(c.mem)))
@@ -86,7 +87,7 @@ func (s *lentSlab) Release() {
 	(*Slab)(s).releaseCached()
 }
 
-// Copy fills dst with the slab's bytes from position from on. It reports false if the slab has been recycled since the
+// Copy fills dst with the slab's bytes [from, from+len(dst)). It reports false if the slab has been recycled since the
 // given generation.
 func (s *Slab) Copy(dst []byte, generation uint32, from int) bool {
 	switch s.acquire(generation) {

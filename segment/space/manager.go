@@ -124,21 +124,22 @@ func (m *Manager) Release() bool {
 // Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume. Restore is
 // called periodically, and also refills the emergency reserve and updates the results of Released and HeadroomInUse.
 func (m *Manager) Restore() {
-	defer m.refill()
+	defer m.refill() // the emergency reserve comes last, because it is refilled only while the reserve exists
 	defer m.checkHeadroom()
+	// Measure for Released, which must not block: is there room here, although some log dir has released its reserve?
 	m.seesRoom.Store(m.shared.released.Load() > 0 && !m.onlyReserveIsFree())
 	if !m.released.Load() {
-		// Return without the lock. A goroutine that waits for it blocks all new allocations until the slowest allocation in
-		// flight has finished.
+		// There is nothing to restore. Avoid taking shared.mu: allocations hold it for reading, so waiting for it would
+		// block all new allocations until the slowest one in flight has finished.
 		return
 	}
 	m.shared.mu.Lock()
 	defer m.shared.mu.Unlock()
-	if !m.released.Load() {
+	if !m.released.Load() { // check again under the lock
 		return
 	}
 	// One log dir must not restore its reserve from the space that another one has released.
-	others := m.shared.released.Load() - 1
+	others := m.shared.released.Load() - 1 // the number of other log dirs whose reserve is released
 	leavesOthersTheirSpace := others == 0 || m.leaves(others*reserveBytes, reserveBytes)
 	if leavesOthersTheirSpace && m.create() == nil {
 		m.setReleased(false)
@@ -151,11 +152,11 @@ func (m *Manager) Restore() {
 // too: less than the released reserves plus one more. Another log dir's state alone proves nothing, because that log dir
 // may have failed, or may have a quota of its own.
 func (m *Manager) onlyReserveIsFree() bool {
-	released := m.shared.released.Load()
+	releasedReserves := m.shared.released.Load()
 	if m.released.Load() {
 		return true
 	}
-	return released > 0 && !m.leaves(released*reserveBytes, reserveBytes)
+	return releasedReserves > 0 && !m.leaves(releasedReserves*reserveBytes, reserveBytes)
 }
 
 // Released reports whether the disk is full except for the space of a released reserve, so that priority Data gets none.
@@ -261,7 +262,8 @@ func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64
 	} else if m.onlyReserveIsFree() {
 		to = minTo
 		if !m.released.Load() && !m.leaves(mustLeave[p], to-from) {
-			m.Release() // so far, only another log dir has released its reserve
+			// Only other log dirs have released their reserves, and p's share of that space is too small.
+			m.Release()
 		}
 		// Refuse if p has used up its share of the reserve and cannot take the bytes from the emergency reserve either.
 		// Priority Metadata has to leave nothing, and always goes on to try.
@@ -271,11 +273,12 @@ func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64
 		}
 	}
 
-	// Apply the rules of the headroom.
+	// Apply the rules of the headroom. beginAllocation refuses a range that takes more of the headroom than p may use,
+	// and otherwise counts the bytes as in use until endAllocation.
 	if to > minTo && !m.HasRoom(to-from) {
 		to = minTo
 	}
-	granted := to - from
+	granted := to - from // saved, because to may shrink again below
 	if !m.beginAllocation(p, granted) {
 		m.NoteFull()
 		return 0, unix.ENOSPC
@@ -325,6 +328,7 @@ func (m *Manager) Retry(p Priority, err error, f func() error) error {
 	if p.UsesReserve() && m.Release() {
 		err = f()
 	}
+	// draw frees up to n bytes of the emergency reserve, and returns false if it can free none for p.
 	for n := int64(firstDraw); vfs.IsNoSpace(err) && m.draw(p, n); n *= 2 {
 		err = f()
 	}

@@ -60,7 +60,7 @@ func UsesRing(kind string) bool {
 	case "pwritev2":
 		return false
 	}
-	return Probe() == nil
+	return Probe() == nil // "auto"
 }
 
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes

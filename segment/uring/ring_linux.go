@@ -61,7 +61,8 @@ func Probe() error {
 		runtime.LockOSThread()
 		result <- func() error {
 			r := giouring.NewRing()
-			if err := r.QueueInit(4, giouring.SetupSingleIssuer|giouring.SetupDeferTaskrun); err != nil {
+			const entries = 4
+			if err := r.QueueInit(entries, giouring.SetupSingleIssuer|giouring.SetupDeferTaskrun); err != nil {
 				return fmt.Errorf("io_uring_setup: %w", err)
 			}
 			defer r.QueueExit()
@@ -93,7 +94,7 @@ func (g *ring) Start() error {
 	if g.lock > 0 {
 		// Registering the lock file keeps it open after the process is killed, because a ring releases its registered
 		// files only when no operation is in flight. The library passes ints where the kernel expects 32 bits, which
-		// works for a single file, and it does not report errors.
+		// works for a single file. It also drops the kernel's error, so a failed registration goes unnoticed here.
 		if _, err := g.r.RegisterFiles([]int{g.lock}); err != nil {
 			return fmt.Errorf("io_uring_register: %w", err)
 		}
@@ -153,7 +154,8 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 		if err := g.submit(); err != nil {
 			return done, err
 		}
-		_, err := unix.Poll(g.poll[:], -1)
+		const noTimeout = -1
+		_, err := unix.Poll(g.poll[:], noTimeout)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -164,6 +166,7 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 		if woken {
 			var count [8]byte
 			_, _ = unix.Read(g.efd, count[:]) // after a failure the next poll reports the eventfd again
+			// A Wake since that read has written nothing, but is not lost, because this Wait is about to return.
 			g.wakePending.Store(false)
 		}
 		// reap may queue operations again. The next round of this loop, or the next Wait, submits them.
@@ -245,7 +248,7 @@ func (g *ring) Close() {
 	if g.lock > 0 {
 		// Release the lock file now. The kernel would do so only shortly after the process exits, and until then an unmount
 		// would fail.
-		_, _ = g.r.UnregisterFiles()
+		_, _ = g.r.UnregisterFiles() // if this fails, the kernel still releases the file with the ring
 	}
 	g.r.QueueExit()
 	g.mu.Lock()
