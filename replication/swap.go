@@ -146,6 +146,8 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	} else {
 		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 	}
-	p.stopIfLogFailed() // the new log may have failed before it was current, when its OnFailed was ignored
+	// The new log's callbacks were ignored until it was current, so look for a failure or corruption that came earlier.
+	p.stopIfLogFailed()
+	p.startRepair()
 	return old, nil
 }
