@@ -119,6 +119,10 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		err = fmt.Errorf("log of %s in %s ends at offset %d, but the log that it replaces ends at %d",
 			p, dir.Path(), next.Log.LogEndOffset(), old.LogEndOffset())
 	}
+	if err == nil && next.Log.Corrupt() && !old.Corrupt() {
+		err = fmt.Errorf("the copy of %s in %s is corrupt; save the intact original in %s before you restart this node",
+			p, dir.Path(), old.Dir().Path())
+	}
 	if err != nil {
 		s.Fail(err)
 		return nil, err

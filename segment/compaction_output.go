@@ -29,8 +29,9 @@ const cleanedStep = 16 << 20
 const (
 	// cleanedPieceBytes is the size of the largest write to a compacted segment.
 	cleanedPieceBytes = 1 << 20
-	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. Small steps keep commits fast: a commit's
-	// flush includes what compaction has written to the disk's cache, and with buffered I/O it may wait for those dirty pages.
+	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. A commit's flush also flushes what
+	// compaction has written to the disk's cache. With buffered I/O it may wait for compaction's dirty pages too. Small steps
+	// therefore keep commits fast.
 	cleanedSyncBytes = 8 << 20
 )
 
@@ -304,9 +305,9 @@ func (c *Cleaned) Discard() {
 	c.shrink()
 	c.close()
 	l := c.log
-	// Once a swap has begun to rename, recovery needs all remaining files to tell how far it got. The path of a closed log
+	// Once a swap is irreversible, recovery needs all remaining files to tell how far it got. The path of a closed log
 	// may belong to a re-created partition, so its files are left for the next start to remove.
-	if c.renaming || l.isClosed() {
+	if c.irreversible || l.isClosed() {
 		return
 	}
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {

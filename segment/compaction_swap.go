@@ -36,15 +36,20 @@ var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffi
 
 // swap is the replacement of one group of segments. One goroutine uses it.
 type swap struct {
-	log      *Log
-	group    []Sealed
-	seg      *segment // takes the place of the group
-	renaming bool     // step 1 has renamed a file, so only this swap or recovery may touch the files of seg
+	log   *Log
+	group []Sealed
+	seg   *segment // takes the place of the group
+	// irreversible is set once the swap is committed, or could not be undone. Only the swap itself or recovery may then
+	// touch the files of seg.
+	irreversible bool
 }
 
 // Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed, or if the
-// log may not be compacted any more. After that error and after ErrNoSpace the log is unchanged. Other errors may take
-// the log dir offline. If the disk fills up after the first rename, Replace waits for space until ctx is done.
+// log may not be compacted any more. It returns ErrNoSpace if the disk is full before the commit point. In both
+// cases the log is unchanged.
+//
+// After the commit point, Replace waits for space on a full disk, until ctx is done. An error from then on takes the log
+// dir offline, unless the log was deleted during that wait. So does an earlier error whose renames cannot be undone.
 func (c *Cleaned) Replace(ctx context.Context) error {
 	defer c.Discard()
 	if err := c.finish(); err != nil {
@@ -52,8 +57,8 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	c.close()
 	l := c.log
-	// Recovery must not write old data of the group over the new segment. So the journal must hold none of that data, and
-	// the recovery point, which is above the group, must be on disk.
+	// After a crash, recovery must not write old data of the group over the new segment. So wait until the journal holds
+	// none of that data. The recovery point in memory is above the group, and must be on disk too.
 	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
@@ -63,17 +68,15 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	defer l.endSwap()
 	err := c.commit(ctx)
-	if err != nil && !c.renaming { // nothing was renamed, so the log is unchanged
+	if err != nil && !c.irreversible { // the log is unchanged
 		return c.wrapError(err)
 	}
 	if err == nil {
 		err = c.install(ctx)
 	}
-	// A swap that fails after its first rename is left to recovery. An attempt to undo it here could be interrupted too,
-	// and recovery would then pair the remaining .swap indexes with the old .log file.
 	if vfs.IsNoSpace(err) && l.isClosed() {
-		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. A shutdown does not
-		// get here, because its logs are still closing. It takes the log dir offline below, so the shutdown is not clean.
+		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. During a shutdown
+		// the log is closing but not closed yet. The other branch then applies, and keeps the shutdown from being clean.
 		return ErrClosed
 	} else if err != nil {
 		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
@@ -139,27 +142,32 @@ func (w *swap) position() int {
 	return i
 }
 
-// commit performs step 1. If the first rename fails, nothing has changed, and w.renaming is false. After the first rename,
-// commit retries when it lacks disk space or file descriptors.
+// commit performs step 1. After an error the log is unchanged, unless w.irreversible is set.
 func (w *swap) commit(ctx context.Context) error {
 	disk, path := w.log.dir.disk, w.seg.path
+	syncDir := func() error { return vfs.SyncDir(disk, w.log.path) }
+	// B.log.cleaned tells recovery that the swap was not committed, so its name must be durable before any .swap file exists.
+	if err := syncDir(); err != nil {
+		return err
+	}
+	var renamed []string
 	for _, suffix := range commitOrder {
-		rename := func() error { return disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix) }
-		var err error
-		if w.renaming {
-			err = w.retryUntilSpace(ctx, rename)
-		} else {
-			err = rename()
-		}
+		err := disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix)
 		if isTxnFile(suffix) && errors.Is(err, fs.ErrNotExist) {
 			continue // a segment without aborted transactions has no transaction index
 		}
 		if err != nil {
-			return err
+			// Undo the renames. The .swap indexes must be durably gone before Discard removes B.log.cleaned. Otherwise
+			// recovery would give them to the old .log file.
+			undoErr := errors.Join(removeFiles(disk, path, renamed...), w.log.dir.retryOnEMFILE(syncDir))
+			w.irreversible = undoErr != nil
+			return errors.Join(err, undoErr)
 		}
-		w.renaming = true
+		renamed = append(renamed, suffix+swapSuffix)
 	}
-	return w.retryUntilSpace(ctx, func() error { return vfs.SyncDir(disk, w.log.path) })
+	// The swap is committed. It is not undone even if this sync fails, because B.log.cleaned is gone.
+	w.irreversible = true
+	return w.retryUntilSpace(ctx, syncDir)
 }
 
 // install updates the log in memory and performs steps 2 and 3. The swap cannot be undone any more, so Replace takes the
@@ -230,17 +238,24 @@ func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, res
 	if first, err = l.dir.renameDeleted(path, try); err != nil {
 		return first, rest, err
 	}
+	// renameDeleted only logs a failure with the transaction index. Here the new segment would inherit that index.
+	if err := try(func() error { return removeFiles(disk, path, txnSuffix, txnChecksumSuffix) }); err != nil {
+		return first, rest, err
+	}
 	if err := try(func() error { return vfs.SyncDir(disk, l.path) }); err != nil {
 		return first, rest, err
 	}
 	return first, rest, renameSwapped(disk, path, try)
 }
 
-// removeSnapshots removes the producer snapshots below the end of the new segment. Compaction may remove the marker of a
-// transaction that is open in such a snapshot, and a recovery from that snapshot would then never end the transaction.
+// removeSnapshots removes the producer snapshots below the end of the new segment. Such a snapshot may show a transaction as
+// open whose marker compaction removes. A recovery from that snapshot would then never end the transaction.
 //
-// Two snapshots stay. One is the file at the path keep. The other is the oldest snapshot, if it is at or below the new
-// segment's base offset and shows no open transaction, because it alone may know the producers of deleted segments.
+// These snapshots are exempt:
+//
+//   - The file at the path keep.
+//   - The oldest snapshot, if it is at or below the new segment's base offset and shows no open transaction. It may be the
+//     only record of the producers of deleted segments.
 //
 // Errors are ignored, because the next swap tries again.
 func (w *swap) removeSnapshots(keep string) {
@@ -262,8 +277,8 @@ func (w *swap) removeSnapshots(keep string) {
 	}
 }
 
-// retryUntilSpace retries f while it lacks disk space or descriptors. f is a step of a swap that has begun to rename files.
-// retryUntilSpace gives up when the log is closing or ctx is done, and the next start then finishes or undoes the swap.
+// retryUntilSpace retries f while it lacks disk space or descriptors. f is a step of a committed swap.
+// retryUntilSpace gives up when the log is closing or ctx is done, and the next start then finishes the swap.
 func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
 	for l := w.log; ; {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })

@@ -320,6 +320,13 @@ func TestCorruptionOfTheOldestFilesOnlyGroupIsReported(t *testing.T) {
 	if s := x.scan(t); !equal(s.Entries, []journal.Entry{last}) || s.Missing != 1 || !s.Unattributed {
 		t.Errorf("%d entries, %d groups missing, unattributed: %v", len(s.Entries), s.Missing, s.Unattributed)
 	}
+	// The newest group may be torn, but its header still proves that the older group was complete.
+	if _, err := unix.Pwrite(places[1].Fd, make([]byte, 512), places[1].Offset+2048); err != nil {
+		t.Fatal(err)
+	}
+	if s := x.scan(t); len(s.Entries) != 0 || s.Missing != 1 {
+		t.Errorf("beside a torn group: %d entries, %d groups missing", len(s.Entries), s.Missing)
+	}
 }
 
 func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {

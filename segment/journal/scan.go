@@ -125,23 +125,46 @@ func Read(paths ...string) (s Scanned, err error) {
 	if err = s.join(files); err != nil {
 		return s, err
 	}
-	// Handle the files without a valid group. One that lies between two other files needs no case, because join has
-	// already counted the gap in the sequence numbers.
-	for _, f := range invalidFiles {
-		inHeader, _ := incarnationOf(f.content)
-		switch n := len(files); {
-		case n == 0 || inHeader.generation > files[n-1].groups[0].generation: // the newest file, whose group may be torn
-			s.salvageLast(f.content, inHeader)
-		case inHeader.generation < files[0].groups[0].generation:
-			// The oldest file. Its group is not torn, because no group is written while the first of a file is in flight.
-			s.Missing++
-			s.Unattributed = true
-		}
-	}
+	s.countInvalidFiles(files, invalidFiles)
 	for i := range s.Entries {
 		s.Bytes += int64(len(s.Entries[i].Data))
 	}
 	return s, nil
+}
+
+// countInvalidFiles counts the missing groups of files whose only group is invalid. files are those with valid groups,
+// sorted by generation.
+//
+// A new file is begun only when no group is in flight. So only the group of the newest file can be torn, and every group
+// with a lower sequence number was written completely.
+func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
+	generation := func(f scannedFile) uint64 {
+		inHeader, _ := incarnationOf(f.content)
+		return inHeader.generation
+	}
+	var newest, lastSequence uint64
+	if n := len(files); n > 0 {
+		last := files[n-1].groups[len(files[n-1].groups)-1]
+		newest, lastSequence = last.generation, last.sequence
+	}
+	for _, f := range invalidFiles {
+		newest = max(newest, generation(f))
+	}
+	for _, f := range invalidFiles {
+		lost := false
+		if generation(f) == newest {
+			inHeader, _ := incarnationOf(f.content)
+			s.salvageLast(f.content, inHeader)
+			lost = len(files) > 0 && sequenceIn(f.content) > lastSequence+1 // a group before this one
+		} else {
+			// If the file is newer than a valid one, a gap in the sequence numbers has shown its loss already.
+			lost = len(files) == 0 || generation(f) < files[0].groups[0].generation
+		}
+		if lost {
+			s.Missing++ // at least
+			s.Unattributed = true
+		}
+	}
 }
 
 // join collects the entries of files, which are sorted by generation, and counts the missing groups.
@@ -284,9 +307,11 @@ func readUsed(path string) ([]byte, error) {
 	return content, nil
 }
 
-// isOfAnotherVersion reports whether a file begins with a group of an unknown format version. The version counts as merely
-// corrupt if a valid header of our version follows, or if the group is otherwise valid and its version differs from ours in
-// one bit. A later format must therefore choose a version that differs in more bits.
+// isOfAnotherVersion reports whether a file begins with a group of an unknown format version. An unknown version byte may also
+// be corruption of our own version. It counts as corruption, and the result is false, in two cases:
+//   - A valid header of our version follows in the file.
+//   - The group is otherwise valid, and its version differs from ours in one bit. A later format must therefore choose a
+//     version that differs in more bits.
 func isOfAnotherVersion(b []byte) bool {
 	// Another version would have a different magic with the same prefix, magicFamily. The byte after it is the version.
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
@@ -378,9 +403,10 @@ func Discard(disk vfs.FS, dir string) error {
 	return nil
 }
 
-// generationOf returns the generation in a file's first header, or 0 if the file is unused or unreadable. Discard thus
-// removes unused files first. That matters if the flush failed when such a file was recycled: the file then reads as
-// unused, but the disk still has its groups, which are older than all others.
+// generationOf returns the generation in a file's first header, or 0 if the file is unused or unreadable.
+//
+// Discard thus removes unused files first. A file can read as unused and yet have groups on disk: Recycle has zeroed its
+// header, but the flush has failed. Those groups are older than all others, so the file must be the first to go.
 func generationOf(path string) uint64 {
 	f, err := os.Open(path)
 	if err != nil {
