@@ -37,8 +37,9 @@ import (
 //     replies after a write (Defers), or builds a response of unknown size (Lists). Collecting is for a handler that
 //     waits while data on all partitions or ACLs is collected.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
-	// guide answers Metadata and FindCoordinator. In the rows that guide.Guard wraps, a broker that is cut off from the
-	// cluster closes the connection if it cannot refer the client to another broker, so that the client asks elsewhere.
+	// guide answers Metadata and FindCoordinator. A broker that is cut off from the cluster has outdated metadata, and its
+	// clients should ask another broker. In the rows that guide.Guard wraps, such a broker refers the client to another
+	// broker if it can. Otherwise it closes the connection.
 	guide := directions.Guide{
 		Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin, Image: b.meta.Image,
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,

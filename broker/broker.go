@@ -56,8 +56,9 @@ type Options struct {
 	Storage membership.Storage
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
-	// ClaimWait is how long a node that may have founded a second cluster by mistake waits before it serves, so that the
-	// members of an existing cluster can claim it as one of theirs. 0 means the default. Tests set it.
+	// ClaimWait guards against founding a second cluster by mistake. A node with empty log dirs may belong to an existing
+	// cluster, so it waits this long before it serves. The members of that cluster can claim the node meanwhile. 0 means the
+	// default. Tests set it.
 	ClaimWait time.Duration
 	// Timeouts has the times of the failure detectors that have no config. Tests set it.
 	Timeouts Timeouts
@@ -251,9 +252,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
 
-	// Step 4: catch up with the metadata, and compare the node's files with it. CheckRecord fails if the metadata says that
-	// the node is alone although the node has recorded other members. CountStart gives this start a number and writes it
-	// to the log dirs. It refuses a dir whose last number shows that the dir is an old copy.
+	// Step 4: catch up with the metadata. Then make sure that no log dir has been replaced by an old copy, in two ways:
+	//   - CheckRecord fails if the node is alone according to the metadata, but has recorded other members in StateDir.
+	//   - CountStart gives each start a number and writes it to the log dirs. It refuses a dir whose number is too old.
 	b.startup.Step("catching up with the cluster's metadata")
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
@@ -377,8 +378,10 @@ func (b *Broker) Done() <-chan error { return b.failed }
 // done, flushes the logs and marks the log dirs as cleanly shut down. A second call waits for the first and returns its
 // result.
 //
-// After Shutdown has returned, the node starts no write. A write that hangs is abandoned after at most 10 seconds if it goes to the
-// remote store, the audit file or the file of Kerberos authenticators. A self-test may still finish the writes to its unnamed files.
+// After Shutdown has returned, the node starts no write. Two kinds of writes may still be in progress:
+//   - A write that hangs, if it goes to the remote store, the audit file or the file of Kerberos authenticators. Shutdown
+//     waits at most 10 seconds for such a write.
+//   - The writes of a self-test to its unnamed files.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.shutdown.Do(func() {
 		b.handOver(ctx)

@@ -73,9 +73,10 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	}
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
-	// doubt says whether the cluster may have lost committed metadata, for example through recover-quorum. If so, a replica
-	// that may hold the only copy of some records is set aside instead of being deleted or truncated. doubt.Emptied below
-	// lists the replicas that start empty for that reason.
+	// A cluster can lose committed metadata, for example through recover-quorum. A replica on this node may then hold the only
+	// copy of some records, although the remaining metadata would have the replica deleted or truncated. doubt says whether
+	// such a loss may have happened. If so, loadReplicas sets those replicas aside. The ones that are still assigned to this
+	// node start again empty, and doubt.Emptied below lists them.
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
 	b.startup.Step("opening and recovering its partitions")
 	if err := b.loadReplicas(image, doubt, o); err != nil {
@@ -251,8 +252,12 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 }
 
 // register registers the broker, subscribes its components to the metadata changes after image, and waits until the
-// controller has unfenced the broker. The registration reports the replicas that may lack records. These are the damaged
-// ones, those in restored log dirs, and those in emptied.
+// controller has unfenced the broker.
+//
+// The registration reports the replicas that may lack records:
+//   - those whose logs were found to be damaged when they were opened;
+//   - those in the log dirs that were restored from an older copy (start.Restored);
+//   - those in emptied, whose logs were set aside.
 func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.Start, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
 	info.Settings = b.settings()

@@ -69,9 +69,9 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// Nodes never reach this server, but they share its listener. For such a listener the dispatcher applies the connection
-	// rate quota to a connection's first request, instead of delaying the new connection. A delayed connection would count
-	// against the Transport's limit on handshakes in progress, which nodes need.
+	// The connection rate quota normally delays a new connection. Here a delayed connection would count against the
+	// Transport's limit on handshakes in progress, and could keep nodes out. So servesNodes is true, although nodes only share
+	// the listener and never reach this server. The dispatcher then applies the quota to a connection's first request instead.
 	servesNodes := func(*server.Listener) bool { return true }
 	d := b.newDispatcher(image, servesNodes)
 	// A node's handshake can arrive here only on a connection that began as a client's, which is an error.

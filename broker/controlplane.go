@@ -133,9 +133,11 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
 
-	// Wait until the image is up to date, or until the node fails. A node that is founding a cluster fails if an existing
-	// cluster reports that the node is one of its members. If the same happens to the other voters, no controller is ever
-	// elected, and CatchUp alone would not return.
+	// Wait until the image is up to date. CatchUp alone could wait forever:
+	//  1. This node and other voters, all with empty log dirs, begin to found a cluster.
+	//  2. An existing cluster reports that they are its members, which makes each of them fail.
+	//  3. No controller is ever elected, so there is no metadata to catch up with.
+	// The wait therefore also ends when this node fails.
 	caughtUp := make(chan error, 1)
 	go func() { caughtUp <- b.client.CatchUp(ctx) }()
 	select {
@@ -194,9 +196,10 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 	return b.controller.Handle(c, req)
 }
 
-// servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed. A
-// standalone node does, because no other node can take the partitions over. The exception is a node whose log has stopped
-// because it has diverged from the cluster's or was superseded.
+// servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed.
+// That needs two conditions:
+//   - The node is standalone, so no other node can take the partitions over.
+//   - The log has not stopped with quorum.ErrDiverged or quorum.ErrSuperseded.
 func (b *Broker) servesWithoutMetadataLog() bool {
 	return b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil
 }

@@ -4,6 +4,8 @@
 // The package is a library: tools/millrace runs it as a program, and tests start it in their own process. The methods
 // of Broker may be called from any goroutine.
 //
+// An image (meta.Image) is one version of the cluster's metadata. Each node builds its images from the metadata log.
+//
 // # Start
 //
 // [Start] takes these steps in order (broker.go). A single node is a quorum of one and takes the same steps. A node that
@@ -15,12 +17,12 @@
 //     empty controllers (node/membership).
 //  3. openDirs opens the controller listener, finds the cluster ID, locks each log dir and replays its commit journal.
 //  4. joinQuorum opens the metadata log, starts the controller, and waits until the image is up to date
-//     (controlplane.go). A log dir that is an old copy is then refused.
+//     (controlplane.go). The start then fails if a log dir has been replaced by an old copy of itself.
 //  5. loadReplicas opens and recovers the partitions. They have no role yet (brokerrole.go).
 //  6. listen creates the request handlers and binds the listeners; requests wait. The node checks with the other members
 //     that it may serve. register gets a new broker epoch, the partitions take their roles, and the controller unfences
-//     the broker, which then learns the cluster's time.
-//  7. Deletion, the cleaner, the coordinators and the features start, and clients are served.
+//     the broker. The broker then learns the time on which the cluster agrees.
+//  7. The deletion of old records, the log cleaner, the coordinators and the features start. Clients are served.
 //  8. The HTTP port serves all its paths.
 //
 // [Check] runs only the steps that read. [RecoverQuorum] runs steps 1 to 3, and then replaces the voters.
@@ -33,6 +35,7 @@
 //
 // # Features
 //
-// Each feature takes part in those steps through its wiring file; see features.go. Its own packages never get the Broker, but
-// options that name the components which they need.
+// A feature is an optional part of the server, such as tiered storage. It takes part in the start and the shutdown through
+// a wiring file; see features.go. The feature's own packages never get the Broker. They get only the components that they
+// need, as options.
 package broker

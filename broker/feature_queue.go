@@ -64,8 +64,9 @@ func (f *queueFeature) open(Options) error {
 	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
 	b.seams.renamedInDeadLetter = header.RenamedInDeadLetter
 
-	// Deletion must respect the holds of a queue. A hold is the first offset that may not be deleted, for example because
-	// a delayed message still waits there. raiseHold moves that hold forward for DeleteRecords, as far as is safe.
+	// A queue may still need old records, for example a delayed message that is not due yet. Its log therefore has a hold:
+	// the first offset that may not be deleted. The log policies make deletion respect the hold. DeleteRecords calls
+	// raiseHold to move the hold forward, as far as is possible without losing a delayed message.
 	b.seams.logPolicies = append(b.seams.logPolicies, delay.LogPolicy, consumed.LogPolicy, keyindex.LogPolicy)
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
 		return f.delay.RaiseHold(ctx, p, offset)

@@ -55,10 +55,10 @@ func (f *schemaFeature) open(o Options) (err error) {
 	if c.Listener != "" && c.URL != "" {
 		return errors.New("set either " + schemaconfig.RegistryListener + " or " + schemaconfig.RegistryURL + ", not both")
 	}
-	// The registry gets a channel of its own for its calls between brokers. A channel has a window, which limits the bytes
-	// in flight. A client can make a request to the registry large and slow, and on the common channel that request would
-	// fill the window for all other calls. nil selects the largest window. The registry itself limits its requests to less
-	// than that.
+	// The calls between brokers travel on channels. Each channel has a window, which limits the bytes in flight. A client can
+	// make a call of the registry large and slow. On the common channel, that call would fill the window and hold up all
+	// other calls. So the registry gets a channel of its own. nil selects the largest window, which is more than the registry
+	// allows for its requests.
 	calls := b.addCallChannel(peer.RegistryCall, nil)
 	// Replica and SourceEnd are closures because b.replicas and the mirror feature's offer are set after this step.
 	f.service, err = registry.New(registry.Options{

@@ -114,9 +114,10 @@ type declarations struct {
 	configRights     []access.ConfigRule             // further rights that a client needs to set a feature's configs
 	sideFilePrefixes []string                        // name prefixes of the files that features keep beside a log
 
-	// discardRemote returns the metadata changes that discard a partition's records in the remote store, if the store has
-	// any at or above truncateAt. served reports that consumers were reading them from the store, so the local log may lack
-	// some. Tiered storage sets the field, and the change handler of mirrors calls it when it truncates a log.
+	// discardRemote is set by tiered storage. The change handler of mirrors calls it when it truncates a log at truncateAt.
+	// If the remote store has records at or above that offset, discardRemote returns the metadata changes that discard the
+	// partition's records in the store. served reports that consumers were reading from the store, and not only from the
+	// local log. The local log may then lack some of the discarded records.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, truncateAt int64) (changes []meta.Change, served bool)
 }
 

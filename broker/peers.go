@@ -117,11 +117,12 @@ func (b *Broker) memberAddresses() (addresses []string) {
 }
 
 // mayForwardUnsecured reports whether a node at the address from, which has used neither TLS nor a login, may forward its
-// clients' requests. A forwarded request names its client's principal, so such a node could claim any principal.
-//
-// Normally such a node can only come through a listener without authentication, and the permission ClusterAction is
-// enough, as in Kafka. While node.security.migration is set, the node may forward only if an anonymous client at its
-// address may change the ACLs (BelievesAnonymous), and could therefore give itself any rights anyway.
+// clients' requests. A forwarded request names its client's principal, so such a node could claim any principal. There are
+// two cases:
+//   - Without node.security.migration, such a node can only have come through a listener without authentication. As in
+//     Kafka, it needs only the permission ClusterAction, so the result is true.
+//   - With node.security.migration, the result is true only if an anonymous client at that address may change the ACLs.
+//     Such a client could give itself any rights anyway, so it gains nothing by claiming a principal.
 func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
 	return !b.config.Cluster.SecurityMigration || b.authorizer.BelievesAnonymous(from)
 }

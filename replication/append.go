@@ -11,17 +11,20 @@ import (
 )
 
 // AppendAsLeader appends one validated batch in the current leader epoch. The batch is copied, and the copy gets the
-// base offset and leader epoch. ack, which may be nil, receives the outcome together with token. With isr.AcksAll the
-// acknowledgement waits for the high watermark, and with any other acks only for the leader's own log. After an error
-// nothing has been appended and ack is not called. A duplicate from an idempotent producer is acknowledged when the
-// original batch meets the same condition.
+// base offset and leader epoch. rules holds the checks for a transactional batch or a transaction marker. ack, which may be
+// nil, receives the outcome together with token. After an error nothing has been appended and ack is not called.
+//
+// What the acknowledgement waits for is decided by the first case that applies:
+//
+//   - A marker, or a batch that another broker has made (such as a queue's dead letters): the high watermark.
+//   - A topic with durability=async: the leader's own log.
+//   - isr.AcksAll: the high watermark.
+//   - Any other acks: the leader's own log.
+//
+// A duplicate from an idempotent producer is acknowledged when the original batch meets that condition.
 //
 // AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
 // tries again.
-//
-// rules holds the checks for a transactional batch or a transaction marker. The acknowledgement of a marker, or of a
-// batch that another broker has made (such as a queue's dead letters), waits for the high watermark, whatever the
-// durability of the topic.
 func (p *Partition) AppendAsLeader(
 	b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int,
 ) (segment.AppendInfo, error) {
@@ -92,9 +95,11 @@ func (p *Partition) append(
 	return info, err
 }
 
-// endAppend ends an append that p.appending.begin has started. It passes LogAdvanced to the replica if the log called
-// OnDurable during the append, or if records count as stored before their flush. Otherwise the replica has nothing to
-// do until the flush, and only the senders to the followers are woken. p.mu must be held.
+// endAppend ends an append that p.appending.begin has started. p.mu must be held.
+//
+// Usually the replica has nothing to do until the records are flushed, so endAppend only wakes the senders to the
+// followers. In two cases the records may count as stored already, and the replica gets LogAdvanced: the log has called
+// OnDurable during the append, or the topic's durability does not wait for the flush.
 func (p *Partition) endAppend() {
 	calledOnDurable := p.appending.end()
 	if calledOnDurable || p.replica.CountsUnflushed() {

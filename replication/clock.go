@@ -36,9 +36,9 @@ func (c *clock) interval() time.Duration { return c.clock.MaxStep / 2 }
 
 // now returns the running time. It does not decrease.
 func (c *clock) now() time.Duration {
-	// The slow path below stores paused and then validUntil, so they are loaded in the opposite order. The pair is then
-	// either consistent, or a new paused with an old validUntil. In the second case the old validUntil has already passed,
-	// because only then does the slow path store anything, and so the pair is not used.
+	// The slow path below stores paused and then validUntil. Loading them in the opposite order rules out a new validUntil
+	// with an old paused. An old validUntil with a new paused is possible, but harmless: the slow path stores only after
+	// the old validUntil has passed, so that pair fails the test below.
 	validUntil, paused := c.validUntil.Load(), c.paused.Load()
 	if t := c.monotonic(); t < time.Duration(validUntil) {
 		return t - time.Duration(paused)

@@ -12,9 +12,11 @@ import (
 )
 
 // A follower discards records in order to copy them from the leader again. Its replica asks for that with one of three
-// actions. DiscardDamaged is for a log that recovery has found damaged, which means that it may lack records.
-// DiscardCorrupt is for a log with an unreadable range that no patch can repair. DiscardCopy is for a compacted log that
-// would end up with other keys than the leader's if it were continued.
+// actions:
+//
+//   - DiscardDamaged: recovery has found that the log may lack records.
+//   - DiscardCorrupt: the log has an unreadable range that no patch can repair.
+//   - DiscardCopy: the log is compacted, and would end up with other keys than the leader's if it were continued.
 //
 // The follower may have the last good copy of the records, so it discards nothing until the leader has verified its own.
 
@@ -67,8 +69,9 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		}
 	}
 	if log.Config().Compact || kind == isr.DiscardCopy {
-		// A compacted log is discarded as a whole. The leader may already have removed a tombstone that this replica
-		// has lost, and the record that the tombstone deletes would then stay here for ever.
+		// The follower may have a record whose tombstone is in the part to be discarded. If the leader has compacted that
+		// tombstone away, the follower would never get it again, and would keep the record for ever. So a compacted log is
+		// discarded as a whole.
 		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {

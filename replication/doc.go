@@ -5,6 +5,14 @@
 // [Partition] is one replica. It owns the segment.Log under it; nothing else appends to that log or truncates it. A
 // partition with a single replica takes the same path as any other, and needs no connection, timer or goroutine.
 //
+// # Terms
+//
+//   - The broker's lease lets its leaders assume that they still lead. The controller's answers to heartbeats renew it.
+//   - A leader is suspended while it cannot prove that it still leads. It refuses clients, but serves its followers.
+//   - A log is corrupt if a range of its records cannot be read. It still knows where it ends.
+//   - A log is damaged if recovery has found that it may have lost records.
+//   - The ELR (KIP-966) are the replicas outside the ISR that are still eligible to lead.
+//
 // # Events
 //
 // Everything that happens to a partition is an event for its isr.Replica:
@@ -25,22 +33,30 @@
 //
 // # Waiting appends
 //
-// Appends wait in two queues. Those with acks=all wait for the high watermark. All others, and all appends of producers
-// to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends or is
-// suspended, and the first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
+// The outcome of an append goes to the caller's [Acker]. Until then the append waits in one of two queues:
+//
+//   - The committed queue waits for the high watermark. It has the producers' appends with acks=all, unless the topic has
+//     durability=async. Transaction markers and the brokers' own batches wait here with every durability.
+//   - The local queue waits for the leader's own log. It has all other appends.
+//
+// The appends in both queues fail when the leadership ends or is suspended. Those in the committed queue also fail when the
+// ISR falls below min.insync.replicas. An append that has failed may still be committed.
 //
 // # Repair
 //
-// A log becomes corrupt when a read or the scrubber finds a bad range. A follower that refuses a corrupt batch makes its
-// leader scrub. The broker reports the replica, and the controller takes it out of the ISR and the ELR unless it is the
-// last one in sync. A goroutine (repair.go) then reads the range from any other replica (copies.go) and overwrites the
-// bad bytes. That works in any role and discards nothing, so replicas that are corrupt at different offsets repair each
+// Corruption is found by a read, or by the scrubber, which rereads segments. A follower that receives a corrupt batch
+// refuses it, and so makes its leader scrub. A corrupt replica is repaired in two steps:
+//
+//  1. The broker reports the replica. The controller takes it out of the ISR and the ELR, unless it is the last one in sync.
+//  2. A goroutine (repair.go) reads the range from any other replica (copies.go), and overwrites the bad bytes.
+//
+// Such a patch works in any role and discards nothing. Replicas that are corrupt at different offsets therefore repair each
 // other, and a crash at any point is harmless.
 //
-// A follower discards the end of its log instead, and copies it from the leader again, in two cases: recovery has found
-// the log damaged, or the leader's batches do not fit the range. It does so only after the leader has read and verified
-// its own copy of those offsets (discard.go). If that fails, the leader has found its own corruption, and repairs it
-// first, possibly from this follower.
+// A patch does not help a follower whose log is damaged, or whose leader's batches do not fit the range. That follower
+// discards the end of its log and copies it from the leader again (discard.go). The follower may have the last good copy of
+// those records, so it first has the leader read and verify them. If the leader finds its own copy corrupt, the follower
+// waits until the leader is repaired, possibly from this follower.
 //
 // # State that batches do not carry
 //
@@ -71,14 +87,23 @@
 //
 // # Goroutines and locks
 //
-// All methods may be called from any goroutine. Open, Delete, DeleteRecords, AppendCopies, Batches, Aborted, a TimeSearch,
-// a Swap, the methods named Await, and ReadFor with Block wait for the disk or for other brokers. No other method does, so event
-// loops may call them. They return segment.ErrWouldBlock where they would have to wait.
+// All methods may be called from any goroutine. These may wait for the disk, another broker or the remote store, so event
+// loops must not call them:
 //
-// The target of a Trigger is called under the partition's lock, and only records the change.
-// Ackers, Watchers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, and one
-// at a time for each partition, except for an Acker that TimeOutAck calls. They run on a goroutine that brought an
-// event, such as the log dir's writer or an event loop, so they must not block. They may call the partition.
+//   - Open, Delete, BeginSwap and Swap.Finish
+//   - AppendCopies, DeleteRecords, AdvanceLogStart and Purge
+//   - Batches, Aborted, EndOffsetForEpoch, ReusedFrom, the searches of a TimeSearch, and ReadFor with Block
+//   - the methods whose names begin with Await
+//
+// Event loops may call all other methods. An append or a read that would have to wait returns segment.ErrWouldBlock.
+//
+// A [Trigger] and a [Watcher] both report changes of a partition. The target of a Trigger is called under the partition's
+// lock, and only records the change.
+//
+// Watchers, Ackers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, so these
+// callbacks may call the partition. They must not block, because they run on a goroutine that brought an event, such as the
+// log dir's writer or an event loop. The callbacks that a partition's events cause run one at a time. TimeOutAck is not an
+// event, so it may call an Acker while another callback is running.
 //
 // The lock order is logChanges.startMu, logChanges.endMu, Partition.mu, and then the locks of the log, the transport,
 // the timers, the workers and the clock. The first two are held across disk I/O, so event loops never take them.

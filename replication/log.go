@@ -36,9 +36,13 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 	return l, nil
 }
 
-// appendState lets the log's OnDurable callback leave its work, which needs the partition's lock, to an append in
-// progress. With durability=async, the log calls OnDurable from within the append, which already holds that lock, so
-// taking it would deadlock. Otherwise the log dir's writer calls OnDurable, and should not have to wait for the lock.
+// appendState tells the log's OnDurable callback whether an append is in progress. The callback needs the partition's lock
+// to tell the replica, and an append holds that lock. Taking the lock would be a problem for either caller of OnDurable:
+//
+//   - With durability=async, the append itself calls OnDurable, and would deadlock.
+//   - The log dir's writer calls OnDurable after a flush, and would have to wait for the append.
+//
+// So during an append the callback only notes that it was called, and the append tells the replica when it ends.
 type appendState struct{ state atomic.Uint32 }
 
 // The values of appendState.state.

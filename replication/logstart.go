@@ -40,8 +40,9 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 // AdvanceLogStart durably raises the log start offset to offset, which must not be above the high watermark. The replica
 // must lead in the given epoch, or in any epoch if that is -1.
 //
-// It first waits until the records are flushed, because otherwise a crash could lose their producer state. A full disk can
-// block that flush, so after a second it deletes only the flushed records and returns context.DeadlineExceeded.
+// A crash could lose the producer state of records that are deleted before they are flushed. AdvanceLogStart therefore
+// waits up to a second for their flush, which a full disk can block. If the second passes, it deletes only the flushed
+// records and returns context.DeadlineExceeded.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
 	// Do not wait for an offset above the high watermark, which commitStart or advanceLocalStart will refuse.
 	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
@@ -123,9 +124,10 @@ type startSync struct {
 	durable int64 // the offset that is on disk so far
 }
 
-// followLogStart raises the log start offset in memory, and writes it in the background. It is mainly for a follower that
-// adopts its leader's offset. The follower reports the new offset to the leader only after the write, so that no crash
-// undoes an acknowledged DeleteRecords. p.mu must be held.
+// followLogStart raises the log start offset in memory, and writes it in the background. p.mu must be held.
+//
+// Its main caller is a follower that adopts its leader's offset. The leader acknowledges DeleteRecords once its followers
+// have reported the new offset, and no crash may undo that. The follower therefore reports the offset only after the write.
 func (p *Partition) followLogStart(offset int64) {
 	before := p.Log().LogStartOffset()
 	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {

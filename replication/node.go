@@ -85,8 +85,8 @@ type Node struct {
 	mu         sync.RWMutex
 	partitions map[election.PartitionID]*Partition // nil after Close
 	// subscriptions is the highest subscription number that a removed partition has used. A follower numbers the
-	// subscriptions that it sends to its leader, and a number must not repeat within a broker epoch. So a partition that
-	// is opened, perhaps for the second time, continues above this number.
+	// subscriptions that it sends to its leader, and a number must not repeat within a broker epoch. A partition can be
+	// removed and opened again within that epoch, so each opened partition continues above this number.
 	subscriptions uint64
 }
 

@@ -135,9 +135,9 @@ func Delete(ps []*Partition) []error {
 	for i, p := range ps {
 		logs[i] = p.finalLog()
 	}
-	// BeginDelete closes the logs, and finish deletes them. In between, wait for the truncations and appends in progress.
-	// Waiting before the close could hang: a truncation or append that is stalled by a full disk waits for the space that
-	// this deletion frees, and gives up only when its log is closed.
+	// A truncation or append may still be in progress, and must end before the log is deleted. It may be stalled by a full
+	// disk, waiting for the very space that this deletion frees. It then gives up only when its log is closed. So close the
+	// logs first (BeginDelete), then wait, and then delete them (finish).
 	finish := segment.BeginDelete(logs)
 	for _, p := range ps {
 		p.settledLog() // called only to wait

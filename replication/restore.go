@@ -142,9 +142,10 @@ func (r *restoredBatches) fillUpTo(end int64) {
 	r.add(batch.Filler(nil, r.next, r.next, r.epoch))
 }
 
-// skipLost makes the log end at next, the offset after a lost object, so that the other records can still be served. It
-// aborts the open transactions: their markers may be lost too, and the next marker of their producers must not commit
-// them.
+// skipLost makes the log end at next, the offset after a lost object, so that the other records can still be served.
+//
+// The lost object may hold the marker of a transaction that is open at the log end. The producer's next marker would then
+// decide that transaction too, and could commit aborted records. So skipLost aborts the open transactions.
 func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause error) error {
 	from := p.LogEndOffset()
 	r := restoredBatches{next: from, epoch: max(p.Log().EpochForOffset(from-1), 0)}
@@ -179,10 +180,12 @@ func (p *Partition) RestoreFailure() error {
 	return nil
 }
 
-// endRestore writes markers for the transactions that are still open at the end of the restored records. In a backup,
-// those transactions had not ended, so they are aborted. Otherwise the remote store knows their outcome. A log that is
-// restored from a backup also gets a reset marker, at which it forgets its producers, because they go on writing to the
-// original topic.
+// endRestore writes markers for the transactions that are still open at the end of the restored records.
+//
+// In a backup, those transactions had not ended, so endRestore aborts them. It then adds a reset marker, at which the log
+// forgets its producers, because those go on writing to the original topic.
+//
+// In any other restore, the remote store knows whether each transaction was committed or aborted.
 func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	end := max(t.End, t.TailEnd)
 	r := restoredBatches{next: max(p.LogEndOffset(), end), epoch: epoch}

@@ -131,8 +131,11 @@ func (p *Partition) CheckLeaderEpoch(known int32) error {
 }
 
 // CheckLogEnd returns nil if the replica is certain that it still leads. Call it before telling a client that an offset or
-// an epoch is beyond the leader's log. A replaced leader can serve for a moment while its successor already appends, and
-// that answer would make a consumer reset its position. See isr.Replica.CheckLogEnd.
+// an epoch is beyond the leader's log.
+//
+// A replaced leader can serve for a moment while its successor already appends. A consumer that has read the successor's
+// records asks for an offset beyond the old leader's log. If it were told that the offset does not exist, it would reset
+// its position. See isr.Replica.CheckLogEnd.
 func (p *Partition) CheckLogEnd() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -95,8 +95,10 @@ func (p *Partition) SetStoreIntact(intact bool) {
 }
 
 // logStart returns the partition's log start offset, given the start of the local log. The two differ only with tiered
-// storage. The caller passes localStart in, so that it is read before the Tier. In the other order, records that move to
-// the remote store in between would seem to be in neither place.
+// storage.
+//
+// localStart is a parameter so that it is read before the Tier. Records are uploaded first and deleted locally afterwards.
+// If both happened between the two reads, an old Tier with a new localStart would show those records in neither place.
 func (p *Partition) logStart(localStart int64) int64 {
 	switch t := p.Tier(); {
 	case t == nil || !t.Serves:
@@ -174,8 +176,9 @@ func (p *Partition) awaitTier(slot batch.Slot, try func() error) error {
 	return err
 }
 
-// userOf returns the user whose request a slot serves, so that reads from the remote store count against that user's
-// share of the cache. If they took the node's own share, the requests of all other users would have to wait for it.
+// userOf returns the user whose request a slot serves, or fair.Node if the slot names none. Reads from the remote store
+// count against that user's share of the cache. If all reads counted against the node's share, one user could fill that
+// share and make all other users wait.
 func userOf(slot batch.Slot) fair.User {
 	if nonBlocking, ok := slot.(NonBlocking); ok {
 		slot = nonBlocking.Slot
@@ -335,10 +338,13 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	return nil
 }
 
-// DropTiered deletes this replica's local records below offset, for tiered storage. It deletes only committed and flushed
-// records that the remote store has. It also stops at a hold, which marks records that its owner still needs
-// (segment.Log.Held), except that records below the partition's log start offset are deleted despite a hold. It works on
-// leaders and followers, and does not block.
+// DropTiered deletes this replica's local records below offset, for tiered storage. It works on leaders and followers, and
+// does not block. It deletes a record only if all of these are true:
+//
+//   - The record is committed and flushed.
+//   - The remote store has the record, and Tier.KeepFrom does not keep it.
+//   - No hold keeps the record, or the record is below the partition's log start offset. (A hold marks records that its
+//     owner still needs; see segment.Log.Held.)
 func (p *Partition) DropTiered(offset int64) {
 	p.mu.Lock()
 	defer p.unlock()

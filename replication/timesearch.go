@@ -69,9 +69,11 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 	return atLeast, nil
 }
 
-// combine searches both places. It first calls local, which searches the local log, and returns its result and the
-// timestamp to look for in the remote store. A record in the store with at least that timestamp comes earlier in the log,
-// and so replaces the local result. In this order, no record is missed that moves from the log to the store meanwhile.
+// combine searches the local log and then the remote store. Records move from the log to the store meanwhile, so the
+// opposite order could miss a record in both places.
+//
+// The function local searches the log. It returns its result, and the timestamp to look for in the store. If the store has
+// a record with at least that timestamp below the local log, that record comes first and replaces the local result.
 func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
 	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
 	found, timestamp, err := local(search)

@@ -181,9 +181,13 @@ func scanHeaders(batches []byte, expectedOffset int64) (epoch int32, hasGap bool
 	return epoch, hasGap
 }
 
-// appendWithLeaderEpochs appends compacted batches, and asks the leader where their leader epochs begin. The first
-// remaining batch of an epoch may lie after the epoch's true start. A log that recorded that later offset could, as a
-// leader, accept a follower whose records of the previous epoch were never committed.
+// appendWithLeaderEpochs appends compacted batches, and asks the leader where their leader epochs begin. The batches alone
+// do not show that. For example:
+//
+//  1. Epoch 5 begins at offset 100, but compaction has removed the offsets 100 to 109.
+//  2. Going by the batches, this log would record that epoch 4 ends at offset 110.
+//  3. This replica becomes the leader. A follower subscribes that has uncommitted records of epoch 4 up to offset 105.
+//  4. The follower's log would seem to match, and the follower would keep those records.
 func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
 	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
 	defer cancel()

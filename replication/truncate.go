@@ -226,8 +226,9 @@ func (p *Partition) acceptDamage() {
 	}
 }
 
-// LostFrom reports whether the replica has become the leader, since it was opened, with a log that may have lost records
-// from the returned offset on. Records that are still in the log and unreadable make it Corrupt instead.
+// LostFrom reports whether the replica has, since it was opened, become the leader with a log that may have lost records.
+// offset is the first offset that may be lost. Records that are still in the log but cannot be read do not count as lost;
+// see segment.Log.Corrupt.
 func (p *Partition) LostFrom() (offset int64, lost bool) {
 	from := p.lostFrom.Load()
 	if from == nil {

@@ -58,9 +58,13 @@ const (
 // 1/checkpointShare of CheckpointBytes on average.
 const checkpointShare = 128
 
-// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint. That takes twice
-// CheckpointBytes in all logs together, and also the average that checkpointShare demands. The count then starts again
-// from zero, and only one of several concurrent callers gets true.
+// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint. It does when the count has
+// reached both of these:
+//
+//   - twice CheckpointBytes
+//   - CheckpointBytes/checkpointShare for each open log
+//
+// The count then starts again from zero, and only one of several concurrent callers gets true.
 func (d *Dir) checkpointDue(n int) bool {
 	sum := d.uncheckpointed.Add(int64(n))
 	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
@@ -80,10 +84,10 @@ type checkpoint struct {
 	epochs   int    // version of the leader epoch file to flush; 0 for none
 }
 
-// runCheckpoint takes one checkpoint of all logs. It reports whether the checkpoint succeeded, and has recycled all journal
-// files that were full at its start, if any. With rotate, the current file counts as full.
+// runCheckpoint takes one checkpoint of all logs. It reports true if the checkpoint has succeeded and has recycled every
+// journal file that was full at its start. With rotate, the current file counts as full.
 func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
-	// The writer paces its commit groups during a checkpoint, which will make room in the journal only at its end.
+	// The checkpoint makes room in the journal only at its end, so the writer paces its commit groups until then.
 	d.writer.CheckpointStarted()
 	defer d.writer.CheckpointEnded()
 	// Journal files are numbered by generation. generation is that of the newest full file, or 0 if no file is full.
@@ -218,7 +222,10 @@ func (s *checkpointState) snapshotDue(producers *producer.State) bool {
 // checkpoint began. Afterwards c.path is set only if the file was written.
 //
 // Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may use the
-// same path. The snapshot may be written before its records are on disk, because recovery ignores such a snapshot.
+// same path.
+//
+// The snapshot may reach the disk before its records do. That is safe, because recovery ignores a snapshot whose records
+// are missing.
 func (c *checkpoint) writeSnapshot() {
 	l := c.log
 	if c.snapshot == nil {
@@ -324,10 +331,12 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	return err
 }
 
-// timestampScanBytes is how far before the recovery point recovery looks for a segment's largest timestamp, on which
-// retention depends. Recovery has to look because the time index may reach the disk later than the log. If the batch with
-// that timestamp is more than half of this distance from the segment's end, a checkpoint flushes the time index before it
-// advances the recovery point.
+// Retention depends on a segment's largest timestamp, which is kept in the time index. The index may reach the disk later
+// than the log, so a crash can lose the entry. Two rules together let recovery find the timestamp anyway:
+//
+//   - Recovery scans the last timestampScanBytes before the recovery point.
+//   - If the batch with the timestamp is more than timestampScanBytes/2 from the segment's end, a checkpoint flushes the
+//     time index before it advances the recovery point.
 const timestampScanBytes = 1 << 20
 
 // unsyncedTimeIndex is a time index that must be flushed. at is the position of the batch with the largest timestamp.
@@ -349,8 +358,8 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 			continue
 		}
 		// A flush is of use only if the index file has an entry for the largest timestamp. The closed index of an idle
-		// segment has that entry. An open index is checked: if it is only in memory it has no file, and recovery then reads
-		// the whole segment.
+		// segment always has that entry. An open index may lack the entry, or may be only in memory. In the latter case
+		// there is no file to flush, and recovery reads the whole segment.
 		hasEntry := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()

@@ -59,9 +59,11 @@ const NoHorizon = math.MaxInt64
 // firstDirty holds the first offset that has never been compacted. A log's entry is durable before its first segment is
 // replaced, so a log without an entry has lost no records to its own compaction.
 //
-// horizons holds the earliest delete horizon that the last pass left in a log. A log gets an entry only when Millrace
-// has recompacted everything that Kafka may have compacted. An entry therefore also says that the log has no legal gaps
-// between segments.
+// horizons holds the earliest delete horizon that the last pass left in a log. A delete horizon is the time from which a
+// tombstone or marker may be removed.
+//
+// An entry in horizons has a second meaning: the log has no legal gaps between segments. A log therefore gets its entry
+// only when Millrace has recompacted everything that Kafka may have compacted.
 type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
 	afterKafka           bool // afterKafkaFile exists
@@ -197,9 +199,9 @@ func (c *compactionState) write() error {
 // SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// Begin starts a pass. It durably records that records may be missing from the log from now on, and must be called
-// before Cleaned.Replace. firstDirty is the first offset that has never been compacted. Only the first pass of a log
-// stores it, so later passes normally have nothing to write.
+// Begin starts a pass, and must be called before Cleaned.Replace. It durably records that compaction may remove records
+// from the log from now on. firstDirty is the first offset that has never been compacted. Only the first pass of a log
+// stores firstDirty, so later passes normally have nothing to write.
 func (p *Compaction) Begin(firstDirty int64) error {
 	l := p.log
 	c := &l.dir.compaction
@@ -219,8 +221,9 @@ func (p *Compaction) Begin(firstDirty int64) error {
 	return c.write()
 }
 
-// MayBeCompactedFrom reports whether compaction may have removed a record below offset because a record at or above offset
-// has the same key. A truncation to offset would then lose both.
+// MayBeCompactedFrom reports whether a truncation to offset may remove a record that has replaced an older one in a
+// compaction. For example, a key has records at the offsets 10 and 50, and compaction removes the one at 10. A truncation
+// to 40 then leaves the key without any record.
 func (l *Log) MayBeCompactedFrom(offset int64) bool {
 	if !l.WasCompacted() {
 		return false

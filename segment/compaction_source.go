@@ -186,8 +186,8 @@ func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 			return err
 		}
 	}
-	// The segment must end where the next one begins, except up to gapsBelow, where Kafka's compaction may have left
-	// gaps. minOffset is now the offset after the segment's last batch.
+	// minOffset is now the offset after the segment's last batch. Up to the offset gapsBelow, Kafka's compaction may have
+	// left gaps between segments. Above it, a segment must end where the next one begins.
 	l.mu.Lock()
 	gapsBelow := l.compaction.gapsBelow
 	l.mu.Unlock()
@@ -205,9 +205,9 @@ func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
 	return dst, s.wrapIfGone(err)
 }
 
-// wrapIfGone classifies an error from the segment's files. It wraps err in ErrSegmentGone if the segment has left the
-// log, or the log is closed or being truncated. Otherwise a missing file was lost, and the result wraps ErrCorrupt.
-// Log.mu must not be held.
+// wrapIfGone classifies an error from the segment's files. If the segment has left the log, or the log is closed or being
+// truncated, the result wraps ErrSegmentGone. If the segment is still in use but its file is missing, the result wraps
+// ErrCorrupt. Any other error is returned unchanged. Log.mu must not be held.
 func (s Sealed) wrapIfGone(err error) error {
 	if err == nil || errors.Is(err, ErrSegmentGone) {
 		return err

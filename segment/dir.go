@@ -165,8 +165,8 @@ func (d *Dir) open() (err error) {
 	if d.linkedDisks, err = vfs.OpenLinkedFileSystems(d.opts.Path); err != nil {
 		return err
 	}
-	// Choose how to write. The engine gets the lock file because io_uring writes go on after the process is killed. The log
-	// dir then stays locked until they have completed.
+	// Choose how to write. With io_uring, writes in flight go on after the process is killed. The engine therefore gets the
+	// lock file, so that the log dir stays locked until those writes have completed.
 	if err := d.chooseIO(); err != nil {
 		return err
 	}
@@ -329,12 +329,13 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	}
 	l := newLog(files, o, &r.recoveredLog)
 	d.logs[tp] = l
-	// d.replayed has the offset up to which the journal held records of this log, and recovery expects the log to reach it.
-	// The log may be truncated from now on, so a later recovery must not expect that.
+	// d.replayed has the offset up to which the journal held records of this log, and recovery has checked that the log
+	// reaches it. From now on a truncation may shorten the log, which a later recovery would mistake for a loss. So forget
+	// the offset.
 	d.replayed.forget(l.name)
-	// A sync makes the result of recovery durable, and also the change of d.replayed if that is stored in a file (persisted).
-	// During startup, add keeps the log for SyncRecovered, which syncs all logs together. After startup, add returns true
-	// and the log is synced here.
+	// Two things may need a sync: the result of recovery, and the change of d.replayed if d.replayed is stored in a file.
+	// During startup, add returns false and keeps the log for SyncRecovered, which syncs all logs together. After startup,
+	// add returns true and the log is synced here.
 	mustSync := l.recovery.needsSync || d.replayed.persisted.Load()
 	if mustSync && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()

@@ -82,8 +82,8 @@ func (d *Dir) Close() error {
 	d.locator.Close()
 	d.fileWorker.Close() // also saves the recovery points
 
-	// Write the other checkpoint files. The high watermarks and end offsets are written only if the list of damaged logs
-	// is on disk, because their old values are the other evidence of lost records.
+	// Write the other checkpoint files. The old high watermarks and end offsets may be the only evidence on disk that a log
+	// has lost records. They are therefore overwritten only once the list of damaged logs is on disk.
 	errs = append(errs, d.RetryWithReserve(d.startOffsets.Write))
 	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
@@ -96,9 +96,9 @@ func (d *Dir) Close() error {
 	d.startOffsets.Close()
 	d.damage.Close()
 
-	// Remove the journal, unless the next start must replay it. The file of end offsets also lists the journal's files, so
-	// unlistJournal takes them off that list first. Otherwise the next start would report them as lost. keepJournal is
-	// evaluated twice, because unlistJournal can fail.
+	// Remove the journal, unless the next start must replay it. The file of end offsets also lists the journal's files, and
+	// the next start would report a listed file that is missing as lost. So unlistJournal first takes them off that list.
+	// keepJournal is evaluated twice, because unlistJournal can fail.
 	keepJournal := func() bool { return errors.Join(errs...) != nil || d.Err() != nil }
 	if !keepJournal() {
 		errs = append(errs, d.unlistJournal())

@@ -34,8 +34,8 @@ type durableEnds struct {
 	changed []*Log // logs whose entry must be updated; each has Log.endChanged set
 }
 
-// load reads the file. If the last shutdown was clean, it removes the file first. Close leaves no such file, so one that
-// exists is stale: it dates from a crash after which Kafka or an older Millrace used the log dir.
+// load reads the file. A clean shutdown leaves no such file, so a file that exists after one is stale, and load removes it
+// first. That happens if Millrace crashed, and Kafka or an older Millrace then used the log dir and shut down cleanly.
 func (e *durableEnds) load(d *Dir) (err error) {
 	e.dir = d
 	e.worker = newWorker()

@@ -105,9 +105,9 @@ func (d *Dir) checkFilesExist() {
 	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
 		return
 	}
-	// The records of a deleted file are gone, so move the recovery point past them. The next start treats missing records
-	// below a recovery point as lost, and does not assign their offsets again. This must come before notifyFailed, because
-	// OnOffline may end the process.
+	// The records of a deleted file are gone, and the next start must not assign their offsets again. That start treats
+	// missing records as lost only if they are below the recovery point. So move the recovery point past them. This must come
+	// before notifyFailed, because OnOffline may end the process.
 	for _, l := range unlinked {
 		l.mu.Lock()
 		l.advanceRecoveryPoint(l.end.Load())
@@ -118,8 +118,8 @@ func (d *Dir) checkFilesExist() {
 }
 
 // checkActiveFile returns errRemoved if the path of the active segment no longer leads to its open file. deleted then
-// reports whether the file was deleted rather than renamed. It skips a log that was not appended to since the last check,
-// and a new segment whose file does not have its final name yet.
+// reports whether the file was deleted rather than renamed. There is no check if the log was not appended to since the last
+// one, or if the segment's file does not have its final name yet.
 func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
 	seg := l.segments.active()

@@ -9,8 +9,8 @@ import (
 // each too short to count as a stall. A pause is a time in which a write is in flight and none completes. A disk that is
 // merely saturated completes writes at short intervals, and a busy one pauses only now and then. Neither is slow.
 //
-// The meter adds up the pauses that ended within the last DirOptions.StallTimeout plus one sample. The extra sample lets
-// two pauses of almost that timeout count together.
+// The meter adds up the pauses that ended within a window of DirOptions.StallTimeout plus one sampling interval. Two
+// consecutive pauses that are each almost a stall end almost a timeout apart, and the extra interval keeps both in the window.
 type pauseMeter struct {
 	lastCompletion time.Time    // owned by the writer
 	paused         atomic.Int64 // total nanoseconds of the pauses that ended since the last sample

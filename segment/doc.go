@@ -30,8 +30,8 @@
 //	one operation   reader (log_read.go), checkpoint, truncation (log_truncate.go), deletion (log_delete.go),
 //	                segmentScrub (scrub_segment.go), patch (log_repair.go), swap (compaction_swap.go)
 //
-// The parts share Log.mu, because an append changes most of them and should take only one lock. segmentScrub and patch never
-// take it themselves. The other operations do: a swap, for example, changes the segments, plainFrom and the abortIndex in one step.
+// The parts share Log.mu, because an append changes most of them and should take only one lock. Most operations take
+// Log.mu too, so that they can change several parts in one step. segmentScrub and patch take it only through other types.
 //
 // # Files
 //
@@ -82,9 +82,11 @@
 //
 // # The read path
 //
-// [Log.Read] returns references instead of copies. Recent data is returned as slab memory, from the hot tail or
-// from the cache behind it (package slab). Older data is returned as ranges of segment files, which the caller sends with
-// sendfile. A log that has other replicas verifies those first, once while they stay in the page cache (log_verify.go).
+// [Log.Read] returns references instead of copies. Recent data is returned as memory, from slabs that the pool has not
+// reused yet or from the cache behind the pool (package slab). Older data is returned as ranges of segment files, which
+// the caller sends with sendfile. If the log has other replicas, Read first checks the batches in those ranges. A range is
+// not checked again while it stays in the page cache (log_verify.go).
+//
 // [ReadOptions] says who a read is for. [Log.Batches] copies the ranges and checks each batch.
 //
 // # Hooks
@@ -100,24 +102,28 @@
 //
 // # Durability
 //
-// The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
-// on disk. With Async it counts as written when it has been appended (earlyAcks). With Replicated, package replication
-// decides whether to acknowledge a record before it is on disk. All logs are written in the same way, and DurableOffset always
-// means on disk. Transaction markers, the broker's own batches and dead letters
-// count only on disk with every Durability ([Log.NeedsFlush]).
+// A record can be acknowledged once it counts as written. Transaction markers, the broker's own batches and dead letters
+// count as written only when they are on disk ([Log.NeedsFlush]). For other records, the topic config "durability"
+// selects a [Durability]:
+//
+//   - With Flush, the default, a record counts as written when it is on disk.
+//   - With Async, it counts as written when it has been appended (earlyAcks).
+//   - With Replicated, package replication decides whether to acknowledge it before it is on disk.
+//
+// All logs are written in the same way, and DurableOffset always means on disk.
 //
 // # Replication
 //
 // A leader reads whole batches in the mode ForReplica, and a follower stores them unchanged with AppendAsFollower. Replicas
 // therefore have the same batches, but their own segment boundaries, and each compacts by itself (see log_padding.go).
 //
-// AssignLeaderEpoch changes only memory. leader-epoch-checkpoint is written when a checkpoint or a seal is about to move
-// the recovery point past a record of a new epoch. Until then, recovery finds the epoch in the batches. An epoch without
-// records costs no I/O, and may be lost. Compaction can remove the first batches of an epoch, so a copy of such a log takes the
-// epochs from its source, and writes them first (AppendWithEpochs).
+// AssignLeaderEpoch changes only memory, because recovery finds the epochs in the batches above the recovery point.
+// leader-epoch-checkpoint is written when a checkpoint or a seal is about to move the recovery point past a record of a new
+// epoch. An epoch without records costs no I/O, and may be lost. In a compacted log the batches may not show where an epoch
+// began. A copy of such a log therefore takes the epochs from its source, and writes them first (AppendWithEpochs).
 //
 // Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
-// the log's data, which concurrent calls share. The file OFFSET.restart makes a Restart atomic.
+// the log's data. Concurrent calls share that checkpoint. The file OFFSET.restart makes a Restart atomic.
 //
 // The owner of a log, usually package replication, sets its high watermark, which bounds retention and compaction. The log dir
 // writes the high watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.
@@ -131,11 +137,16 @@
 // # Recovery
 //
 // OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and
-// truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated, nor is a last
-// batch with a flipped bit. It is logged, and reads of it return ErrCorrupt. A log that may have lost records is Damaged
-// until they are truncated or deleted. Ranges that a read or the scrubber finds later make it Corrupt, until Patch
-// overwrites them with another replica's batches. A sealed segment whose file cannot be opened is one such range
-// (segment_unopenable.go).
+// truncates an incomplete write at the end. It never truncates a corrupt range in the middle of a log, nor a last batch
+// with a flipped bit. Such a range is logged, and reads of it return ErrCorrupt.
+//
+// Two terms describe a log that is not intact:
+//
+//   - A log is Damaged if recovery finds that it may have lost records. That normally lasts until the damaged part is
+//     truncated or deleted.
+//   - A log is Corrupt while it has a corrupt range, whether recovery, a read or the scrubber has found it. Patch overwrites
+//     the range with another replica's batches. A sealed segment whose file cannot be opened is one such range
+//     (segment_unopenable.go).
 //
 // # Goroutines and locks
 //

@@ -30,8 +30,8 @@ func (s *journalPreallocator) run() {
 // allocateRetryDelay is the pause after a failure to create a journal file.
 const allocateRetryDelay = 5 * time.Second
 
-// canAllocate reports whether the journal may grow: there was no recent failure, and the disk is not full. A full disk
-// shows in space.Released, which means that the only free space is that of the released reserve.
+// canAllocate reports whether the journal may grow: there was no recent failure, and the disk is not full. The disk counts as
+// full if its only free space comes from releasing the disk space reserve (space.Released).
 func (s *journalPreallocator) canAllocate() bool {
 	return s.failed.Age() >= allocateRetryDelay && !s.dir.space.Released()
 }

@@ -23,8 +23,8 @@ type Log struct {
 	durable atomic.Int64 // one past the last offset known to be on disk
 	end     atomic.Int64 // one past the last appended offset
 
-	// These are read without mu too. An append stores flushEnd and plainFrom before end, so they already cover every batch
-	// that a reader can see. The owner is the user of the log, usually package replication.
+	// These are read without mu too. An append stores flushEnd and plainFrom before it stores end, so both already cover
+	// every batch that a reader can see. "The owner" is the user of the log, usually package replication.
 	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
 	unstable      unstableTxn  // where the first transaction begins that is not stable yet
 	integrity     integrity    // what is lost or corrupt
@@ -139,8 +139,8 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	l.end.Store(r.end)
 	l.plainFrom.Store(r.plainFrom)
 	l.highWatermark.Store(noHighWatermark)
-	// Recovery has already dropped the transactions that ended below the stored high watermark. A high watermark of 0 keeps
-	// all others unstable until the owner sets the real one.
+	// A transaction is unstable until the high watermark has passed its marker. Recovery has already dropped those that
+	// ended below the stored high watermark. Passing 0 keeps all others unstable until the owner sets the high watermark.
 	l.publishUnstable(0)
 	l.integrity.damagedAt.Store(r.damagedAt)
 	l.integrity.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)

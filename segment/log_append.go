@@ -101,8 +101,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		err = errFollowersFull // takes precedence over an error from the AppendLimit
 	}
 	if err != nil {
-		// The producer will retry b. If the producer is new, Expect makes the log refuse the batches that are pipelined
-		// behind b. Otherwise the log would accept one of them as the producer's first batch.
+		// The producer will retry b, and may have pipelined more batches behind it. An unknown producer may start at any
+		// sequence, so the log could accept one of those first, and the retry of b would be out of order. Expect makes the
+		// log refuse them until b is retried.
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
@@ -135,9 +136,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	return info, next, nil
 }
 
-// reserveMemory reserves slab memory for a batch. following is set if the batch comes from a leader. If the memory budget
-// is used up, reserveMemory starts to free memory and returns ErrBusy, or batch.ErrTooLarge if the batch could never fit. A
-// marker may exceed the budget, because consumers and producers wait for it.
+// reserveMemory reserves slab memory for a batch. following is set if the batch comes from a leader. A marker may exceed the
+// memory budget, because consumers and producers wait for it. For any other batch that does not fit, reserveMemory returns
+// batch.ErrTooLarge if the batch exceeds the whole budget. Otherwise it starts to free memory and returns ErrBusy.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
 	l.tail.following = following // a follower caches its slabs only while it has consumers
 	mayExceedBudget := b.IsControl()
@@ -260,9 +261,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 // that needs a system call, segmentFor records what is missing with fileOp.request and returns ErrWouldBlock, and
 // AwaitAppends does the work. If the previous AwaitAppends has failed, request returns its error instead.
 func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
-	// The headroom is disk space that producers must leave for dead letters and copies of delayed messages. While it is in
-	// use, a log that gets such batches may have preallocated from it. So producers are refused even if the segment has
-	// room.
+	// The headroom is disk space that producers must leave for dead letters and copies of delayed messages. While the
+	// headroom is in use, the room that this log has preallocated may be a part of it. So producers are refused even if the
+	// segment has room.
 	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() {
 		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC) // the same ErrNoSpace as on a full disk
 	}

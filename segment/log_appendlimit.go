@@ -61,8 +61,8 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	if i < 0 {
 		return Position{}, ErrOffsetOutOfRange // deleted in the meantime
 	}
-	// Count back from the end of the log. The count of truncations is the one from before the lookup, so that a truncation
-	// during the lookup invalidates the result.
+	// Count back from the end of the log. The result has the value of Log.truncations from before the lookup, so that a
+	// truncation during the lookup invalidates it.
 	bytesToEnd := l.segments[i:].size() - at.pos
 	return Position{appended: l.limit.appended - bytesToEnd, truncations: end.truncations}, nil
 }

@@ -147,9 +147,11 @@ func (c *committer) submit() {
 // queues the log again.
 func (c *committer) directPath(seg *segment) commitPath {
 	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
-		// Earlier segments must be written back first. seg may be sealed as soon as it is written, and the search for
-		// unwritten bytes goes back only to the newest sealed segment (see segmentList.first). The search would then never
-		// find the unwritten bytes of the earlier segments.
+		// Earlier segments must be written back first. Otherwise:
+		//
+		//  1. The direct write completes seg, and seg is sealed.
+		//  2. The search for bytes to write back stops at the newest sealed segment (segmentList.first), which is now seg.
+		//  3. The journaled bytes of the earlier segments are never found, and never reach their files.
 		earlierSegment := oldest != seg
 		tooLarge := seg.durablePos-seg.written > maxWritebackBytes // the write would include these journaled bytes
 		if earlierSegment || tooLarge {
@@ -238,9 +240,9 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 	if committed.pos-seg.written <= maxWritebackBytes {
 		return c.beginWrite(w, writeback, committed)
 	}
-	// There is too much for one write, so write a piece that ends at a block boundary. That is rarely a batch boundary, so
-	// the piece does not advance writtenOffset. writebackTarget remembers a batch boundary, to which writtenOffset advances
-	// once a piece has reached it (see wrote).
+	// There is too much for one write, so write a piece that ends at a block boundary. writtenOffset can advance only to a
+	// batch boundary, and the end of a piece is rarely one. So writebackTarget remembers the batch boundary at which the
+	// committed bytes end now. When a piece reaches that target, committer.wrote advances writtenOffset.
 	if seg.writebackTarget.pos <= seg.written { // no target is pending
 		seg.writebackTarget = committed
 	}

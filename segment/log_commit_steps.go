@@ -50,9 +50,13 @@ const (
 )
 
 // The next five methods implement commit.Log, which is how the writer drives a log's commits. For a queued commit the
-// writer calls Dispatch. If the log joins a commit group, FinishGroup follows. For a direct commit, StartCommit and
-// FinishWrite follow. If a method returns needsWriteback, the log has queued a write-back, for which the writer calls
-// StartWriteback and FinishWrite.
+// writer calls Dispatch first. The later calls depend on the kind of work:
+//
+//	a commit in a commit group   FinishGroup
+//	a direct commit              StartCommit, FinishWrite
+//	a write-back                 StartWriteback, FinishWrite
+//
+// A method returns needsWriteback if the log has queued a write-back.
 //
 // Only the writer calls these methods, and each takes Log.mu once. pass holds the room in the journal and the memory
 // pressure, which the writer reads once in each pass of its loop.
@@ -88,8 +92,8 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 		return false
 	}
 	c.beginCommit(viaSegment)
-	// With buffered I/O, the kernel reports an error to only one of a durable write and a concurrent flush of the file.
-	// So writerHas makes flushes wait until FinishWrite.
+	// With buffered I/O, a durable write acts as a flush of the whole file. If another flush ran at the same time, the kernel
+	// would report a failure to only one of the two. writerHas therefore makes other flushes wait until FinishWrite.
 	c.write.out.writerHas = c.log.dir.buffered()
 	return true
 }

@@ -10,9 +10,12 @@ import (
 	"millrace/segment/dirmeta"
 )
 
-// A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
-// that it acknowledged, and can be repaired from another one. Damage is mostly found by recovery, and is remembered across
-// restarts. It differs from Log.Corrupt, which reports unreadable ranges that reads and the scrubber find in an open log.
+// A log can have two kinds of faults:
+//
+//   - It is damaged (Log.Damaged) if it may lack records that were once on disk. Such a replica must not be trusted to have
+//     everything that it acknowledged, and can be repaired from another one. Damage is mostly found by recovery, and is
+//     remembered across restarts.
+//   - It is corrupt (Log.Corrupt) if it has unreadable ranges, which reads and the scrubber find while the log is open.
 
 const (
 	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
@@ -35,8 +38,9 @@ type integrity struct {
 // Damaged reports whether the log may lack records that were once on disk. That is the case if recovery has found
 //
 //   - a corrupt range or a lost segment,
-//   - a corrupt part of the commit journal that may have held records of the log, or
-//   - that the log ends below its recovery point, its stored end offset or, with Flush durability, its checkpointed high watermark.
+//   - a corrupt part of the commit journal that may have held records of the log,
+//   - a log end below the recovery point or below the stored end offset, or
+//   - with Flush durability, a log end below the checkpointed high watermark.
 //
 // The log stays damaged, across restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is
 // called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
@@ -49,9 +53,11 @@ func (l *Log) FirstDamagedOffset() (int64, bool) {
 	return offset, offset != notDamaged
 }
 
-// LostProducers reports whether a log that has just been opened may have lost producer state: the snapshot is missing, or so are
-// the deleted batches from which the state would be rebuilt. The log's offsets do not show such a loss. Without Flush durability
-// LostProducers reports false, because any power loss may have that effect.
+// LostProducers reports whether a log that has just been opened may have lost producer state. That is the case if a producer
+// snapshot is missing, or if batches below the log start offset that recovery needs for the state are lost or corrupt. The
+// log's offsets do not show such a loss.
+//
+// Without Flush durability LostProducers reports false, because any power loss may have that effect.
 func (l *Log) LostProducers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

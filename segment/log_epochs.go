@@ -124,8 +124,8 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 // AssignLeaderEpoch starts a leader epoch at the log end offset, in memory. The epoch survives a crash once one of its
 // records does. AssignLeaderEpoch does not block, and returns ErrWouldBlock during Truncate and Restart.
 //
-// It replaces higher epochs without records, which no batch confirms. If a higher one has records, it returns
-// ErrNewerEpoch.
+// If the log has records of a higher epoch, AssignLeaderEpoch returns ErrNewerEpoch. A higher epoch without records is
+// dropped.
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,8 +167,8 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	for _, e := range entries {
 		if err == nil && l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
 			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
-			// No write has failed: the state is set only to force a durable write. In any other state, write does not flush
-			// the file while the directory is new.
+			// write normally does not flush the file while the directory is new, but these epochs must be durable. The state
+			// epochsWriteFailed forces the flush, so it is set here although no write has failed.
 			l.epochFile.set(epochsWriteFailed)
 		}
 	}
@@ -300,9 +300,10 @@ type stagedEpochs struct {
 	required, version int
 }
 
-// replaceStaleEpochFiles replaces the stale leader epoch files of the logs. After a failover there are thousands, so it
-// writes all of them under a temporary name (stage), flushes them together, and then renames them (finish). The caller
-// flushes the renames. After an error a file stays stale, and syncDerivedState or the closing of the log writes it later.
+// replaceStaleEpochFiles replaces the stale leader epoch files of the logs. After a failover there are thousands. It
+// therefore writes all of them under a temporary name (stage), flushes them together, and then renames them (finish). The
+// caller flushes the renames. After an error a file stays stale, and syncDerivedState or the closing of the log writes it
+// later.
 func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	var staged []stagedEpochs
 	for _, l := range logs {

@@ -40,11 +40,13 @@ type appendNeeds struct {
 	below int64
 }
 
-// request records what an append lacks, and returns ErrWouldBlock. If the last AwaitAppends has failed, request returns
-// that error instead, once, unless this batch has a higher priority than the one that failed.
+// request records what an append lacks, and returns ErrWouldBlock.
 //
-// request never replaces the needs of a batch with a higher priority. Otherwise producers, which keep retrying on a full
-// disk, would starve a transaction marker.
+// If the last AwaitAppends has failed, request clears that error and returns it instead. A batch with a higher priority than
+// the failed one does not get the error, because it may still get space.
+//
+// On a full disk, producers keep retrying. If their needs replaced those of a transaction marker, the marker would starve.
+// request therefore never replaces the needs of a batch with a higher priority.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
 	s.err = nil

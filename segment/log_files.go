@@ -60,9 +60,10 @@ func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 	return err
 }
 
-// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs releases
-// the reserve and calls f again. If the priority does not allow it and the reserve is already released, allocateAs returns
-// ENOSPC without calling f.
+// allocateAs calls f, which takes a little disk space. On a full disk, the priority decides what happens:
+//
+//   - If the priority may use the reserve, allocateAs releases the reserve after f has failed, and calls f again.
+//   - If it may not, and the reserve is already released, allocateAs returns ENOSPC without calling f.
 func (lf *logFiles) allocateAs(priority space.Priority, f func() error) error {
 	firstErr := lf.dir.space.Admit(priority, f)
 	return lf.dir.space.Retry(priority, firstErr, f)
@@ -227,9 +228,9 @@ func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, e
 		if removeErr := lf.dir.disk.Remove(s.path + snapshotSuffix); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
 			err = removeErr // go on; the next start removes the snapshot
 		}
-		// Sync after each segment. Otherwise a power loss could bring this segment back while the next one stays deleted,
-		// or after its leader epochs were dropped. That risk is accepted if the sync fails for lack of space or
-		// descriptors, because deleting is what frees them.
+		// A power loss can undo a rename that is not synced. This segment could then come back while the next one stays
+		// deleted, or after its leader epochs were dropped. So sync after each segment. If the sync fails for lack of space or
+		// descriptors, go on despite that risk, because deleting is what frees space and descriptors.
 		if syncErr := vfs.SyncDir(lf.dir.disk, lf.path); syncErr != nil && !IsTransient(syncErr) && !errors.Is(syncErr, fs.ErrNotExist) {
 			lf.dir.failSoon(syncErr) // takes the log dir offline
 			return paths, i + 1, syncErr

@@ -12,7 +12,8 @@ import (
 
 // This file appends batches that already have offsets and leader epochs from another log. A follower copies them from its
 // leader, a future log from the replica that is being moved, and the leader of a mirrored partition from the source
-// cluster. The parameter following is false only for that leader, which is subject to the same limits as a producer.
+// cluster. The parameter named following is false only for the leader of a mirrored partition, which is subject to the same
+// limits as a producer.
 
 // followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
 const followerMemoryTimeout = 2 * time.Second
@@ -28,9 +29,12 @@ var errSegmentsOverlap = fmt.Errorf("%w: deleted records overlap the batch", Err
 // sequences are recorded but not checked, because the other log has checked them. For the same reason a batch may
 // exceed segment.bytes. It must not be called concurrently with another append to the same log.
 //
-// Offsets may leave gaps, as after compaction, but must not go back (ErrOffsetOutOfRange), and neither may the epochs.
-// The first batch may contain the log end offset in two cases. If the log is empty, its start offset lies inside the
-// batch, and the batch is stored whole. If the batch has no records, the part from the log end offset on is stored.
+// Offsets may leave gaps, as after compaction, but must not go back (ErrOffsetOutOfRange). Leader epochs must not go back
+// either. In two cases the first batch may begin below the log end offset, provided that it contains that offset. For
+// example, the log ends at 15 and the batch has the offsets 10 to 19:
+//
+//   - If the batch has no records and no producer, only the offsets 15 to 19 are stored.
+//   - Otherwise, if the log is empty, the batch is stored whole. The log start offset, 15, then lies inside the batch.
 //
 // Nothing is appended unless all batches are intact and in order. AppendAsFollower waits for files like Append, and also
 // for memory, until it gives up with ErrBusy. After such an error, LogEndOffset tells how many batches were appended.
@@ -243,9 +247,9 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	l.tail.write(seg, seg.size, b)
 	l.recordAppend(seg, b, base, last, epoch, now)
 	if b.IsControl() {
-		// A marker invalidates the verification that is in progress for its producer (see BeginVerification). A copied
-		// marker does not show whether it has bumped the producer epoch, so assume that it has not, which always
-		// invalidates.
+		// A marker may invalidate a verification that is in progress for its producer (see BeginVerification). Whether it does
+		// depends on whether the marker has bumped the producer epoch, which a copied marker does not show. Assume that it has
+		// not, because the verification is then always invalidated.
 		const bumpsEpoch = false
 		l.producers.Revoke(b, bumpsEpoch)
 	}
@@ -263,7 +267,8 @@ func (l *Log) checkContinues(base, last int64) error {
 	case len(l.segments) == 0: // the first segment will begin at base
 		return nil
 	case l.segments.active() == nil || l.segments.last().nextOffset > base:
-		// The last segment has rolled, so the next one would begin inside the batch. Or it covers offsets of the batch.
+		// Either the last segment has rolled, so that the next one would begin inside the batch, or the last segment covers
+		// offsets of the batch.
 		return errSegmentsOverlap
 	}
 	return nil

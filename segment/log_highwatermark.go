@@ -13,9 +13,9 @@ const (
 	noHighWatermark = math.MaxInt64
 )
 
-// SetHighWatermark tells the log that the records below offset are committed. From the first call on, retention and
-// compaction leave the records from offset on alone, and the log dir checkpoints the offset. It takes Log.mu only when
-// the offset passes a transaction marker.
+// SetHighWatermark tells the log that the records below offset are committed. Once a log has a high watermark, retention and
+// compaction do not touch the records at or above it, and the log dir checkpoints it. SetHighWatermark takes Log.mu only when
+// offset passes a transaction marker.
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
 	// markerOffset is the marker of the earliest transaction that is not stable yet. Once the high watermark has passed

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// A hold keeps retention from deleting records that its owner still needs. LogConfig.Holds names the holds of a log. Each
-// begins at the log start offset whenever the log is opened or truncated, and its owner raises it from there.
-// Queues use a hold to keep delayed messages until they are delivered. Holds do not limit AdvanceStartOffset; its callers use
-// Held or LimitToHolds.
+// A hold is an offset from which retention must keep the records, because the hold's owner still needs them. Queues use a
+// hold to keep delayed messages until they are delivered. LogConfig.Holds names the holds of a log. Whenever the log is
+// opened or truncated, each hold begins at the log start offset, and its owner raises it from there.
+//
+// AdvanceStartOffset ignores the holds. Its callers respect them by asking Held or LimitToHolds first.
 
 // raisedHold is the offset to which the owner of a hold has raised it.
 type raisedHold struct {
 	offset      int64 // records from here on are kept
-	truncations int64 // Log.truncations at that time; a later truncation voids offset, as other records may then lie below it
+	truncations int64 // Log.truncations at that time; a later truncation voids offset, as new records may then lie below it
 }
 
 // held returns the offset from which the named hold keeps records. With an empty name it returns the lowest offset of all
@@ -42,7 +43,8 @@ func (l *Log) Held(name string) (held, wanted int64) {
 	return l.retention.held(name), min(max(l.retention.expired, l.retention.requested), l.end.Load())
 }
 
-// RaiseHold lets the named hold allow the deletion of the records below offset. It is kept in memory only.
+// RaiseHold raises the named hold to offset, so that the hold no longer keeps the records below offset. It never lowers a
+// hold. The offset is kept in memory only.
 func (l *Log) RaiseHold(name string, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,9 +75,10 @@ func (l *Log) LimitToHolds(offset int64) int64 {
 func (l *Log) LimitRetention(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Have housekeeping apply retention soon if the new limit may allow more deletion. With AwaitsLimit the first limit
-	// does so too, although it is lower than the initial math.MaxInt64, because nothing is deleted until then (see
-	// keepFrom).
+	// Have housekeeping apply retention soon if the new limit may allow more deletion. There are two cases:
+	//   - The limit rises.
+	//   - The log has AwaitsLimit, and gets its first limit. Retention has deleted nothing so far (keepFrom). The first limit
+	//     replaces math.MaxInt64, so it shows here as a limit that falls.
 	raised := offset > l.retention.limit
 	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit
 	if raised || mayBeFirstLimit {

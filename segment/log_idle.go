@@ -66,9 +66,10 @@ func (o *openLogs) admits(l *Log) bool {
 	return open
 }
 
-// filesShort reports whether the process is close to its limit of open files, so that logs should give up descriptors
-// even if few logs are open. That can happen because logs and connections together are allowed more descriptors than the
-// limit. The last descriptors must stay free for other nodes, the metadata log and files that are open briefly.
+// filesShort reports whether the process is close to its limit of open files. The last descriptors must stay free for other
+// nodes, the metadata log and files that are open briefly. openLogs.limit alone does not keep them free, because logs and
+// connections together are allowed more descriptors than the process may have. While filesShort is true, logs therefore give
+// up descriptors even if they are below openLogs.limit.
 //
 // filesShort opens a descriptor as a probe: the kernel gives it the lowest free number, so at least that many are in use.
 func (o *openLogs) filesShort() bool {
@@ -215,9 +216,8 @@ func (l *Log) busy(seg *segment) bool {
 // closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Log.mu must be
 // held, and is released meanwhile.
 //
-// It closes the files even if index entries could not be written for lack of disk space, because a full disk needs logs to
-// become idle. Retention must roll the last segment before it can delete it, and only an idle log can roll without free
-// space (rollIdle).
+// On a full disk, retention may have to delete the last segment, and must roll it first. Only an idle log can roll without
+// free space (rollIdle). closeIdle therefore closes the files even if index entries could not be written for lack of space.
 func (l *Log) closeIdle() bool {
 	seg := l.segments.active()
 	if seg == nil || seg.out == nil { // no file is open for writing
@@ -349,9 +349,9 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old.release()
 	seg.out = out
 	l.tail.partial = partial
-	// The next append copies the partial block into a slab. Reads trust slabs, but this block came from the file and may
-	// be corrupt. So unless an older slab confirms its bytes, set reopenedAt. A replicated log serves the bytes below that
-	// position from the file, where reads are verified.
+	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, but reads do
+	// not verify slabs. reopenedAt makes a replicated log serve the bytes below it from the file, where reads are verified.
+	// That is unnecessary if an older slab still has the same bytes as the block.
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
 		seg.reopenedAt = size
 	}

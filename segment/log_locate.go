@@ -166,14 +166,15 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 // errBadIndex means that an index entry does not match the batch at its position.
 var errBadIndex = errors.New("index does not match log")
 
-// headerWalk says where and how walkHeaders begins. It has two forms, which checked tells apart.
+// headerWalk says where walkHeaders begins: at a known batch boundary (checked is true), or at a position from an index
+// entry, which may be wrong (checked is false).
 type headerWalk struct {
 	seg    *segment
 	pos    int64
 	least  int64 // if checked, the lowest offset that the batch at pos may have; otherwise its last offset
 	wanted int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
-	// checked is true if pos is known to be a batch boundary, so that an invalid header there means a corrupt segment. It
-	// is false if pos and least come from an index entry. A batch that does not match them then means errBadIndex.
+	// checked also decides what a mismatch at pos means. If it is true, an invalid header means a corrupt segment. If it is
+	// false, a batch that does not match the index entry means errBadIndex.
 	checked bool
 }
 
@@ -182,8 +183,8 @@ type headerWalk struct {
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
 	seg, pos, checked := walk.seg, walk.pos, walk.checked
-	// expected is the lowest base offset that the batch at pos may have. Only while checked is false, it is the last offset
-	// of that batch according to the index.
+	// While checked is true, expected is the lowest base offset that the batch at pos may have. While checked is false,
+	// expected is the last offset of that batch according to the index.
 	expected := walk.least
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
@@ -217,8 +218,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			h = w.b[:headerSize]
 			windowLen = 0 // the copy has overwritten the window
 		} else {
-			// The header must come from the file. If it straddles the position written, the file has only its first part.
-			// Copy the rest from its slab now, to the place in the window where it will follow that part.
+			// The header must come from the file. The file has only the bytes below written, so it may have only the first
+			// part of the header. In that case, copy the rest from its slab now, to its place in the window after that part.
 			readEnd = max(written, min(pos+headerSize, size))
 			if pos < written && written < readEnd {
 				readEnd = written

@@ -20,8 +20,8 @@ type markQueue struct{ wait.Queue[mark] }
 // markEvery is the approximate distance between marks, in bytes.
 const markEvery = 64 << 10
 
-// add appends a boundary. To keep the queue short, it overwrites the last mark instead if m is less than markEvery bytes
-// after the last but one. Either way, the queue ends with the newest boundary.
+// add makes m the last mark of the queue. To keep the queue short, m replaces the previous last mark if m is less than
+// markEvery bytes after the last mark but one.
 func (r *markQueue) add(m mark) {
 	if marks, n := r.Items(), r.Len(); n >= 2 {
 		before, last := &marks[n-2], &marks[n-1]

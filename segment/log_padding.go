@@ -64,9 +64,11 @@ func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (
 			next = nil // files after seg may be lost, so the read (reader.collect) does not go beyond it
 		}
 		r.log.mu.Unlock()
-		// There is nothing to leave out if the segment is unsealed, and so was never compacted; if the read ends in it,
-		// where padding may be the last batch; if the budget ends before the place of any padding; or if the segment is
-		// suspected of corruption, so that the read takes at most one batch of it.
+		// There is nothing to leave out in four cases:
+		//   - The segment is not sealed, so it was never compacted.
+		//   - limit is in the segment or at its end. Padding there is the last batch below limit, which may be sent.
+		//   - The budget ends before the place of any padding.
+		//   - The segment is suspected of corruption, so the read takes at most one batch of it.
 		if !sealed || end >= limit.offset || budget+headerSize <= 0 || seg.suspect.Load() {
 			break
 		}

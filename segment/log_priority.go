@@ -7,15 +7,16 @@ import (
 	"millrace/segment/space"
 )
 
-// On a nearly full disk, the space.Priority of a batch decides whether it may still be appended. In rising order:
+// On a nearly full disk, the space.Priority of a batch decides whether it may still be appended. Two kinds of space are kept
+// from producers. The headroom is free space that they must leave. The reserve is a file that is removed when the disk is
+// full. The priorities are, in rising order:
 //
 //	Data     a producer's records, which are refused first
 //	Replica  records that a follower copies; they may use half of the headroom
 //	Broker   dead letters and copies of delayed messages; they may use all of the headroom
-//	Marker   transaction markers; they may also use the reserve, a file that is removed when the disk is full
+//	Marker   transaction markers; they may also use the reserve
 //
-// The headroom is free space that producers must leave, because a queue has to store such a dead letter or copy before it
-// can delete the original.
+// The headroom exists for queues. A queue has to store a dead letter or a copy before it can delete the original.
 
 // maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
 const maxReservedHiddenBytes = 256 << 10

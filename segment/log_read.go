@@ -41,7 +41,7 @@ type ReadOptions struct {
 	Offset   int64 // the read begins with the batch that contains it
 	UpTo     int64 // a batch boundary, which may exceed DurableOffset; a read at UpTo returns nothing
 	MaxBytes int   // the last batch may be partial, but the first one is always whole
-	MinOne   bool  // a first batch that exceeds MaxBytes is returned alone; otherwise nothing is
+	MinOne   bool  // if the first batch exceeds MaxBytes, return that batch instead of nothing
 	Block    bool  // wait for the disk, instead of returning ErrWouldBlock
 	Mode     ReadMode
 
@@ -56,9 +56,14 @@ type ReadInfo struct {
 	NextOffset int64        // with ForReplica: the offset after them, or Offset if there are none
 }
 
-// reader is one read or lookup. It takes Log.mu for single steps and never across I/O, so the log may roll, lose segments or be
-// truncated in between. A step then fails with errReplaced or ErrOffsetOutOfRange, or Log.truncations changes, and the read starts
-// over. A reader changes no record or offset. It is passed by value, so that a read allocates nothing.
+// reader is one read or lookup. It takes Log.mu for single steps and never across I/O, so the log may change between two
+// steps. The reader notices that as follows:
+//
+//   - If compaction has replaced a segment, a step fails with errReplaced, and the read starts over.
+//   - If the log was truncated, Log.truncations has changed, and the read starts over.
+//   - If retention has deleted the offset, the read fails with ErrOffsetOutOfRange.
+//
+// A reader changes no record or offset. It is passed by value, so that a read allocates nothing.
 type reader struct {
 	log   *Log
 	mode  ReadMode
@@ -308,8 +313,8 @@ func (r reader) prefersMemory() bool {
 	return r.mode != ForVerifier && !r.log.tail.pool.HeldByReaders()
 }
 
-// HasMoreAfter reports whether a read at offset may have stopped early although more data lies below upTo. A read stops
-// at the end of a segment, and after one batch in a segment that is suspected of corruption.
+// HasMoreAfter reports whether a read at offset may have stopped early although more data lies below upTo. A read may stop
+// at the end of a segment. It also stops after one batch in a segment that is suspected of corruption.
 func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -64,10 +64,11 @@ func (r reader) abortedInRead(dst []AbortedTxn, offset, n, upTo int64) ([]Aborte
 	return r.log.Aborted(dst, offset, min(end, upTo), r.block)
 }
 
-// offsetAfter returns an offset above those of all batches that begin before position pos of seg. If pos exceeds the size
-// of seg, it continues into the later segments. The result is the lowest such offset, unless the index is missing or
-// wrong, the segment is corrupt, or segments were removed. A higher result only makes the caller list more aborted
-// transactions.
+// offsetAfter returns the offset after the last batch that begins before position pos of seg. If pos exceeds the size of
+// seg, the position continues into the later segments.
+//
+// The result may be too high if the index is missing or wrong, the segment is corrupt, or segments were removed. That only
+// makes the caller list more aborted transactions. The result is never too low.
 func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	l := r.log
 	l.mu.Lock()
@@ -91,8 +92,9 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	if !ok {
 		return end, ErrWouldBlock
 	}
-	// Follow the headers from that index entry to the batch that reaches pos. A position of 0 is the start of the segment
-	// and not an entry, so it needs no check against the batch there. With wanted set to end, corrupt ranges are skipped.
+	// Follow the headers from that index entry to the batch that reaches pos. walkHeaders compares the entry with the batch
+	// at its position, unless checked is set. Position 0 is the start of the segment and not an entry, so there is nothing to
+	// compare. wanted makes the walk skip all corrupt ranges.
 	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0}
 	last, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
 	switch {

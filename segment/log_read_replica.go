@@ -122,9 +122,9 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	case maxPos == segEnd.pos && !sealed: // the usual case: the reader is near the end of the log
 		return segEnd, nil
 	}
-	// Follow the headers after the first batch, from an index entry near maxPos if there is one. accept moves limit past
-	// each batch that fits. A walk is "checked" if it begins at a known batch boundary instead of an index entry. least is
-	// then the lowest offset that the batch there may have.
+	// Follow the headers after the first batch. accept moves limit past each batch that fits. There are two places to begin.
+	// walk begins at the end of the first batch, which is a known ("checked") batch boundary. indexed begins at an index
+	// entry near maxPos if there is one. That is faster, but the entry may be wrong.
 	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
 	accept := func(p batchLocation) (done bool) {
 		isPadding := sealed && p.size == headerSize && p.pos+p.size == segEnd.pos

@@ -11,9 +11,9 @@ import (
 	"millrace/segment/scan"
 )
 
-// A log is corrupt if some of its offsets cannot be read. It still knows where it ends, and its epochs and producers, unlike
-// a damaged log, which may have lost records (log_damage.go). The same batches from another replica can therefore replace
-// the corrupt bytes:
+// A log is corrupt if some of its offsets cannot be read. It is damaged if it may have lost records (log_damage.go). This
+// file is about corruption. A corrupt log still knows its end, its epochs and its producers, so the same batches from
+// another replica can replace the corrupt bytes:
 //
 //  1. A read that fails calls integrity.corrupt. That makes the segment suspect, and the log's owner gets OnCorrupt.
 //  2. The scrubber rereads the suspect segment, and finds the exact corrupt ranges.
@@ -68,8 +68,8 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	if b.From == b.To {
 		seg.addBadRanges(b)
 	} else if !seg.suspect.Swap(true) {
-		// The segment has just become suspect. The caller, integrity.corrupt, requests the scrub if it finds corruptionLogged
-		// unset. scrubRequested keeps other reads from requesting a second one.
+		// The segment has just become suspect, and needs one scrub. Clearing corruptionLogged makes the caller,
+		// integrity.corrupt, request that scrub. Setting scrubRequested keeps others from requesting a second one.
 		seg.scrubRequested.Store(true)
 		seg.corruptionLogged.Store(false)
 	}
@@ -83,10 +83,12 @@ func (g *integrity) noteCorruption() {
 	}
 }
 
-// Patch durably overwrites a range from CorruptRanges with the batches that another replica has at its offsets. The
-// batches must have this log's leader epochs, which shows that they are the same records. They must also fill the range
-// exactly, which may be impossible if compaction has made the replicas differ. Otherwise the error is ErrPatchMismatch.
-// The error is ErrSegmentGone if the log no longer has that corrupt range.
+// Patch durably overwrites a range from CorruptRanges with the batches that another replica has at its offsets.
+//
+// The batches must have this log's leader epochs, which shows that they are the same records. They must also fill the range
+// exactly, which may be impossible if compaction has made the replicas differ. If they fail either test, the error is
+// ErrPatchMismatch. The error is ErrSegmentGone if the log no longer has that corrupt range, and ErrWouldBlock if the
+// range's segment is not sealed yet.
 //
 // Only corrupt bytes change, so a crash meanwhile loses nothing. Patch waits for the disk.
 func (l *Log) Patch(r CorruptRange, batches []byte) error {

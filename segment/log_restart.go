@@ -22,8 +22,8 @@ import (
 //  2. completeRestart makes that file durable, removes the log's files and moves its checkpoint entries to OFFSET.
 //  3. endRestart removes the file.
 //
-// Recovery completes the restart if it finds the file. Otherwise a crash could leave a part of the old records, or an
-// empty log at the wrong offset.
+// A crash during step 2 can leave a part of the old records, or an empty log at the wrong offset. Recovery then finds the
+// file, and completes the restart.
 
 // restartSuffix names the file OFFSET.restart. The file holds a snapshot of the new producers, or is empty if there are
 // none.

@@ -36,8 +36,9 @@ type retention struct {
 }
 
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
-// returns their number. The limits apply only to segments that end at or below the high watermark and the holds. It rolls the
-// active segment if all of it has expired or retention.bytes is 0. It waits for the disk.
+// returns their number. A segment that exceeds the limits still stays if it reaches beyond the high watermark, the durable
+// offset, a hold or the offset of LimitRetention. ApplyRetention rolls the active segment if all of it has expired or
+// retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.nowMs()
 	// Go on after an error: a segment of unknown age can still be deleted by size, or because it is below the log start
@@ -81,9 +82,9 @@ type retentionPlan struct {
 	expired int64 // if a hold keeps a segment that is due, where the log would start without the hold; otherwise 0
 }
 
-// deleteOldest carries out the plan that decide returns, and returns how many segments it deleted. belowStart is how many
-// segments were below the log start offset. It calls decide with Log.mu held, so that the plan is still valid when the
-// segments leave the log.
+// deleteOldest calls decide, and carries out the plan that decide returns. It calls decide with Log.mu held, so that the
+// plan is still valid when the segments leave the log. n is the number of deleted segments. belowStart is the number of
+// segments that were below the log start offset.
 func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, belowStart int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +104,8 @@ func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, 
 	n = plan.drop
 	belowStart = l.segments.countBelow(l.start.Load())
 	if n > 0 && n == len(l.segments) {
-		// All segments go. runFileOp blocks appends meanwhile: the next one would create a segment, whose file may get
-		// the name of the last segment that is being deleted.
+		// All segments go. An append would now create a new segment, whose file may have the same name as the last of the
+		// files that are being deleted. runFileOp makes appends wait until the deletion is over.
 		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
 	}
 	// Keep one more segment if recovery could not tell from the remaining files where the log continues. canDropFirst may

@@ -318,9 +318,9 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 func (r *roller) endSegment(old *segment) {
 	l := r.log
 	old.setState(segmentRolled)
-	// If the segment has no aborted transactions, keep that fact in memory. Otherwise a reader would find no transaction
-	// index, and would need the producer snapshot at the segment's end to confirm that none is lost. That snapshot is not
-	// written yet.
+	// A segment without aborted transactions gets no transaction index. A reader that finds no index checks, with the
+	// producer snapshot at the segment's end, that the index was not lost. But that snapshot is not written yet. So keep the
+	// empty list cached, and no reader looks for the index.
 	old.aborts.cached = len(old.aborts.txns) == 0
 	l.checkpoint.bytesSinceSnapshot = 0
 	l.queueSnapshot(l.end.Load())
@@ -374,8 +374,9 @@ func (l *Log) createDirectory() error {
 	})
 }
 
-// rollExpired rolls the active segment so that it can be deleted or scrubbed. It first makes the log idle, even if it
-// was just appended to: the segment may be what fills the disk, and only an idle log can roll without free space.
+// rollExpired rolls the active segment so that it can be deleted or scrubbed. The segment may be what fills the disk, and
+// only an idle log can roll without free space. So rollExpired first tries to make the log idle, even if the log was just
+// appended to.
 // Log.mu must be held, and is released meanwhile.
 func (r *roller) rollExpired(s *segment, now int64) error {
 	var err error

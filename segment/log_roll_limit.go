@@ -78,10 +78,14 @@ func (r *roller) mustAwaitSealing() bool {
 var ErrTooManySegments = errors.New("the offsets leap ahead so often that the log dir has too many segments for the node's memory")
 
 // checkLeap returns an error if a batch that is copied from another log, and ends at offset last, may not be appended
-// now. A segment spans at most 2^31 offsets, so one small batch after a large gap in the offsets forces a roll, which
-// cannot be postponed. Many such batches would create many small segments. The leader of a mirrored partition, for which
-// following is false, refuses them once the log dir has half of MaxSegments. Otherwise they are only slowed down to the
-// pace of sealing. A log with fewer than crowdedSegments segments is exempt from both. Log.mu must be held.
+// now. following is true on a follower, and false on the leader of a mirrored partition. Log.mu must be held.
+//
+// A segment spans at most 2^31 offsets, so a batch after a large gap in the offsets forces a roll that cannot be postponed.
+// Many such batches would create many small segments. In a log with at least crowdedSegments segments, a batch that forces
+// a small segment to roll can therefore get two errors:
+//
+//   - ErrTooManySegments, on a leader whose log dir has half of MaxSegments.
+//   - ErrBusy, until earlier segments are sealed. That slows the batches down to the pace of sealing.
 func (r *roller) checkLeap(last int64, following bool) error {
 	l := r.log
 	limit := l.dir.opts.MaxSegments

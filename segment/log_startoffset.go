@@ -54,8 +54,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		}
 		return err
 	}
-	// Publish the offset only now that it is durable. Otherwise retention could delete all segments, a crash could then
-	// lose the offset, and the log would begin again at offset 0.
+	// Publish the offset only now that it is durable. Once it is published, retention may delete all segments. If a crash
+	// then lost the offset, the log would begin again at offset 0.
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
 	oldStart := l.start.Swap(max(l.start.Load(), offset))
 	l.startAdvanced(oldStart)
@@ -110,10 +110,12 @@ func (l *Log) startAdvanced(oldStart int64) {
 	}
 }
 
-// canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Usually the
-// file name of segment n gives that offset. But a new file begins with a temporary name, and on a full disk may keep it
-// for a long time. The recovery point can then give the offset instead, if it has reached segment n. In that case
-// canDropFirst writes the recovery point to disk. Log.mu must be held, and may be released meanwhile.
+// canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Log.mu must be
+// held, and may be released meanwhile.
+//
+// Recovery usually takes the offset from the file name of segment n. But a new file begins with a temporary name, and on a
+// full disk may keep that name for a long time. Recovery then needs a recovery point that has reached segment n. If the
+// recovery point in memory has, canDropFirst writes it to disk.
 func (l *Log) canDropFirst(n int) (ok bool) {
 	if l.segments[n].named { // the file has its final name
 		return true
@@ -176,9 +178,11 @@ func (l *Log) dropSegments(n int) error {
 	return err
 }
 
-// deleteDropped schedules the removal of the files that dropSegments has renamed. Those files are the evidence for
-// recovery that the segments were deleted and not lost. So other evidence is made durable first: the leader epochs, which
-// now begin at the new start of the log, or the log start offset if the epochs cannot be written.
+// deleteDropped schedules the removal of the files that dropSegments has renamed.
+//
+// The renamed files show recovery that the segments were deleted and not lost. Before the files go, something else on disk
+// must show that. deleteDropped therefore writes the leader epochs, which now begin at the new start of the log. If that
+// fails, it writes the log start offset instead.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 	l.epochFile.save() // writeFailed has the result
 	l.mu.Lock()

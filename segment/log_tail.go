@@ -62,9 +62,9 @@ type tail struct {
 // consumerTimeout is how long after a consumer's last read a follower still caches new data.
 const consumerTimeout = time.Minute
 
-// cacheable reports whether a new slab for need bytes should move to the pool's cache when it is evicted. It should not
-// on a follower without consumers, which is the usual follower. Nor should it if the log gets only a few bytes now and
-// then, because the cache would fill up with empty space.
+// cacheable reports whether a new slab for need bytes should move to the pool's cache when it is evicted. Two kinds of log
+// are not worth caching. One is a follower without consumers, which is the usual follower. The other gets only a few bytes
+// now and then, and would fill the cache with mostly empty slabs.
 func (t *tail) cacheable(need int) bool {
 	hasReaders := !t.following || t.consumed.Age() < consumerTimeout
 	staysMostlyEmpty := t.sparse && need < slab.Small.Bytes()/4

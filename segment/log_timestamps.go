@@ -47,8 +47,8 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		if s.maxTimestamp < ts || s.next <= l.start.Load() { // too old, or about to be deleted
 			continue
 		}
-		// Without indexes, search the whole segment. That includes one that compaction has replaced, because the search
-		// reads by offset, and so reads the new segment.
+		// Search the whole segment if it has no indexes, or if compaction has replaced it (errReplaced). The search reads by
+		// offset, so in the second case it reads the new segment.
 		from := s.seg.baseOffset
 		const block = true
 		if x, err := l.indexesOf(s.seg, block); err != nil && !errors.Is(err, errReplaced) {
@@ -358,9 +358,9 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	}
 }
 
-// hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. It examines only the next
-// timestampScanBytes, and the batches from the last entry of the offset index on, so that a lookup by time does not read
-// whole logs. If timestamps rise, a larger one would be among those batches.
+// hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. A lookup by time must not read whole
+// logs, so only two parts of the segment are examined: the timestampScanBytes after pos, and the batches from the last
+// entry of the offset index on. If timestamps rise with the offsets, a larger timestamp would be in one of those parts.
 func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) (bool, error) {
 	const anyEpoch, headerOnly = math.MinInt32, false
 	skipAfter := pos + timestampScanBytes

@@ -226,14 +226,15 @@ func (t *truncation) prepare(offset int64) error {
 	if err := t.readFiles(offset); err != nil {
 		return err
 	}
-	// The truncation repairs t.last if it cuts at or below the log's first damaged offset, and also removes the segment's
-	// first corrupt range, if there is one.
+	// The truncation repairs t.last if the log is damaged, and all of the damage and of the segment's corrupt ranges lie in
+	// the part that is removed.
 	firstBad, corrupt := t.last.badAt(0) // the first corrupt range at or after position 0
 	damagedAt, damaged := l.FirstDamagedOffset()
 	removesDamage := damaged && damagedAt >= t.next
 	keepsCorruptRange := corrupt && firstBad.From < t.pos
 	t.repairs = removesDamage && !keepsCorruptRange
-	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
+	// Lower the recovery point before any file changes. After a crash, recovery would otherwise find the log ending below
+	// its recovery point, and report the removed records as lost.
 	return t.lowerRecoveryPoint(t.next)
 }
 
@@ -343,8 +344,8 @@ func (t *truncation) apply() error {
 
 // detach takes t.removed out of the log, and closes the files of those segments and of t.last. It sets t.beingRead.
 func (t *truncation) detach() {
-	// Take a reference to the file first. Once detachSegments has dropped the segment's own reference, any further
-	// reference belongs to a reader.
+	// Find out whether readers hold the file of t.last. Take a reference to the file, and let detachSegments drop the
+	// segment's own reference. If the file is then still shared, the other references belong to readers.
 	read := t.last.handle.Get()
 	t.log.detachSegments(len(t.removed)+1, t.last)
 	if read != nil {

@@ -18,9 +18,9 @@ import (
 // when the segment is sealed, at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery
 // point and rebuilds the others.
 //
-// The entries of a rolled segment leave memory once they are written, and are loaded again when a reader needs them. An
-// index that does not match its checksum file is then rebuilt from the log (log_txn_rebuild.go). So is a missing one, if
-// the producer state shows that the segment may hold an abort marker.
+// The entries of a rolled segment leave memory once they are written, and are loaded again when a reader needs them. The
+// load rebuilds the index from the log (log_txn_rebuild.go) in two cases: the index does not match its checksum file, or
+// the index is missing although the producer state shows that the segment may hold an abort marker.
 
 // abortIndex finds and stores the aborted transactions of one log, and owns the segmentAborts of its segments.
 type abortIndex struct {

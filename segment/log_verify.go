@@ -11,10 +11,11 @@ import (
 	"millrace/segment/filecache"
 )
 
-// This file verifies the file ranges that a read returns. They are sent with sendfile, so the broker would not notice
-// that they are corrupt, and many clients do not check CRCs. A log that has other replicas therefore reads and checks the
-// ranges first, because its readers can get an intact copy from another replica. Ranges in memory were checked when they
-// were appended, so reads at the end of a log cost nothing more.
+// This file verifies the file ranges that a read returns. File ranges are sent with sendfile, so the broker would not
+// notice that they are corrupt, and many clients do not check CRCs. A log that has other replicas therefore reads and
+// checks the ranges before it returns them. If a range is corrupt, the reader can get an intact copy from another replica.
+//
+// Ranges in memory were checked when they were appended, so reads at the end of a log cost nothing more.
 //
 // A range that consumers read again is not checked again while it stays in the page cache; see
 // filecache.File.MarkVerified.
@@ -139,9 +140,10 @@ func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
 // walk checks the batches from pos to end, and advances c.good. It returns the position and the offset that it has
 // reached. After an error, those are where the bad batch begins.
 func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
-	// afterGap is set if the previous batch began above the expected offset. Either compaction has left a gap, or that
-	// batch's base offset is corrupt. The next header decides: after a base offset that is too high, its offsets go
-	// backwards. So the batch counts as good only once the next header has passed, even if that header lies at end.
+	// afterGap is set if the previous batch began above the expected offset. For example, offset 100 is expected and the
+	// batch begins at 164. Either compaction has left a gap, or the base offset, which no CRC covers, is corrupt. The next
+	// header decides: if that batch begins at 110, the 164 was corrupt. A batch after a gap therefore counts as good only
+	// once the next header has passed, even if that header lies at end.
 	afterGap := false
 	checkedEpoch := int32(-1) // of the previous batch; hasOwnEpoch is called only when the epoch changes
 	for pos+headerSize <= c.window.limit {

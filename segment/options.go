@@ -43,9 +43,9 @@ type DirOptions struct {
 	Cache *slab.Cache
 
 	EmergencyReserve bool // keep .reserve-emergency, a second reserve of disk space; see package space
-	// SideFilePrefixes lists the prefixes of side files whose names do not begin with an offset, such as the delay index
-	// of a queue. Side files are files that other packages keep in a partition directory (Log.SideFiles). The list
-	// matters if a partition directory is a symbolic link: then only files with known names are deleted with the log.
+	// Side files are files that other packages keep in a partition directory (Log.SideFiles), such as the delay index of a
+	// queue. If the partition directory is a symbolic link, only files with known names are deleted with the log.
+	// SideFilePrefixes makes known the side files whose names do not begin with an offset.
 	SideFilePrefixes []string
 
 	Device *Device // the log dir's file system, as Devices returns it (a Device that no other log dir shares)
@@ -187,8 +187,9 @@ type LogOptions struct {
 	// DurableOffset, usually on the writer goroutine. For an Async log, whose records count as written before they are
 	// on disk, it is also called by the appender.
 	//
-	// Calls may be concurrent, and may repeat an offset or arrive out of order. One may even arrive after Truncate or
-	// Restart has removed the records, so an owner that calls those must rely on DurableOffset instead of the argument.
+	// Calls may be concurrent, and may repeat an offset or arrive out of order. A call may even arrive after Truncate or
+	// Restart has removed the records. An owner that uses Truncate or Restart must therefore read DurableOffset, and not
+	// rely on the argument.
 	// OnDurable must not block or append to the log.
 	OnDurable func(offset int64)
 	// OnFailed is called once, from any goroutine, when the log can no longer be written.

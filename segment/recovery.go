@@ -160,8 +160,9 @@ func (r *logRecovery) recover() error {
 // saveDerivedState writes what recovery has derived from the batches: the leader epochs, the transaction indexes and
 // perhaps a producer snapshot. onDisk and rp are the leader epochs and the recovery point that recovery began with.
 //
-// A failure does not keep the log from opening. But the next recovery derives epochs and aborted transactions only above
-// the recovery point. So pending.recoveredTo, the next recovery point, is raised only if both have been written.
+// A failure does not keep the log from opening. It can keep the recovery point from advancing: the next recovery derives
+// epochs and aborted transactions only above the recovery point, and would miss those that were not written. The next
+// recovery point, pending.recoveredTo, is therefore raised only if both have been written.
 func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
 		r.epochFile.set(epochsWriteFailed)
@@ -318,8 +319,9 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
 	}
 
-	// nextHadRecords may have been wrong: the records up to replayedTo can be in this segment, if it reaches beyond the base
-	// offset of the next. That overlap is harmless if nothing was ever written to the later files.
+	// nextHadRecords is only an inference. For example, with replayedTo 120 and a next segment at 100, the records 100 to
+	// 119 were expected in the next segment. If the scan has found them in this one, the two segments overlap. That is
+	// harmless if nothing was ever written to the later files.
 	if next >= 0 && seg.nextOffset > next && !laterHasBatch {
 		if blank, err := r.allUnwritten(r.segments[i+1:]); err != nil {
 			return err

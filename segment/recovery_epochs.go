@@ -10,9 +10,10 @@ import (
 
 // Followers truncate their logs by the leader epochs, so a wrong entry in leader-epoch-checkpoint can lose records.
 // Kafka's format for that file has no room for a checksum. Recovery therefore compares the file with the batches at which
-// epochs begin, which takes one lookup for each epoch that has records. An epoch that begins at the log end offset cannot
-// be checked, but nothing relies on it: elections use the epoch of the last record, and both a leader and a follower
-// replace it.
+// epochs begin, which takes one lookup for each epoch that has records.
+//
+// An entry that begins at the log end offset has no batch, and cannot be checked. Nothing relies on such an entry.
+// Elections use the epoch of the last record, and the entry is replaced when the replica leads or follows again.
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
 func (r *logRecovery) checkEpochs() error {

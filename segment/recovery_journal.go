@@ -270,9 +270,9 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 	return joined, entries[len(parts):]
 }
 
-// containsBatch reports whether the segment file already has an intact copy of batch b at pos. It compares the length and
-// the bytes from the CRC on. The base offset and the leader epoch come before the CRC, and either copy could have them
-// wrong. The segment's values are trusted, unless a crash has torn its header.
+// containsBatch reports whether the segment file already has an intact copy of batch b at pos. b comes from a corrupt
+// commit group, so its base offset and leader epoch, which the CRC does not cover, may be wrong. containsBatch therefore
+// compares only the length and the bytes from the CRC on. A copy whose header was torn by the crash is not intact.
 func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	const sector = 512
 	const crcAt = 17 // position of the CRC in a batch; the bytes that it covers follow it
@@ -368,8 +368,8 @@ func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 
 // mayHaveHeld reports whether a corrupt or incomplete journal may have held records of a log at or after offset.
 //
-// A lost journal file does not count for the metadata log. The file may have been unused, and damage to the metadata log
-// stops the node. If that log did lose records, the end offset stored in endsFile reveals it.
+// A lost journal file does not count for the metadata log. Marking that log as damaged stops the node, although the lost
+// file may have been unused. If the metadata log did lose records, the end offset stored in endsFile reveals the loss.
 func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
 	_, suspect := r.Get(l.name, replayedSuspect)
 	_, fileLost := r.Get(l.name, replayedFileLost)
@@ -408,9 +408,10 @@ func (r *replayedOffsets) persist(d *Dir) {
 	}
 }
 
-// prune writes replayedFile without the logs that have been opened, and removes the file once it is empty. Their entries
-// must go, because a log that is later truncated or re-created need not reach the recorded offset. What recovery has
-// concluded from the entries, the damage and the recovery points, is written first.
+// prune removes the entries of the opened logs from replayedFile, and removes the file once it is empty. An opened log may
+// later be truncated or re-created, and then end below its entry. The next recovery would take that for a loss.
+//
+// Recovery has derived the damage and the recovery points from the entries, so prune writes those two files first.
 func (r *replayedOffsets) prune(d *Dir) {
 	if !r.persisted.Load() {
 		return

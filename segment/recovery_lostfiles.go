@@ -15,8 +15,8 @@ import (
 // When the broker deletes a segment, it first adds the suffix .deleted to the names of its files. A BASE.timeindex
 // without either BASE.log or BASE.log.deleted therefore shows that the .log file was lost.
 
-// lostSegments returns the base offsets of the time indexes that have neither of these files, in ascending order. entries
-// is a listing of the partition directory.
+// lostSegments returns, in ascending order, the base offsets that have a time index, but neither a .log nor a .log.deleted
+// file. entries is a listing of the partition directory.
 func lostSegments(entries []os.DirEntry) (bases []int64) {
 	names := namesIn(entries)
 	for _, base := range offsetsIn(entries, timeSuffix) {
@@ -67,9 +67,11 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 // noteLostStart durably records the loss of the oldest segments. Such a loss must not be taken for retention, or
 // followers would adopt the new log start offset and delete their copies.
 //
-// The first leader epoch shows where the log began. If the first segment begins later than that and than the stored log
-// start offset, then either segments were lost, or a crash interrupted their deletion (dropSegments). In the second case
-// their .log.deleted files still exist.
+// The log is expected to begin at the start of its first leader epoch, or at the stored log start offset if that is higher.
+// If the first segment begins later, there are two explanations:
+//
+//   - A crash interrupted the deletion of the earlier segments (dropSegments). Their .log.deleted files still exist.
+//   - The earlier segments were lost.
 func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	epochs := r.epochs.Entries()

@@ -23,9 +23,12 @@ import (
 // A clean shutdown writes a manifest (.millrace_stopped) with everything that is needed to open the logs, so that the
 // next startup opens none of their files and lists none of their directories.
 //
-// The manifest is valid only if the clean-shutdown marker (.kafka_cleanshutdown) contains its ID. Kafka may have used the
-// log dir in between, and a marker that Kafka writes contains no ID. Even with a valid manifest, startup compares each
-// log's modification times and segment sizes. A log that differs or is not listed is recovered from its files.
+// If Kafka uses the log dir before the next startup, the manifest is out of date. Millrace therefore writes the manifest's
+// ID into the clean-shutdown marker (.kafka_cleanshutdown), and accepts the manifest only if the marker still has that ID.
+// A marker that Kafka writes has no ID.
+//
+// Even with a valid manifest, startup compares each log's modification times and segment sizes with the log's entry. A log
+// that differs or has no entry is recovered from its files.
 
 // maxManifestSnapshotBytes keeps the manifest cheaper to read than the logs: a log with a larger producer snapshot is
 // left out.

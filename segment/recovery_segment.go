@@ -351,10 +351,12 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, minOffset int64) (to, off
 	return to, following.BaseOffset(), wrong, nil
 }
 
-// hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b. That requires that b ends above
-// the recovery point, that its base offset differs from the expected one in a single bit, and that the gap has no other
-// explanation. A real gap either ends at or below the log start offset, or comes from compaction and spans less than 2^31
-// offsets.
+// hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b. All of these must hold:
+//
+//   - b ends above the recovery point.
+//   - Its base offset differs from the expected one in a single bit.
+//   - Deletion does not explain the gap. A gap from deletion ends at or below the log start offset.
+//   - Compaction does not explain the gap. A gap from compaction spans less than 2^31 offsets.
 func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, minOffset int64) bool {
 	base := b.BaseOffset()
 	oneBitDiffers := bits.OnesCount64(uint64(base^minOffset)) == 1
@@ -380,9 +382,9 @@ func (r *segmentRecovery) endsEarly(endOffset int64) bool {
 // classifyInvalid decides whether invalid data at pos is corruption or a torn write. If corrupt is true, the data had
 // been acknowledged, and the corrupt range ends at position toPos and offset toOffset. Otherwise the log ends at pos.
 //
-// A write is at most maxWrite long unless it is a single batch, only one write is in flight, and its blocks may reach the
-// disk in any order. Valid batches within that distance may therefore belong to the same unacknowledged write, and prove
-// nothing. The data counts as corrupt in three cases:
+// Only one write is in flight at a time, and it is at most maxWrite long unless it is a single batch. Its blocks may reach
+// the disk in any order. A valid batch within maxWrite after pos may therefore belong to the same unacknowledged write, and
+// does not prove that the data at pos was ever complete. The data counts as corrupt in three cases:
 //
 //   - The segment is known to have reached a later offset.
 //   - A valid batch lies further away than one write, so the write at pos had completed.
@@ -404,10 +406,11 @@ func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos
 		}
 		validOffset := b.BaseOffset()
 		far := validPos-pos > maxWrite+blockSize
-		// endsEarly ignores records below the log start offset. If the invalid data holds only such records and begins
-		// below requiredEnd, treat it as corrupt too, so that the valid batches after it are kept. This does not apply to
-		// invalid data that includes the log start offset. The batch with that offset may begin below the recovery point,
-		// although it was written after the recovery point was set, so it can be a torn write.
+		// The invalid data may hold only deleted records, which lie below the log start offset. endsEarly ignores those. If
+		// such data begins below requiredEnd, it still counts as corrupt, so that the valid batches after it are kept.
+		//
+		// Invalid data that includes the log start offset does not count this way, because it can be a torn write. The
+		// batch with that offset may have been written after the recovery point was set, even if it begins below that point.
 		deletedRangeWasOnDisk := minOffset < r.requiredEnd() && validOffset <= r.start
 		wasOnDisk := r.endsEarly(minOffset) || deletedRangeWasOnDisk
 		if !far && !wasOnDisk {

@@ -79,10 +79,12 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 	return nil
 }
 
-// flushRecoveredLogs flushes the logs. flushAll uses one syncfs for many logs, but only on kernels where syncfs reports
-// every failure. On other kernels it flushes each log by itself. There, flushRecoveredLogs first calls syncfs for the
-// unmodified logs, and leaves only the modified ones to flushAll. The unmodified logs were idle at the crash, and
-// recovery has only set their file sizes again (recovery_rewrite.go).
+// flushRecoveredLogs flushes the logs. How it flushes a large number of them depends on the kernel:
+//
+//   - If syncfs reports every failure, flushAll uses one syncfs for all logs.
+//   - Otherwise flushAll has to flush each log by itself. If many logs are unmodified, it gets only the modified ones, and
+//     one syncfs covers the rest. An unmodified log was idle at the crash, and recovery has only set its file size again
+//     (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	unmodified := len(logs) - len(modified)

@@ -19,9 +19,9 @@ import (
 // segments, in which a read has found corruption, are scrubbed on request and ahead of the others.
 //
 // As in recovery, corrupt bytes become a badRange of their segment: reads stop before the range, an offset inside it
-// returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only. To find them again after a
-// restart, the scrubber leaves a marker file beside the segment, whose first read then requests a scrub
-// (corruptMarkerSuffix).
+// returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only, so the scrubber also leaves a
+// marker file beside the segment (corruptMarkerSuffix). After a restart, the first read of a marked segment requests a scrub,
+// which finds the ranges again.
 
 const (
 	defaultScrubInterval = 7 * 24 * time.Hour
@@ -149,8 +149,8 @@ func (s *scrubber) scrubSuspects() {
 }
 
 // awaitSealed waits until a suspect segment is sealed, because only sealed segments are scrubbed. It rolls an active
-// segment: a quiet log might not roll by itself, and clients could then never read past the corruption. It returns false
-// only if the log dir is closing. After sealWaitTries it gives up and returns true, and scrub then skips the segment.
+// segment: a quiet log might not roll by itself, and clients could then never read past the corruption. It gives up after
+// sealWaitTries, and scrub then skips the segment. The result is false only if the log dir is closing.
 func (s *scrubber) awaitSealed(x suspect) bool {
 	for range sealWaitTries {
 		if doneWaiting := x.log.rollIfActive(x.seg); doneWaiting {

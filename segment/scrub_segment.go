@@ -57,8 +57,8 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	}
 	scheduleReads(sc, l.dir.Device().scrubs) // each read waits its turn as background work of the disk
 	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: nextOffset, Known: seg.badRanges(), Pace: wait}
-	// Treat a batch as corrupt if its leader epoch, which no CRC covers, contradicts the log's epochs. Do so only if
-	// another replica can repair the batch: otherwise a batch with a wrong epoch is better than none.
+	// No CRC covers a batch's leader epoch, so compare it with the log's epochs. A contradiction counts as corruption only
+	// if the log has other replicas, which can repair the batch. Without them, a batch with a wrong epoch is better than none.
 	if l.replicated.Load() {
 		p.Accept = l.hasOwnEpoch
 	}

@@ -20,10 +20,11 @@ type file struct {
 	*filecache.File
 
 	flushing sync.Mutex // serializes flush
-	// flushWanted is set while flush syncs the file or waits to do so. The writer goroutine must not block, so instead of
-	// taking the mutex it postpones its synchronous writes to the file while flushWanted is set (see writerMayFlush).
-	// writerHas is set while such a write is in flight with buffered I/O, where it acts as a sync of the whole file.
-	// Both are guarded by Log.mu.
+	// With buffered I/O, a synchronous write by the writer goroutine acts as a sync of the whole file, and must take turns
+	// with flush too. The writer must not block on the mutex, so two flags do that. Log.mu guards both.
+	//
+	//   - flushWanted is set while flush syncs the file or waits to do so. The writer postpones such writes (writerMayFlush).
+	//   - writerHas is set while such a write is in flight. flush waits for it.
 	flushWanted, writerHas bool
 }
 

@@ -183,9 +183,9 @@ func (l *Log) growIndexes(seg *segment) {
 	x.release()
 }
 
-// openIndexesForAppend opens the indexes of the segment at path for appending. It replaces unusable ones with empty
-// ones, which only makes lookups slower.
-// A lack of disk space or of descriptors says nothing about the files, so those errors are returned instead.
+// openIndexesForAppend opens the indexes of the segment at path for appending. It returns the error if disk space or
+// descriptors are lacking, because that says nothing about the files. After any other error it replaces the indexes with
+// empty ones, which only makes lookups slower.
 func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
 	x, err := reopenIndexes(path, base, bytes)
 	if err != nil && !vfs.IsNoSpace(err) && !vfs.IsOutOfFiles(err) {

@@ -95,9 +95,9 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }
 
-// installRebuilt renames the new indexes over the old ones. It does so through runFileOp, which makes deletion and
-// truncation wait while Log.mu is released. Either of them could otherwise give the segment's file names to another
-// segment.
+// installRebuilt renames the new indexes over the old ones. Log.mu must be released for the renames. A deletion or a
+// truncation could meanwhile give the segment's file names to another segment, whose indexes would then be overwritten. The
+// renames therefore run through runFileOp, which makes deletion and truncation wait.
 func (l *Log) installRebuilt(seg *segment, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -29,8 +29,8 @@ type openFailure struct {
 	ranges []badRange // the corrupt ranges known before the failure; they apply again if the file comes back
 }
 
-// lost reports whether the file no longer exists. Otherwise its records may become readable again, so readers get err
-// instead of ErrCorrupt, and do not skip the records.
+// lost reports whether the file no longer exists. A file that exists may become readable again. Its readers therefore get
+// f.err instead of ErrCorrupt, and do not skip its records.
 func (f *openFailure) lost() bool {
 	return errors.Is(f.err, fs.ErrNotExist) || errors.Is(f.err, unix.EISDIR)
 }
@@ -56,9 +56,9 @@ func (g *integrity) checkFilesAfter(err error) {
 	swapping := g.log.swapping
 	g.log.mu.Unlock()
 	for _, seg := range segments {
-		// While sealed segments are being replaced or removed, skip a segment whose openMu is taken. Waiting could
-		// deadlock: compaction may hold openMu until there is disk space, and the caller may be the file worker, which
-		// frees space.
+		// Compaction may hold a segment's openMu while it waits for disk space. The caller may be the file worker, which
+		// frees disk space, so waiting for that openMu could deadlock. While sealed segments are being replaced or removed,
+		// a segment whose openMu is taken is therefore skipped.
 		if swapping {
 			if !seg.openMu.TryLock() {
 				continue

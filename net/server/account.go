@@ -88,20 +88,21 @@ func (l *loop) bindAccount(c *Conn) {
 	if old != nil && principal == c.accountOf {
 		return
 	}
-	// Take the charge for c's queue of answered requests off the old account. The next flush charges the new one.
+	// Answered requests that wait in c's queue are charged to the old account (chargeBacklog). Remove that charge. The
+	// next flush charges them to the new account.
 	c.unchargeBacklog()
 	c.accountOf = principal
 	c.account.Store(l.s.accounts.join(c.User()))
 	l.s.accounts.leave(old)
 }
 
-// usage is how much of a budget is in use. Request and response memory are divided among users by the same rules:
+// usage is how much of a budget is in use. Request and response memory are divided among users by the same rules. Above
+// the budget there is a reserve of the same size, and a user's share is a fixed fraction of what the other users leave of
+// the two together.
 //
-//   - While the total is below the budget, any user may take more. A lone user can therefore use the whole budget.
-//   - Above the budget there is a reserve of the same size. It serves the users who hold little, and work that has already
-//     begun.
-//   - No user may hold more than a fixed fraction (a share) of what the other users leave of the budget and the reserve.
-//     So the total is bounded, and some memory is always left for the next user.
+//   - While the total is below the budget, any user may begin more work. A lone user can therefore use the whole budget.
+//   - The reserve serves the users who hold little, and work that has already begun.
+//   - No user may hold more than its share. So the total is bounded, and some memory is always left for the next user.
 type usage struct {
 	budget, total int64 // in bytes; total is what all users hold
 }

@@ -18,11 +18,15 @@ import (
 // listener and from its address, and their memory. The total and the memory are divided among users. Until a connection
 // has a principal, its IP address counts as its user.
 //
-// Other nodes of the cluster must be able to connect when those limits are reached, but a node can be told from a client only
+// Other nodes of the cluster must be able to connect when those limits are reached. But a node can be told from a client only
 // by its first request, the hello, which has the API key Options.NodeAPIKey. On a listener that serves nodes, a connection
-// that is over a limit is therefore not refused at once, but takes one of Options.MaxReserve places in the reserve. It keeps
-// that place until its first request, at most for LoginTimeout, and a newer connection displaces it when the reserve is full.
-// A client is never served from the reserve: it gets a client's place if one has become free, and is closed otherwise.
+// that is over a limit is therefore not refused at once. It waits in the reserve, which has Options.MaxReserve places, until
+// one of these happens:
+//
+//   - It sends a hello. The request begins, and the handler detaches the connection or closes it.
+//   - It sends anything else, and so is a client. It is served if it now fits within the limits, and is closed otherwise.
+//   - LoginTimeout passes, or a newer connection displaces it from a full reserve. It is closed.
+//
 // This reserve of connections is unrelated to the reserve of memory in account.go.
 
 // The reasons for a refusal. They name the limit for the log.
@@ -189,8 +193,8 @@ func (m *limits) takeClientPlace(c *Conn) error {
 		total, errTotal = int64(o.MaxClients), errFileLimit
 	}
 	user, bytes := c.User(), c.idleBytes()
-	// A fair.Limit lets the total reach five quarters of its size, so the size is four fifths of MaxConnMemory. A
-	// MaxConnMemory of 0 means no limit.
+	// A fair.Limit lets the total exceed its size by a quarter. A size of four fifths of MaxConnMemory therefore keeps the
+	// total within MaxConnMemory. A MaxConnMemory of 0 means no limit.
 	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64)
 	switch {
 	case m.byAddress[address] >= perIP:
@@ -297,8 +301,9 @@ func (c *Conn) idleBytes() int64 {
 
 // closeSoon closes c from any goroutine, also during its TLS handshake and before a loop has opened it.
 func (c *Conn) closeSoon(reason error) {
-	// Canceling c's context ends a TLS handshake. OnOpen sets opened and then checks the context, and this function does the
-	// reverse. So either OnOpen sees the cancellation and closes c, or opened is true here and the task below closes c.
+	// Canceling c's context ends a TLS handshake. A loop may also be opening c right now. OnOpen sets c.opened and then
+	// checks the context, while this function cancels the context and then checks c.opened. So either OnOpen sees the
+	// cancellation and closes c, or c.opened is true here and the task below closes c.
 	c.cancel()
 	if !c.opened.Load() {
 		return

@@ -7,9 +7,11 @@ import (
 )
 
 // Frame buffers come in size classes, four per doubling (512, 640, 768, 896, 1024, 1280, ...), so a frame wastes at
-// most a quarter of its size. Each class up to pooledMax has a pool. Larger buffers share one short free list. Few of
-// them are in use at once, because a frame is freed as soon as its batches are copied to the log, but producers send
-// every size up to their limit, and a pool per class would retain memory for all of those sizes.
+// most a quarter of its size. Each class up to pooledMax has a pool.
+//
+// The larger classes share one short free list instead. Producers send every size up to their limit, so a pool per class
+// would retain memory for all of those sizes. A short list is enough, because a frame is freed as soon as its batches are
+// copied to the log, and so few large buffers are in use at once.
 const (
 	minClassBits = 9         // the smallest class has 1<<minClassBits bytes
 	pooledMax    = 256 << 10 // bytes

@@ -75,8 +75,8 @@ func (l *loop) overdue(c *Conn) error {
 	o := &l.s.o
 	switch {
 	case !c.halfClosedAt.IsZero():
-		// sweep does not get here during shutdown, so c was half-closed after a refused frame. It waits for its client to
-		// close.
+		// Shutdown uses sweepDrained instead, so the reason for this half-close is a refused frame. c waits for its client
+		// to close.
 		if l.canClose(c) {
 			return errRefused
 		}
@@ -114,12 +114,13 @@ func (l *loop) overdue(c *Conn) error {
 	return nil
 }
 
-// checkPaused is the part of overdue for a paused connection, whose loop does not notice when the client closes it.
+// checkPaused is the part of overdue for a paused connection. Such a connection is not read, so its loop does not notice
+// when the client closes it. checkPaused looks for that, and then acts in two steps:
 //
-// If the client has closed it, checkPaused only ends the connection's context. The connection stays open, because its
-// unread input may hold records that were sent with acks=0. But if a later sweep finds that a request other than Produce is
-// still unanswered, checkPaused returns an error: that request may be a long poll, which could keep the connection paused
-// for as long as the client has asked.
+//  1. It ends the connection's context, but leaves the connection open. The unread input may hold records that were sent
+//     with acks=0.
+//  2. In a later sweep, it returns an error if a request other than Produce is still unanswered. That request may be a long
+//     poll, which could keep the connection paused for as long as the client has asked.
 func (l *loop) checkPaused(c *Conn) error {
 	switch {
 	case c.ctx.Err() != nil && c.mayWait > 0:
@@ -151,8 +152,8 @@ func (l *loop) stalled(c *Conn) bool {
 	if l.now.Sub(c.stall.moved) > o.MaxIdle {
 		return true
 	}
-	// Memory is short if the user of c holds much of the scarce request memory, or if MemoryPressure says so. A nil
-	// MemoryPressure means that there is always pressure.
+	// Close c only if memory is short. Either request memory is short and the user of c holds much of it (userShort), or
+	// MemoryPressure reports a shortage. A nil MemoryPressure means that there is always pressure.
 	return l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 

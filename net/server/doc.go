@@ -58,11 +58,12 @@
 // Another goroutine hands work to a loop by pushing it on one of the loop's lists (inbox.go) and writing a byte to the
 // loop's wakeup socket, which gnet polls like any other connection. The loop then runs a pass over its lists. At most
 // one wakeup is pending per loop, and a goroutine that answers many requests wakes each loop once (package handoff).
-// When the tasks of connections take long, users take turns (backlog.go). When the pipelined requests of a connection take
-// long to begin, the connections take turns (input.go).
 //
-// gnet's EventLoop.Execute is not used for this, because gnet empties that queue before it polls again. A connection
-// that requeues itself after each 1 MiB, or a steady stream of replies, would starve every socket.
+// gnet's own queue of work, EventLoop.Execute, is not used, because gnet empties that queue before it polls again. A
+// connection that requeues itself after each 1 MiB, or a steady stream of replies, would starve every socket.
+//
+// Long work is done in turns. Users take turns for the tasks that handlers post to a loop (backlog.go). Connections take
+// turns for beginning their pipelined requests (input.go).
 //
 // # Shutdown
 //
@@ -73,8 +74,9 @@
 //
 //   - Fields marked "loop only" are accessed only on the connection's loop. Other goroutines may call the Reply
 //     methods, Fail, Post, Mute, AwaitOutputBudget, OnClose, Closed and the getters.
-//   - Each Part's reference is released exactly once, when its bytes are sent or the connection closes, and never while
-//     a demand read uses its file. A prefetch holds a reference of its own.
+//   - A response consists of Parts, each of which may hold a reference to memory or a file. The reference is released
+//     exactly once, when the bytes are sent or the connection closes. The release waits for a reader goroutine that is
+//     loading the part's range. A read-ahead holds a reference of its own.
 //   - Request memory is bounded per connection, per user (account.go) and for the process (inputbudget.go). Past the
 //     bound the connection is not read (pause_linux.go) until enough requests have been answered. A handler that makes a
 //     request wait gives its frame back (Request.Hold).

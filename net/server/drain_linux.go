@@ -96,7 +96,7 @@ func (l *loop) sweepDrained() {
 // halfClose shuts down the write side of c, which must be paused and have no responses left to send. It then resumes
 // reading, so that loop.traffic discards further input. Calling it again only checks whether the wait is over.
 //
-// An error means that c should be closed now. That is also the normal end, for which the error is errRefused or errDrained.
+// An error means that c should be closed now. errRefused and errDrained are not failures: they say that the wait is over.
 func (l *loop) halfClose(c *Conn) error {
 	if l.canClose(c) {
 		if c.refused {

@@ -39,8 +39,8 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)
 		c.opened.Store(true)
-		// closeSoon cannot close a connection that is not yet opened, and only cancels its context. So the context must be
-		// checked after opened is set.
+		// If closeSoon ran before c.opened was set, it has only canceled the context, and c must be closed here. This
+		// check must come after the Store above; see closeSoon.
 		if l.draining || c.ctx.Err() != nil {
 			return nil, gnet.Close
 		}
@@ -48,8 +48,8 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 			l.awaitLogin(c)
 		}
 		if c.tls != nil || c.firstInput != nil {
-			// The first request may have left the socket already, so that epoll will not report it. A TLS handshake may have
-			// read it into the buffer of crypto/tls, or the caller of Adopt into firstInput.
+			// The first request may already have been read from the socket, and then epoll will not report it. A TLS
+			// handshake may have read it into the buffer of crypto/tls, or the caller of Adopt into firstInput.
 			return nil, l.receive(c, c.firstInput)
 		}
 	}

@@ -75,8 +75,8 @@ func (s *Server) serveTLS(nc net.Conn, c *Conn) {
 // handshake performs the TLS handshake on nc. On success it sets c.tls, and the principal if the client's certificate
 // provides it. It counts and logs a failure itself.
 func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
-	// Four events interrupt the handshake by canceling ctx, which closes nc: the shutdown, the timeout, a connection limit
-	// (which cancels c.ctx), and eviction from the login budget.
+	// Canceling ctx interrupts the handshake by closing nc. Four events cancel it: the shutdown, the timeout, a connection
+	// limit (through c.ctx), and eviction from the login budget.
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
 	// Each AfterFunc below is registered now. Only the call that unregisters it is deferred.

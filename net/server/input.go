@@ -17,10 +17,12 @@ import (
 //   - Any other frame is assembled in a buffer that grows as the bytes arrive (growFrame, frameFilled). If much of the
 //     frame is missing, the rest is read from the socket directly into that buffer (readDirect).
 //
-// Backpressure applies only between frames: if a budget is used up, the connection is paused and its remaining input is
-// held (hold). A frame in progress is not paused. If its user exceeds its share of the request memory, the connection is
-// closed instead. frameShare and controlShare (account.go) are such shares. controlShare is the larger one, so that small
-// requests other than Produce still pass when the same user's producers have reached frameShare.
+// Backpressure applies only between frames. If a budget is used up, the connection is paused and its remaining input is
+// held (hold). A frame in progress is never paused, because partial frames could then wait for each other's memory forever.
+// If such a frame takes its user beyond the user's share of the request memory, the connection is closed instead.
+//
+// There are two such shares (account.go). controlShare applies to small requests, and frameShare to the rest. controlShare is
+// the larger one, so that heartbeats and fetches still pass when the same user's producers have reached frameShare.
 
 // input is the state of a connection's partial frame, and the input that it holds while it is paused. Loop only.
 type input struct {
@@ -66,9 +68,9 @@ func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
 	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
-		// An earlier read brought at most the length prefix of this frame. The frame passed overBudget then, but nothing
-		// has been charged for it. Any number of the user's connections can be in that state, and together they would
-		// exceed its share, so the share is checked again.
+		// An earlier read brought at most the length prefix of this frame. overBudget admitted the frame then, but nothing
+		// has been charged for it. Any number of one user's connections can be admitted in that way, and their frames
+		// together could exceed the user's share. The share is therefore checked again when more of the frame arrives.
 		return l.shed(c, errShed)
 	}
 	// The first input tells a client from another node, to which the connection limits do not apply.
@@ -126,8 +128,8 @@ type beginTurn struct {
 }
 
 // endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. It counts
-// and delays only requests other than Produce of up to 64 KiB (isSmallControl). Produce requests take little time for their
-// size.
+// and delays only the requests that isSmallControl accepts: those of up to 64 KiB, other than Produce. Produce requests are
+// exempt because they take little time for their size.
 func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
@@ -145,9 +147,9 @@ func (in *input) wantsDirectRead() bool { return in.fill > 0 && in.need-in.fill 
 
 // refuse decides what to do about err, the result of consuming input. It returns an error if c must be closed at once.
 //
-// If err concerns only the next frame and earlier requests are in flight, refuse returns nil and c is closed after their
-// responses are sent: a producer that missed them would resend records that are already in the log. In all other cases
-// refuse returns err, which may be nil.
+// err may concern only the next frame, while earlier requests are still in flight. Closing c at once would lose their
+// responses, and a producer would resend records that are already in the log. In that case refuse returns nil, and c is
+// closed after the responses have been sent. In all other cases refuse returns err, which may be nil.
 func (l *loop) refuse(c *Conn, err error) error {
 	if c.head == nil {
 		return err
@@ -314,8 +316,7 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	smallFirstBuffer := in.charged == 0 && want <= firstBytes
 	if lacksMemory && !smallFirstBuffer {
 		// A frame in progress may use the reserve above the input budget, up to its user's share. Beyond that, the
-		// connection is closed to protect other users. It is not paused, because partial frames could then wait for each
-		// other's memory forever.
+		// connection is closed to protect other users.
 		l.s.charge(c, -more)
 		return l.shed(c, errShed)
 	}
@@ -389,8 +390,8 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 
 // hold pauses c, and appends data, which is at most one gnet read, to the input that waits until c is resumed.
 //
-// It returns errShed instead if the held input is more than smallHeld and the user is over its share. gnet reads the data
-// before any budget can be checked, so closing connections is the only way to bound the held input of a user who has many.
+// gnet reads the data before any budget can be checked, so pausing does not bound the held input of a user with many
+// connections. hold therefore returns errShed if c holds more than smallHeld bytes and its user is over its share.
 func (l *loop) hold(c *Conn, data []byte) error {
 	in := &c.in
 	all := getBuffer(in.restN + len(data))

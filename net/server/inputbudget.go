@@ -12,8 +12,8 @@ import (
 // share Options.MaxInputBytes. The type usage (account.go) divides that budget among users:
 //
 //   - While the total is below the budget, any user may begin requests.
-//   - Above the budget there is a reserve of the same size. It admits only users who hold little (usage.admits), and small
-//     requests other than Produce up to a fraction of the memory called controlShare.
+//   - Above the budget there is a reserve of the same size. A user who holds little may use it for any request (usage.admits).
+//     Other users may use it only for small requests other than Produce, until they reach controlShare.
 //   - A connection that waits for this budget resumes at lower thresholds (usage.readmits), so that it does not pause and
 //     resume with every response.
 
@@ -47,9 +47,12 @@ func (r *Request) recharge(n int) {
 // chargeUser adds n, which may be negative, to the total of the process and to counter, which is a.input or a.held. Any
 // goroutine may call it.
 //
-// It wakes the loops that have connections waiting for memory if the total has just fallen below the low-water mark, or if
-// the waiting connections of a may resume. Freed memory may also let the connections of another user resume. Those are not
-// checked here, and resume at the next tick.
+// If memory is freed, chargeUser wakes the loops that have connections waiting for memory, in two cases:
+//
+//   - The total has just fallen below the low-water mark (inputLow).
+//   - The waiting connections of a may resume.
+//
+// The freed memory may also let the connections of another user resume. Those connections wait for the next tick.
 func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	counter.Add(int64(n))
 	total := s.inputBytes.Add(int64(n))
@@ -139,11 +142,12 @@ func (l *loop) overBudget(c *Conn, next []byte) bool {
 	return true
 }
 
-// awaitsEarlierRequest reports whether the frame at the start of next must wait until c has no unanswered request other
-// than Produce. Such a request, for example a Fetch, may wait as long as its client likes, and the requests behind it would
-// hold their memory meanwhile. So a frame is not pipelined behind it if the frame is very large, or if the user holds half
-// of the budget. Clients cannot depend on pipelining, because Kafka never begins a request before it has answered the
-// previous one.
+// awaitsEarlierRequest reports whether the frame at the start of next must wait for the earlier requests of c.
+//
+// A request other than Produce, for example a Fetch, may wait as long as its client likes. Requests that are pipelined
+// behind it would hold their memory for all that time. While c has such a request unanswered, a frame therefore waits if it
+// is very large, or if the user holds half of the budget. The delay is safe: clients cannot depend on pipelining, because
+// Kafka never begins a request before it has answered the previous one.
 func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 	if c.mayWait == 0 { // every unanswered request is a Produce
 		return false

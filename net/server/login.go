@@ -64,9 +64,11 @@ func (l *loop) endLogin(c *Conn) {
 // loginBudget bounds the memory of all connections that are in a TLS handshake or have yet to log in. When it is exceeded,
 // it evicts (closes) connections instead of refusing new ones: otherwise a few stalled clients would lock out all others.
 //
-// The connections that hold more than largeLogin are evicted first, and then the rest. Within each of these two lists,
-// Victim prefers an address that has unusually many connections, and takes the connection whose charge has been unchanged
-// for the longest time.
+// The victim is chosen by three rules, in this order:
+//
+//  1. A connection that holds more than largeLogin goes before the others.
+//  2. A connection from an address that has unusually many goes before the others (fair.Pending.Victim).
+//  3. The connection whose charge has been unchanged for the longest time goes first.
 type loginBudget struct {
 	limit int64
 

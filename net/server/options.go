@@ -57,9 +57,10 @@ type Options struct {
 	// as Request.Detach does.
 	NodeAPIKey int16
 
-	// A connection that reaches one of the three MaxConn limits is paused. MaxInputBytes and MaxOutputBytes each have a
-	// reserve of the same size on top, for users who hold little and for work that has begun, so twice as much memory may
-	// be in use.
+	// A connection that reaches MaxConnBytes, MaxConnRequests or MaxConnQueued is paused.
+	//
+	// MaxInputBytes and MaxOutputBytes each have a reserve of the same size on top, so twice as much memory may be in use.
+	// The reserve is for users who hold little, and for work that has begun.
 	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
 	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
 	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
@@ -76,10 +77,11 @@ type Options struct {
 	MaxClients    int   // the number of connections that the open file limit allows; default unlimited
 	MaxConnMemory int64 // the memory of all connections, apart from requests and responses; default unlimited
 
-	// ServesNodes reports whether other nodes connect to a listener. Nil means that there are no nodes. The connection
-	// limits do not apply to nodes, but a node can be recognized only by its first request, which has the key NodeAPIKey.
-	// The handler must detach or fail that request. On such a listener, a connection that is over a limit is therefore kept
-	// until its first request arrives; see admission.go.
+	// ServesNodes reports whether other nodes connect to a listener. Nil means that there are no nodes.
+	//
+	// The connection limits do not apply to nodes. But a node can be recognized only by its first request, which has the key
+	// NodeAPIKey. On a listener that serves nodes, a connection that is over a limit is therefore kept until its first request
+	// arrives (admission.go). If that request has the key NodeAPIKey, the handler must detach or fail it.
 	ServesNodes func(*Listener) bool
 	MaxReserve  int // how many connections over a limit are kept in that way; default 256
 

@@ -120,8 +120,9 @@ func (c *Conn) AwaitOutputBudget(t Task) bool {
 		c.mu.Unlock()
 		return true
 	}
-	// Register the waiter first, and then check again. The loop frees memory first, and then checks outputBlocked
-	// (unchargeOutput). So at least one side sees what the other has done.
+	// The loop may free memory after the check above, find no waiter, and so never run t. To prevent that, register the
+	// waiter first and then check the budget again. The loop frees memory first and then checks outputBlocked
+	// (unchargeOutput). So either the second check sees the freed memory, or the loop sees the waiter.
 	c.outputWaiter = t
 	c.outputBlocked.Store(true)
 	if !c.hasOutputBudget(limit) {

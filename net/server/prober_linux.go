@@ -22,9 +22,11 @@ var pageSize = int64(os.Getpagesize())
 
 // resident reports whether n bytes at off are in the page cache.
 //
-// It counts the pages with cachestat. Without cachestat it tries to read the first and the last byte, which is less
-// reliable, because those two pages may be cached only from reading a batch header. The last byte is tried even after
-// cachestat, whose count includes pages that are still being read from disk.
+// With cachestat, it counts the cached pages. That count includes pages that are still being read from disk, so resident
+// also tries to read the last byte.
+//
+// Without cachestat, it tries to read the first and the last byte. That is less reliable, because those two pages may be
+// cached only from reading a batch header.
 func (p *prober) resident(fd int, off int64, n int) bool {
 	cached := p.has(fd, off, n)
 	if !cached && p.noCachestat {

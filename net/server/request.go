@@ -9,9 +9,9 @@ import (
 	"millrace/net/wire"
 )
 
-// A request is in stateBegin while Handler.Begin runs, then in stateWaiting until the reply. The replying code cannot
-// tell whether it runs inside Begin, so the state decides: in stateBegin the loop picks up the reply when Begin
-// returns, and in stateWaiting the reply is handed to the loop with a wakeup.
+// A request is in stateBegin while Handler.Begin runs, and then in stateWaiting until the reply. The replying code cannot
+// tell whether Begin is still running, so the state decides how the reply reaches the loop. In stateBegin, the loop picks up
+// the reply when Begin returns. In stateWaiting, the reply is handed to the loop with a wakeup.
 const (
 	stateFree uint32 = iota
 	stateBegin
@@ -47,8 +47,9 @@ type Request struct {
 
 	topics requestTopics // written by the handler until the reply, and then read by the loop
 
-	// The fields below are loop only, with two exceptions. The replying goroutine writes parts, output, delay, failed, last
-	// and reason. And frame and charge belong to the handler until the reply.
+	// The fields below are loop only once the loop has received the reply. Until then, frame and charge belong to the
+	// handler, and the replying goroutine writes parts, output, delay, failed, last and reason. The other fields are always
+	// loop only.
 	next       *Request // the request after this one on the connection
 	frame      *buffer  // nil if the frame is inline or freed
 	account    *account

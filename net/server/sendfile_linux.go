@@ -12,9 +12,11 @@ import (
 // part that have already been sent.
 
 // warmRange is the prefix of the current file range that is known to be in the page cache, because a check found it there
-// or a reader goroutine loaded it. It is sent without checking again. If it was evicted meanwhile, the loop blocks on the
-// disk once. That is accepted, because under heavy page cache pressure a connection could otherwise load the same data
-// forever.
+// or a reader goroutine loaded it.
+//
+// The prefix is sent without another check. Under heavy page cache pressure, loaded data may be evicted before it is sent,
+// and a connection that checked again could load the same data forever. The price is that the loop blocks on the disk once
+// if the data has been evicted.
 type warmRange struct {
 	part    *Part
 	end     int  // position in the part up to which data is cached

@@ -10,8 +10,8 @@ import (
 // Shortage describes a lack of request memory, for the node's health checks. Request memory has a budget
 // (Options.MaxInputBytes) and, above the budget, a reserve of the same size for the users who hold little (account.go).
 type Shortage struct {
-	// Waiting is how long there has always been a connection that waits for request memory, or 0. A single user who has
-	// used up its share can cause that.
+	// Waiting is how long, without a break, at least one connection has been waiting for request memory, or 0. A single user
+	// who has used up its share can cause that.
 	Waiting time.Duration
 	// Exhausted is how long the reserve has been nearly used up too, or 0. It takes several users to cause that.
 	Exhausted time.Duration

@@ -8,8 +8,9 @@ import (
 // decrypt consumes the ciphertext that gnet has read from c. While much of a large request frame is still missing, it also
 // reads more from the socket itself, up to readTurn bytes, after which the loop serves other connections.
 //
-// decrypt leaves no complete TLS record inside crypto/tls, where epoll would not report it. So it goes on even if c pauses
-// for backpressure, and the plaintext is then held until c resumes, like the input of a plaintext connection.
+// epoll would not report a complete TLS record that is left inside crypto/tls. decrypt therefore decrypts all complete
+// records, even if c pauses for backpressure meanwhile. The plaintext is then held until c resumes, like the input of a
+// plaintext connection.
 func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 	t := c.tls
 	defer func() { t.buffers.in = nil }()

@@ -7,10 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A TLS connection sends its responses one piece at a time, in three steps. collect (output.go) lists the next plaintext
-// in the loop's gather, which is a vector of byte ranges with scratch memory for file data. seal encrypts the gather into
-// the loop's scratch memory. transmit writes the ciphertext to the socket, and the connection holds what does not fit. The
-// plaintext stays in the connection's queue, and counts as sent only when the socket has accepted all of the piece's
+// A TLS connection sends its responses one piece at a time, in three steps:
+//
+//  1. collect (output.go) lists the next plaintext in the loop's gather. A gather is a vector of byte ranges, with scratch
+//     memory for file data.
+//  2. seal encrypts the gather into the loop's tlsScratch.
+//  3. transmit writes the ciphertext to the socket. The connection holds what does not fit.
+//
+// The plaintext stays in the connection's queue. It counts as sent only when the socket has accepted all of the piece's
 // ciphertext.
 
 // sendEncrypted is sendSome for a TLS connection. It encrypts and sends the next piece of the responses, of about left
@@ -60,8 +64,10 @@ func (c *Conn) sealBytes() int {
 }
 
 // collectPiece copies the next bytes of the large file range p from the page cache into the gather, because TLS cannot use
-// sendfile. It skips the first sent bytes of p, and copies at most left bytes. If the bytes are not cached, it copies
-// nothing. It then starts to load them, unless the gather has earlier bytes to send first.
+// sendfile. It skips the first sent bytes of p, and copies at most left bytes.
+//
+// If the bytes are not cached, collectPiece copies nothing. If the gather is also empty, so that there is nothing else to
+// send, collectPiece starts to load the bytes.
 func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 	g := &l.gather
 	n := l.cachedBytes(c, p, sent, min(left, scratchSize-g.used))
@@ -99,9 +105,9 @@ func (r *Request) unsentExceeds(n int) bool {
 // seal encrypts the gather into the loop's scratch memory. Afterwards t.buffers.out is the ciphertext, and t.sealed is the
 // size of the plaintext.
 //
-// crypto/tls copies each record into a buffer of its own, to append the content type, and encrypts it there. That buffer is
-// valid only during memoryConn.Write, which therefore copies the record again. Both copies write to the CPU cache. Sending
-// each record from that buffer would save the second, but a system call and a packet for each record cost more.
+// Each record is copied twice. crypto/tls copies it into a buffer of its own, to append the content type, and encrypts it
+// there. memoryConn.Write copies it again, because that buffer is valid only during the call. Write could send the record
+// instead, but a system call and a packet for each record cost more than a copy within the CPU cache.
 func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
 	m.out = append(scratch.cipherOut[:0], m.out...) // what crypto/tls has already written, such as a key update, comes first

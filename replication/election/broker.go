@@ -43,9 +43,12 @@ type Registration struct {
 	PredecessorExited bool
 }
 
-// Register registers a broker as fenced and returns its new epoch. The broker leaves every ISR, and the ELR of each
-// partition of which it may have lost records. A single node stays active instead; see staysActive. A repeated request
-// returns the same epoch. The errors are temporary:
+// Register registers a broker and returns its new epoch. A repeated request returns the same epoch.
+//
+// The broker is registered as fenced and leaves every ISR, unless it is a single node that restarts (see staysActive). If
+// it may have lost records of a partition, it leaves both the ISR and the ELR of that partition.
+//
+// The errors are temporary:
 //
 //   - ErrStaleBrokerEpoch: the broker must catch up with the metadata log and try again.
 //   - ErrDuplicateBrokerRegistration: another process with this ID may be running. The error ends when that one is
@@ -61,8 +64,8 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	case old.Epoch != r.Replaces:
 		return isr.NoBrokerEpoch, Decision{}, ErrStaleBrokerEpoch
 	case old.Status.Running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
-		// The old process may be alive, because the two have no log dir in common. A common one would prove that the old
-		// process is dead, because the new process holds the lock on that log dir.
+		// The new process holds the locks on its log dirs. If the old process had one of those dirs, it would have to be dead.
+		// The two have no log dir in common, so the old process may be alive.
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
 	d := c.draft(st, now)

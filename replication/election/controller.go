@@ -94,9 +94,9 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 // elections. It visits the partitions only if it fences a broker.
 func (c *Controller) Tick(st State, now time.Duration) Decision {
 	d := c.draft(st, now)
-	// A controller that was paused has not read the heartbeats that came meanwhile. Ticks are due every quarter of the
-	// session timeout, so the time by which this tick is late is credited to every session. The sessions do not start
-	// anew, or a controller whose commits are slow would never fence a broker.
+	// A controller that was paused has not read the heartbeats that came meanwhile, and must not take that for silence.
+	// Ticks are due every quarter of the session timeout, so a late tick shows a pause. Every session is extended by the
+	// lateness. Starting the sessions anew would be wrong: a controller whose commits are slow would never fence a broker.
 	lateness := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
 	timeout := c.timeouts.Session
@@ -171,8 +171,9 @@ type draft struct {
 	now time.Duration
 
 	brokers []Broker // the new state of the changed brokers
-	// brokerRecords go after the partitions' records, so that no prefix of the log has an inactive broker in an ISR. For
-	// the same reason, the record that unfences a broker must come first, so it goes directly into decision.
+	// No prefix of the metadata log may have an inactive broker in an ISR. So brokerRecords holds the records about brokers
+	// that must follow the partitions' records, such as a fencing. A record that unfences a broker must precede the
+	// partitions' records, and goes directly into decision.
 	brokerRecords []Record
 	decision      Decision
 }

@@ -18,11 +18,14 @@
 //
 //	Register -> Fenced <-> Active -> Stopping -> Stopped
 //
-// Each process registers anew and gets a higher broker epoch. Heartbeats make it active. It is fenced when it has been
-// silent for the session timeout, or at once when its port is closed. A wrong guess costs an election, but no data.
-// It is also fenced if its metadata stands still while that of the others advances. Brokers that fail together are
-// fenced together (session.go). A broker that is not active is in no ISR. A single node that restarts is registered as
-// active at once.
+// Each process registers anew and gets a higher broker epoch. It begins as fenced, unless it is a single node that
+// restarts. Heartbeats make it active. A broker that is not active is in no ISR. A broker is fenced again:
+//
+//   - when it has been silent for the session timeout;
+//   - when its port is closed, without waiting for that timeout;
+//   - when its metadata stands still while that of the others advances.
+//
+// Fencing a healthy broker costs an election, but no data. Brokers that fail together are fenced together (session.go).
 //
 // # Elections
 //
@@ -35,10 +38,19 @@
 //  3. else, on request or with unclean.leader.election.enable, the longest log among all replicas.
 //
 // A replica leaves the ELR when it is known that it may have lost records: its log dir has failed or was replaced, its
-// log is damaged, or its broker crashed and the durability is not flush. After a crash with flush it stays, but is
-// unverified, because a disk that was rolled back looks the same as one that lost power. Step 2 needs a member that is
-// not unverified, or max(2, min.insync.replicas) members, or all of them. It takes the longest of their logs, unless
-// another replica's high watermark is beyond its end. If that leaves no leader, the partition waits.
+// log is damaged, or its broker crashed and the durability is not flush.
+//
+// With the durability flush a crash loses no records, so the replica stays in the ELR. But a disk that was rolled back
+// looks the same as one that lost power. Such a member of the ELR is therefore marked as unverified.
+//
+// Step 2 needs one of these sets of reports from the members of the ELR:
+//
+//   - the report of one member that is not unverified;
+//   - the reports of max(2, min.insync.replicas) members;
+//   - the reports of all members.
+//
+// It then takes the longest of those logs, unless another replica's high watermark is beyond the end of that log. If
+// that leaves no leader, the partition waits.
 //
 // A replica outside the ELR can win step 2 only if it contains that log. A higher last epoch is not enough, because a
 // leader commits records of earlier epochs without writing any in its own (Figure 8 of the Raft paper).
@@ -58,9 +70,11 @@
 // removed. The record that takes the last new replica into the ISR also drops the marked ones, and names a new leader if
 // the old one is among them. Until then the replication factor, which limits min.insync.replicas, is the original one.
 //
-// The reassignment waits if the remaining ISR would be below the minimum, or if a target replica is out of sync and the
-// ISR would be smaller than it is without the new replicas. Cancelling is a reassignment to the original replicas that
-// is refused unless it can complete at once.
+// The reassignment waits until every new replica is in the ISR. It then completes if the whole target is in sync. With
+// part of the target out of sync, the remaining ISR must have at least min.insync.replicas members, and at least as many
+// as there are original replicas in sync.
+//
+// Cancelling is a reassignment to the original replicas. It is refused unless it can complete at once.
 //
 // # Cost
 //
@@ -81,7 +95,8 @@
 // Kafka cancels a reassignment even if that takes the ISR below the minimum, and loses track of the original replicas when
 // one is replaced.
 //
-// Kafka moves a member of the ELR that has crashed to LastKnownELR, and never elects it cleanly. Here it is in both.
+// Kafka moves a member of the ELR that has crashed to LastKnownELR, and never elects it cleanly. Here an unverified member
+// is in both lists.
 //
 // A partition with one replica is always led by it when it is available, because there is no other copy to wait for.
 //

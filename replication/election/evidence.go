@@ -89,10 +89,11 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
-// comparableWith returns the reports that can be compared with the trusted ones (see safeLeaders), and modifies v. It
-// removes reports only if retention has emptied a trusted log. Such a log has no last epoch, so any log with a record
-// would count as more recent, even one that has diverged. An untrusted report then stays only if its high watermark has
-// reached the end of the emptied log.
+// comparableWith returns the reports that can be compared with the trusted ones (see safeLeaders). It modifies v.
+//
+// A trusted log that retention has emptied has no last epoch. Any log with a record would then count as more recent, even
+// one that has diverged. So if there is such a log, an untrusted report stays only if its high watermark has reached the
+// end of the emptied log. If there is none, all reports stay.
 func (v evidence) comparableWith(trusted evidence) evidence {
 	var emptiedAt int64
 	for _, r := range trusted {
@@ -106,9 +107,13 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
 // knowing it. The result is empty if the reports prove this for no replica.
 //
-// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR. The
-// longest log in the ELR has every committed record if one of the reports is trusted, or if so many members of the ELR
-// have reported that one of them must be intact. Other replicas are safe if they are trusted or contain that log.
+// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR.
+//
+// The reference is the longest reported log in the ELR. That log has every committed record in two cases:
+//   - A trusted replica has reported.
+//   - So many members of the ELR have reported that one of them must be intact.
+//
+// Any other replica is then safe if it is trusted, or if it contains the reference.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	// Drop the logs that lack committed records or may have diverged.
 	remaining := v.unrefuted(p)

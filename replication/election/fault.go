@@ -25,10 +25,11 @@ type ReplicaFault struct {
 }
 
 // ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. A repeated or delayed report
-// loses no records. Nothing changes in two cases:
+// loses no records. Nothing changes in three cases:
 //
-//   - The ISR and the ELR have no other member, so no other replica is known to have the committed records. A damaged
-//     replica leaves even then if the partition has other replicas, because those may have the records that it lost.
+//   - The replica is the partition's only one.
+//   - The replica is not damaged, and the ISR and the ELR have no other member. No other replica is then known to have
+//     the committed records.
 //   - The damage is repairable, and the ISR has no other member.
 //
 // A replica that is not damaged may stay in the ELR, since its successors may turn out to be worse. It answers no

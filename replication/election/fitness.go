@@ -170,9 +170,11 @@ func (d *draft) moveLeader(p Partition) {
 		d.review(&e)
 		return
 	}
-	// No member of the ISR is fitter. Below the minimum ISR nothing is committed, so a replica outside the ISR may have
-	// every committed record, but only an election can tell. Hold one if the leader cannot commit records, another
-	// replica could, and the ELR is not empty. The election may return the same leader, so the attempts are spaced out.
+	// No member of the ISR is fitter. But nothing is committed below the minimum ISR, so a replica outside the ISR may have
+	// every committed record. Only an election can tell. Hold one if all of these are true:
+	//   - The leader cannot commit records, and another replica could.
+	//   - The ISR is below the minimum, and the ELR is not empty.
+	//   - The last attempt is not recent. An election may return the same leader, so the attempts are spaced out.
 	leaderCanCommit := current > cutOff
 	if leaderCanCommit || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
 		return

@@ -106,9 +106,11 @@ func (s *session) presumeDead(now time.Duration, reason string) {
 // awaitsOthers reports whether the brokers that are presumed dead must wait to be fenced, because another broker is in
 // doubt: it is still presumed alive, but may have failed with them. The wait takes at most a session timeout.
 //
-// Brokers that leave an ISR together all become eligible leaders. If they left one by one, the first would not become
-// eligible, because the others might have committed records without it. After a power loss, the partition could then
-// have to wait for a particular node instead of any two.
+// The wait matters after a power loss. Suppose that brokers 1, 2 and 3 fail together, and min.insync.replicas is 2:
+//
+//   - If they are fenced together, all three enter the ELR. Any two of them are then enough for an election.
+//   - If broker 1 is fenced first, it does not enter the ELR, because 2 and 3 might still commit records without it. The
+//     election then needs exactly the brokers 2 and 3.
 func (d *draft) awaitsOthers() bool {
 	inDoubt := false
 	for b := range d.st.Brokers() {

@@ -36,13 +36,18 @@
 // Only the controller changes the ISR. The leader has at most one AlterPartition request under way, and learns the
 // outcome from the metadata alone: a reply could be lost, and a request that timed out could still succeed.
 //
-// A follower joins the ISR when it has reached both the high watermark and the start of the leader's epoch, and is not
-// lagging. If min.insync.replicas members, and at least two, keep up, a follower that is behind leaves at once if its
-// stream is lost, and after Timeouts.SlowFollower if it is slow. Otherwise it leaves after Timeouts.MaxLag, or after
-// Timeouts.LastFollower if min.insync.replicas is 1. A follower that reports a slow disk leaves as soon as it is
-// behind, and stays out, as long as enough members without a slow disk keep up.
-//
 // A stream is the flow of frames for one subscription. It is lost when the connection ends or the follower unsubscribes.
+//
+// A follower joins the ISR when it has reached both the high watermark and the start of the leader's epoch, and is not
+// lagging. How long a follower that is behind may stay depends on the other members. Enough members keep up if
+// min.insync.replicas of them do, and at least two. The follower leaves at the first of these times:
+//
+//   - at once, if its stream is lost and enough members keep up;
+//   - at once, if it reports a slow disk and enough members without a slow disk keep up. It stays out while that is so;
+//   - after Timeouts.SlowFollower, if enough members keep up;
+//   - after Timeouts.LastFollower, if min.insync.replicas is 1;
+//   - after Timeouts.MaxLag.
+//
 // The ELR are the eligible leader replicas (KIP-966): former members of the ISR that still have every committed record.
 // A log is damaged if it may have lost records. It is corrupt if it has records that it cannot read (corruption.go).
 //
@@ -50,11 +55,17 @@
 //
 // # When a leader serves
 //
-// A leader serves clients only while it can prove that it has no successor. The proof is the broker's [Lease], or
-// without one, that every follower that could succeed it is still subscribed and keeps up. A leader without a proof is
-// suspended: it fails its waiting appends and refuses requests. Coordinators are leaders too, and follow the same rule.
-// Each request checks the proof again, and the followers are no proof just after a pause of the process (see [Paused]).
-// The lease outlasts the session, so a replaced leader can serve old records for a moment. See [Replica.CheckLogEnd].
+// A leader serves clients only while it can prove that it has no successor. Each request checks the proof again.
+// Coordinators are leaders too, and follow the same rule. There are two proofs:
+//
+//   - The broker holds its [Lease], which the controller's answers to heartbeats renew.
+//   - Every follower that could succeed the leader is still subscribed and keeps up. This proof does not count just after
+//     a pause of the process, because a follower may have taken over during the pause (see [Paused]).
+//
+// A leader without a proof is suspended: it fails its waiting appends and refuses requests.
+//
+// The lease lasts longer than the broker's session at the controller. A leader that has been replaced can therefore serve
+// old records for a moment. See [Replica.CheckLogEnd].
 //
 // # What the transport must do
 //
@@ -75,8 +86,8 @@
 //   - A follower appends, reports and takes over the leader's offsets only after the leader has accepted its log. It takes
 //     over those offsets even if it cannot append.
 //   - A follower joins the ISR with an empty log only if this leader has given it its first offset and its producer state.
-//   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
-//     The exceptions are a damaged log and a compacted one that cannot be continued, which are copied again.
+//   - A follower gives up records below its high watermark only in these cases: there was an unclean election, its topic
+//     allows unclean elections, or it copies a damaged or compacted log again.
 //   - A leader's offsets never decrease. The failback of a mirror truncates a replica before it leads (PartitionState.CutTo).
 //   - With tiered storage, a leader's log agrees with the remote store and reaches at least its end (tier.go).
 //   - Appends that wait when a leadership ends are failed, before any truncation.

@@ -61,8 +61,8 @@ func (r *Replica) advanceFollower() {
 }
 
 // Eligible reports whether the replica is in the ISR or the ELR, so that the controller relies on it having every
-// committed record. Within a leader epoch, a replica cannot become eligible before it has subscribed. Until then, a
-// result of false is reliable even if the replica's metadata is behind.
+// committed record. The answer comes from the replica's metadata, which may be behind. But a replica can become eligible
+// in a leader epoch only by subscribing. So a result of false is reliable until the replica has subscribed in that epoch.
 func (r *Replica) Eligible() bool {
 	return slices.Contains(r.state.ISR, r.cfg.Broker) || slices.Contains(r.state.ELR, r.cfg.Broker)
 }
@@ -87,10 +87,11 @@ func (r *Replica) mustCopyAgain() bool {
 	return r.copying() || slices.Contains(s.Adding, r.cfg.Broker) || predatesUncleanElection
 }
 
-// mustRestart reports whether an empty log must begin again at an offset that the leader names. An empty log has no
-// record that the leader could compare. So nothing shows that it has deleted the same records as the leader, or that it
-// still has their producer state. A log that begins at offset 0 has deleted nothing, and restarts only to skip the
-// records that are in tiered storage (KIP-1023).
+// mustRestart reports whether an empty log must begin again at an offset that the leader names. There are two reasons:
+//
+//   - The log begins above offset 0, and the replica is not eligible. An empty log has no record that the leader could
+//     compare. So nothing shows that it has deleted the same records as the leader, or that it has their producer state.
+//   - The log can skip records that are in tiered storage (KIP-1023).
 func (r *Replica) mustRestart() bool {
 	if r.matchedIn == r.state.LeaderEpoch || !r.isEmpty() {
 		return false

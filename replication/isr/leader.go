@@ -167,10 +167,10 @@ func (r *Replica) outOfRange(m *Message, logStart int64) bool {
 	case m.LastEpoch == NoLeaderEpoch: // the follower's log is empty
 		return m.Offset > r.log.LogEndOffset()
 	default:
-		// A log that ends exactly at the leader's log start offset has no record in common with the leader. It is kept
-		// only if its last epoch is the leader's epoch at that offset. The leader has forgotten the earlier epochs, so
-		// it cannot tell whether their records were ever committed, and the follower would serve them if it were
-		// elected.
+		// A log that ends exactly at the leader's log start offset has no record in common with the leader's log. The
+		// leader has forgotten the epochs that ended before that offset, so it cannot tell whether the follower's records of
+		// such an epoch were ever committed. The follower would serve those records if it were elected. Its log is
+		// therefore kept only if its last epoch is the leader's epoch at that offset.
 		return m.Offset == logStart && LeaderEpoch(r.log.EpochForOffset(logStart)) != m.LastEpoch
 	}
 }
@@ -189,8 +189,9 @@ func (r *Replica) closeStream(f *follower, next streamState) {
 // The first offset is that of the action, and each further one is the end of the frame before. If offset is below the
 // log start offset, the result is an OutOfRange message, which is the last of the subscription and has no batches.
 //
-// Frame reports false if the subscription has ended. Call it after reading the batches: only then does it prove that
-// they were not read from a log that was truncated meanwhile.
+// Frame reports false if the subscription has ended, and the caller must then not send the batches. Read the batches first,
+// and call Frame afterwards. The log may be truncated during the read, but only after the leadership and its subscriptions
+// have ended. A result of true thus proves that no truncation came between.
 func (r *Replica) Frame(to BrokerID, s Subscription, offset, end int64) (Message, bool) {
 	if f := r.lead.follower(to); f == nil || f.stream != streamOpen || f.subscription != s {
 		return Message{}, false
@@ -224,8 +225,8 @@ func (r *Replica) advanceLeader() {
 		}
 	}
 	r.keepFrom(needed)
-	// Only the committed ISR counts towards the minimum. While it is too small, the controller relies on the former
-	// members having every committed record (KIP-966).
+	// The high watermark stands still while the committed ISR is below the minimum; proposed members do not count. The
+	// controller may then elect a former member from the ELR, which must still have every committed record (KIP-966).
 	if minStored > r.highWatermark && !r.state.UnderMinISR() {
 		r.setHighWatermark(minStored)
 	}
@@ -233,9 +234,12 @@ func (r *Replica) advanceLeader() {
 	r.reviewSuspension()
 }
 
-// isCatchingUp reports whether the leader must keep its records for f: f was told to restart its log, and has lagged for
-// less than twice MaxLag. That matters for a topic that is used as a queue. Its log start offset can move faster than a
-// slow follower restarts, so the follower would be out of range again each time.
+// isCatchingUp reports whether the leader must keep its records for f.
+//
+// A follower that is out of range discards its log and restarts at the leader's log start offset. In a topic that is used
+// as a queue, that offset can move on before a slow follower has restarted, and the follower would be out of range again
+// each time. So the leader keeps the records of a follower that it has told to restart, until that follower is in the ISR
+// or has lagged for twice MaxLag.
 func (r *Replica) isCatchingUp(f *follower) bool {
 	if f.restartAt == unknownOffset {
 		return false

@@ -2,9 +2,11 @@ package isr
 
 import "time"
 
-// Standing says how far a broker can rely on its copy of the metadata. A leader whose broker is Current may serve
-// clients. With Fenced it must not, and with any other Standing it needs its followers as proof that it has no
-// successor.
+// Standing says how far a broker can rely on its copy of the metadata. It decides whether its leaders may serve clients:
+//   - With Current, they may.
+//   - With Unconfirmed, Isolated or Outdated, a leader needs its followers as proof that it has no successor.
+//   - With Paused, followers are no proof, so a leader serves only if it has no follower that could have taken over.
+//   - With Fenced, no leader serves.
 type Standing uint8
 
 // The standings, from best to worst.

@@ -41,9 +41,10 @@ type follower struct {
 	// restartAt is the offset at which a follower that is out of sync was told to begin, or unknownOffset.
 	restartAt int64
 
-	// target and behindSince measure the lag. target is the stored offset that the leader had at the time behindSince,
-	// and the follower has not reached it yet. Under steady load a follower is always a little behind, but it keeps
-	// reaching its target and getting a new one. If the follower has caught up, behindSince is the constant never.
+	// target and behindSince measure the lag. Under steady load a follower is always a little behind, so the lag is not the
+	// time since it last had everything. Instead, the leader notes its own stored offset in target, and the time in
+	// behindSince. Whenever the follower reaches target, the leader notes both anew. If the follower has all that the leader
+	// has stored, behindSince is the constant never.
 	target      int64
 	behindSince time.Duration
 }
@@ -108,9 +109,11 @@ const (
 	redundantOnFastDisks                   // enough members keep up even without the followers that report a slow disk
 )
 
-// redundancy returns the level that the members of the ISR that keep up provide, the leader included. A follower keeps
-// up if its lag is below half of SlowFollower. With the full limit, two followers that stalled at about the same time
-// could each count as the healthy member that allows the removal of the other.
+// redundancy counts the members of the ISR that keep up, the leader included, and returns the level that they provide.
+//
+// A follower keeps up if its lag is below half of SlowFollower. Suppose that the limit were SlowFollower itself, and that two
+// followers stalled at about the same time. When the first reached the limit, the second would still count as keeping up.
+// The first would be removed early, although the second is stalled too.
 func (r *Replica) redundancy() redundancy {
 	keepingUp := 1 // the leader
 	slowDisks := 0
@@ -209,8 +212,10 @@ func (r *Replica) sendProposal() {
 }
 
 // FollowersAreFull reports whether the replica leads, and cannot reach min.insync.replicas without followers whose
-// disks are nearly full. Producers must then stop while those followers still have room: a follower appends in order,
-// so it must store all earlier records before it gets a record that lets it free space.
+// disks are nearly full. The caller must then stop producers, while those followers still have room.
+//
+// A queue must write further records before it can delete any (see Disk.NearlyFull). A follower appends in order, so it
+// gets to those records only after it has stored all that producers have written before them.
 func (r *Replica) FollowersAreFull() bool {
 	full := 0
 	withRoom := 1 // members of the ISR with room, beginning with the leader

@@ -120,8 +120,8 @@ func (r *Replica) Role() Role { return r.role }
 // only when its stored offset has risen.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
-// CountsUnflushed reports whether records count as stored before their flush. A leader then needs LogAdvanced after each
-// append, and not only when the log reports a flush. The result is false for a replica that LeadsAlone.
+// CountsUnflushed reports whether records count as stored before their flush, and the replica is not one that LeadsAlone. If
+// so, a leader needs LogAdvanced after each append, and not only when the log reports a flush.
 func (r *Replica) CountsUnflushed() bool { return r.state.Durability != Flush && !r.LeadsAlone() }
 
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
@@ -390,8 +390,8 @@ func (r *Replica) storedOffset() int64 {
 	case d == Flush || aloneInISR:
 		return r.log.DurableOffset()
 	}
-	// With Replicated, records in memory count, unless the log has an unflushed batch that counts only on disk, such as
-	// a transaction marker.
+	// The durability is Replicated, so records in memory count. But some batches, such as transaction markers, count only on
+	// disk. While the log may have such a batch that is not flushed, only the flushed records count.
 	end := r.log.LogEndOffset() // read before NeedsFlush, so that it cannot include such a batch that is appended meanwhile
 	if r.log.NeedsFlush() {
 		return r.log.DurableOffset()

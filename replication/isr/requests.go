@@ -12,8 +12,9 @@ import (
 // CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
 //
-// It calls provenUntil as well as reading r.lead.suspended. That flag is updated only by the Tick that follows a change
-// of the Standing, and a request can come before that Tick.
+// A suspended leader, which cannot prove that it still leads, gets ErrNotLeader. After a change of the Standing,
+// r.lead.suspended is out of date until the next event, and a request can come first. So CheckLeader also checks the proof
+// itself.
 func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	switch {
 	case known >= 0 && known < r.state.LeaderEpoch:
@@ -48,9 +49,11 @@ func (r *Replica) reviewSuspension() {
 // provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
 // first. It returns never, the largest time, if the proof does not expire, and 0 if there is no proof.
 //
-// The proof is the broker's lease, or else the followers. A successor from the maximal ISR unsubscribes before it leads,
-// so followers that keep up have not taken over. A successor from the ELR need not be subscribed, so the followers prove
-// nothing while the ISR is below the minimum.
+// The proof is the broker's lease. Without a lease, the proof depends on where a successor could come from:
+//   - From the maximal ISR. Such a follower unsubscribes before it leads. So as long as all of these followers keep up, none
+//     of them has taken over.
+//   - From the ELR, while the ISR is below the minimum. Such a replica need not be subscribed, so the leader would not notice
+//     its election. There is then no proof.
 func (r *Replica) provenUntil() time.Duration {
 	mayTakeOver := func(f follower) bool { return f.membership != outOfSync }
 	switch standing := r.cfg.Cluster.Standing(); {
@@ -83,9 +86,14 @@ func (r *Replica) followersKeepUpUntil() time.Duration {
 }
 
 // CheckLogEnd returns nil if the leader may tell a client that an offset or an epoch beyond its log does not exist, and
-// otherwise ErrNotLeader. It is stricter than CheckLeader, because a replaced leader serves until its lease ends, while
-// its successor already appends. A consumer that has read those new records would get OFFSET_OUT_OF_RANGE here, and
-// reset its position. That answer therefore needs both a session that cannot have expired and followers that keep up.
+// otherwise ErrNotLeader. CheckLeader is not enough for that, because the lease outlasts the broker's session:
+//
+//  1. The session expires, and the controller elects a successor.
+//  2. The successor appends records, and a consumer reads them.
+//  3. The consumer fetches its next offset from this replica, whose lease has not ended yet.
+//  4. The consumer gets OFFSET_OUT_OF_RANGE, and resets its position.
+//
+// So CheckLogEnd also requires that the session cannot have expired, and that the followers keep up.
 func (r *Replica) CheckLogEnd() error {
 	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
 		return err

@@ -74,9 +74,10 @@ type PartitionState struct {
 // ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
 func (s *PartitionState) ReplicationFactor() int { return len(s.Replicas) - len(s.Adding) }
 
-// EffectiveMinISR returns MinISR limited to the replication factor, so that a partition with one replica stays
-// writable, also while further replicas are being copied. If MinISR is only the default, it is limited to the
-// replication factor minus one, so that any one broker can be restarted. The result is at least 1.
+// EffectiveMinISR returns MinISR, lowered if necessary to one of these limits. The result is at least 1.
+//   - If an operator has chosen MinISR, the limit is the replication factor. A partition with one replica thus stays writable,
+//     also while further replicas are being copied.
+//   - If MinISR is the default, the limit is the replication factor minus one, so that any one broker can be restarted.
 func (s *PartitionState) EffectiveMinISR() int {
 	most := s.ReplicationFactor()
 	if s.MinISRIsDefault {

@@ -132,8 +132,9 @@ func (c *Core) queueApply(m *pb.Message) {
 		c.saveState()
 		t.afterWrites = c.writes.issued
 	case c.hasOtherMembers() && c.state.commit > c.writes.commit:
-		// No write so far has this commit index. It is stored before the batches are applied, so that even after a restart
-		// this node notices if a leader lacks them. Unlike saveState, a writeCommit is skipped if the disk is full.
+		// A leader whose disk was rolled back may lack these batches. This node notices that only if it knows them to be
+		// committed, even after a restart. So the commit index is stored before the batches are applied. Unlike saveState,
+		// a writeCommit is skipped if the disk is full.
 		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}

@@ -57,9 +57,14 @@ func decodeChange(b []byte) (change, error) {
 	return c, d.finish()
 }
 
-// appendMembership appends the raft IDs of the voters, learners and retired (removed) members. If m has a recorded list of
-// voters with their addresses, it first appends an empty list of IDs and then that list, m.listed. The empty list tells the
-// decoder which form follows, because the other form begins with the voters, of which there is always one.
+// appendMembership appends m in one of two forms. The second is for a membership with a recorded list of voters, m.listed,
+// which has their addresses:
+//
+//	voters, learners, retired
+//	an empty list, m.listed, voters, learners, retired
+//
+// voters, learners and retired (the removed members) are lists of raft IDs. There is always at least one voter, so an empty
+// first list tells the decoder that the second form follows.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
 		b = appendVoters(appendIDs(b, nil), m.listed)

@@ -268,8 +268,8 @@ func (c *Core) advance() {
 		case c.phase == phaseStarting && c.writes.idle() && len(c.tasks.tasks) == 0:
 			c.start()
 		case !c.campaignIfAlone():
-			// The only voter starts its campaign at once, and the loop then goes on, as after the cases above. Here no
-			// campaign was started, so nothing is left to do.
+			// campaignIfAlone starts a campaign if this node is the only voter, which gives the loop more work. It has
+			// started none, so nothing is left to do.
 			return
 		}
 	}

@@ -120,8 +120,8 @@ type conflict struct {
 	since  ticks // when this node first refused the leader
 }
 
-// conflictTicks is how long a node refuses such a leader before the node stops with ErrCommitsLost. If the leader is the
-// only voter, the refusal stops the leader within that time, and this node keeps running.
+// conflictTicks is how long a node refuses such a leader before the node stops with ErrCommitsLost. The delay is for a leader
+// that is the only voter. That leader stops when the refusal reaches it, and the refusing node can then keep running.
 const conflictTicks = 2 * silenceTicks
 
 // contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The raft
@@ -154,9 +154,10 @@ func (c *Core) inConflictWith(leader raftID, term Epoch) bool {
 	return c.conflict.leader == leader && c.conflict.term == term
 }
 
-// refuseLeader handles a message for which contradictsCommits holds. This node stops following the leader and tells it
-// why. If this node is the only voter by its own log, that log is an old copy, and the node stops for good. Any other
-// node stops if the conflict lasts for conflictTicks.
+// refuseLeader handles a message for which contradictsCommits holds. This node no longer follows the leader, and tells the
+// leader why. There are two cases:
+//   - This node's log says that it is the only voter. Another node leads, so the log is an old copy. This node stops for good.
+//   - Otherwise this node stops with ErrCommitsLost once the conflict has lasted for conflictTicks.
 func (c *Core) refuseLeader(leader raftID, term Epoch) {
 	if !c.inConflictWith(leader, term) {
 		c.conflict = conflict{leader, term, c.now}

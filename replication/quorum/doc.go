@@ -15,8 +15,9 @@
 // Cores and uses a [Stored] as each disk. Election time-outs and raft IDs come from crypto/rand, so a simulation must
 // call testing/cryptotest.SetGlobalRandom, which rules out parallel tests.
 //
-// A Node ticks every 20 ms, and a leader then sends heartbeats ten times a second. While the quorum is steady, a Node wakes
-// only four times a second and runs the ticks that are due at once; see clock.go. That also halves the hello frames.
+// A Core counts time in ticks of 20 ms. A Node that wakes for every tick sends heartbeats ten times a second if it leads. While
+// the quorum is steady, with a leader and no change under way, a Node wakes only four times a second. It then runs the due
+// ticks at once, and sends fewer heartbeats and hello frames; see clock.go.
 //
 // # Entries and files
 //
@@ -36,9 +37,11 @@
 // then calls Adopt and asks for a snapshot. Whatever that snapshot leaves out is lost. The log of a quorum of one is
 // adopted again if it ends in an epoch above the stored term, because Apache Kafka has then led it in between.
 //
-// The log and the state file may use the log dir's space reserve. A write that still finds no space is repeated until
-// it succeeds, and [Node.NoSpace] reports it. A node's own snapshot is left out instead, and the log is kept.
-// A node without other members may hold such writes in memory and go on; see [Options.OnHeld].
+// The log and the state file may use the log dir's space reserve. If a write still finds no space, there are three cases:
+//
+//   - A snapshot that the node has taken itself is left out, and the log is kept.
+//   - A node without other members may hold the write in memory and go on; see [Options.OnHeld].
+//   - Any other write is repeated until it succeeds, and [Node.NoSpace] reports it.
 //
 // # Membership
 //
@@ -70,19 +73,24 @@
 //
 // An idle leader appends an empty entry every ten seconds, so that an older copy has a lower mark.
 //
-// Voters store each other's marks within about a second. A restored voter goes unnoticed if it only meets peers that
-// never heard of the promises that it lost. After any start, a voter therefore supports only a candidate whose log is
-// as recent as those of all voters, and has every entry that another node's [History] reports as committed. It waits
-// for absent voters for [Config.RestartWait], and for such an entry without a limit. If a leader that lacks committed
-// entries is elected nevertheless, a node that has them refuses it and stops with [ErrCommitsLost].
+// Voters store each other's marks within about a second. Still, a restored voter may meet only peers that never saw its latest
+// mark. It then goes unnoticed, and could help to elect a leader that lacks committed entries. So after any start, a voter
+// supports only a candidate that meets two conditions:
+//
+//   - The candidate's log is as recent as those of the other voters. The voter waits for absent voters for
+//     [Config.RestartWait], and then drops this condition.
+//   - The candidate has every entry that another node's [History] reports as committed. This condition has no time limit.
+//
+// If a leader that lacks committed entries is elected nevertheless, a node that has those entries refuses the leader and stops
+// with [ErrCommitsLost].
 //
 // Two kinds of node could commit beside the real quorum: a copy in which the node is the only voter, and the voters of
 // a quorum that [Recover] has replaced. They stop for good at the first frame or [History] that shows it.
 //
 // # Invariants
 //
-//   - Storage gets the term and vote, then the entries. Responses are sent only after that. So are vote requests,
-//     which the library would send at once: a node could then lead twice in one term, with a crash in between.
+//   - Storage gets the term and vote, then the entries. Responses and vote requests are sent only after that. The library
+//     would send vote requests at once. A node could then win a term, forget the term in a crash, and win it again.
 //   - The commit index is stored before a membership change is applied. At a start, every membership change in the log
 //     but the last counts as committed. Otherwise a node could count votes by a list that is two changes old.
 //   - A batch is applied only when it is committed, and durable or held on this node. All nodes apply the same bytes.

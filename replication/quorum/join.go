@@ -178,8 +178,10 @@ func (c *Core) found() {
 }
 
 // nextChange returns the next membership change that the leader should make, if there is one. A new list of voters comes
-// first. Then, for the nodes that say hello: a new node becomes a learner, a learner that is listed as a voter is
-// promoted once it has caught up, and a member whose node has come back with a new raft ID is removed.
+// first. The other changes concern the nodes that say hello:
+//   - A new node becomes a learner.
+//   - A learner that is listed as a voter is promoted once it has caught up.
+//   - If a member's node has come back with a new raft ID, the old raft ID is removed.
 func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 	if listed := c.nextList(); listed != nil {
 		return change{kind: listVoters, id: c.state.id, listed: listed}, true

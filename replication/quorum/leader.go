@@ -123,9 +123,10 @@ func (c *Core) tickLeader() {
 	c.appendIfIdle()
 }
 
-// appendIfIdle appends an empty entry if the log has not grown for idleEntryTicks. That raises each member's mark, the
-// summary of its acknowledgements that its peers remember. Otherwise an old copy of a member's disk would have the same
-// mark as the current disk until the metadata next changes.
+// appendIfIdle appends an empty entry if the log has not grown for idleEntryTicks.
+//
+// A member that was restored from an old copy is recognized by its mark, which says what the member has acknowledged (mark.go).
+// If the log did not grow, an old copy would have the same mark as the current disk. The empty entry raises every member's mark.
 func (c *Core) appendIfIdle() {
 	l := c.leader
 	if l.last != c.log.last() {
@@ -269,10 +270,14 @@ func (c *Core) tickFailover() {
 	must(c.raft.Campaign())
 }
 
-// voteRefused handles a voter's refusal to vote for this node in term. Its purpose is to end a split vote after a closed
-// port. Taking turns does not prevent a split vote if frames take longer than campaignTicks, as on a busy machine, and
-// raft would then wait for the dead leader's vote until the election time-out. Only the first voter campaigns again, and
-// only once, so the voters cannot keep disturbing each other.
+// voteRefused handles a voter's refusal to vote for this node in term. It ends a split vote after the leader's port has closed:
+//
+//  1. The surviving voters campaign in turns, campaignTicks apart.
+//  2. Frames take longer than that, as on a busy machine, so two voters campaign in the same term and refuse each other.
+//  3. Raft counts the dead leader's vote as outstanding, and would wait for it until the election time-out.
+//
+// So the voter with the first turn campaigns again as soon as too many voters have refused it. No other voter does so, and
+// this voter does so only once. The voters thus cannot keep disturbing each other.
 func (c *Core) voteRefused(term Epoch) {
 	f, s := &c.failover, c.raft.BasicStatus()
 	// Count only refusals in the term after the dead leader's, and only while this node is a candidate in that term.

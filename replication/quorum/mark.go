@@ -67,8 +67,9 @@ func (r run) hasForgotten(seen [2]runMark) bool {
 
 // renewID gives up a raft ID whose promises this node cannot keep, or that the quorum has removed. The node keeps its
 // log, which is valid as far as it goes, and asks to join as a new member.
-// kind is writeRollback if storage has lost something, and otherwise writeState.
-// witness is the peer whose frame has shown the need; it is only logged.
+//
+// kind is writeRollback if storage has lost something, and otherwise writeState. witness is the sender of the frame that
+// has caused the call; it is only logged.
 func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
 	if c.members.isOnlyVoter(c.state.id) { // by its own log no other voter could admit it, so it stops after the write
 		c.state.excluded = excludedDiverged

@@ -13,9 +13,9 @@ import (
 type peer struct {
 	id                    raftID
 	firstHeardAt, heardAt ticks
-	// marks are the highest marks of two of the peer's runs; a run lasts from one start of the peer's Raft to the next.
-	// With only one, the first frame of a restored peer would replace the higher mark of its earlier run, and that mark
-	// is the proof of the rollback.
+	// marks are the highest marks of two of the peer's runs. A run lasts from one start of the peer's Raft to the next.
+	// A peer that was restored from a backup begins a new run with a lower mark. The higher mark of its earlier run is the
+	// proof of that rollback, so the new mark must not overwrite it. That is why there are two.
 	marks [2]runMark
 	hello helloState
 	// address and directory are those of the last hello.

@@ -94,8 +94,10 @@ type Config struct {
 	// RetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up. 0 means 256 MiB.
 	RetainedBytes int64
 	// RestartWait bounds how long the voters wait for absent voters before the first election after their start. It
-	// counts from the moment at which a majority is present. An absent voter may have commits that a present one has lost
-	// in a rollback of its disk. 0 means no wait, so that one such voter can undo commits.
+	// counts from the moment at which a majority is present.
+	//
+	// A present voter may have lost committed entries in a rollback of its disk, and only an absent voter may still have
+	// them. An election without the absent voter would then undo those commits. 0 means no wait, and accepts that risk.
 	RestartWait time.Duration
 	// ElectionTimeout is the shortest time for which a voter waits for a silent leader, and a leader for a silent
 	// majority. A learner waits twice as long, and storage counts as stalled after four times as long. The default and

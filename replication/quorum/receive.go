@@ -96,9 +96,10 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		// The library would panic on m.
 		c.renewID(writeRollback, "the leader has an acknowledgement for entries that this node lacks", from)
 	case t == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
-		// m acknowledges entries beyond the end of this node's log. If this node is a follower, m may answer a probe that
-		// it sent as the leader of an earlier term, and is just dropped. If this node leads, it lacks committed entries.
-		// That does not prove a rollback of its own storage, so the write is not a writeRollback.
+		// m acknowledges entries beyond the end of this node's log. There are two cases:
+		//   - This node does not lead. m may answer a probe that it sent as the leader of an earlier term, and is dropped.
+		//   - This node leads, and so lacks committed entries. It takes a new raft ID. m does not prove that this node's
+		//     own storage was rolled back, so the write is a writeState and not a writeRollback.
 		if c.leader != nil {
 			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}

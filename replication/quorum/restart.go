@@ -13,14 +13,22 @@ const DefaultRestartWait = 10 * time.Second
 // deadline thus has time to campaign.
 const lateVoterTicks = 6 * electionTicks
 
-// restartWait restricts the votes of a node that has started and has not followed a leader yet. The node's storage may
-// have been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter
-// that lags, the node could then elect a leader that lacks committed entries. So it supports only a candidate whose log
-// is as recent as those of the voters. It learns the ends of those logs from vote requests, which every voter without a
-// leader sends sooner or later. With more than three voters, some of the ends may stay unknown; see isMostRecent.
+// restartWait restricts the votes of a node that has started and has not followed a leader yet.
 //
-// The wait for absent voters expires, because nothing shows that their logs are more recent. The wait for a candidate
-// with an entry that another node has reported as committed, through Core.Compare, never expires.
+// Such a node cannot know whether its storage was rolled back. Even a clean shutdown proves nothing, because a backup
+// records one too. With voters A, B and C, a rollback could undo a commit:
+//
+//  1. A and B commit an entry, while C lags.
+//  2. B is restored from a backup that lacks the entry.
+//  3. B and C start before A, and elect one of themselves. The new leader lacks the entry.
+//
+// The node therefore supports a candidate only if two conditions hold:
+//
+//   - The candidate's log is as recent as those of the other voters (isMostRecent), so B and C wait for A. The node learns
+//     the ends of those logs from vote requests, which every voter without a leader sends sooner or later. This condition
+//     expires after Config.RestartWait, because nothing shows that an absent voter has a more recent log.
+//   - The candidate has every entry that another node has reported as committed, through Core.Compare. This condition
+//     never expires.
 type restartWait struct {
 	committed position            // the latest entry that another node has reported as committed; without its offset
 	expired   bool                // the wait for absent voters is over
@@ -98,10 +106,12 @@ func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	}
 }
 
-// isMostRecent reports whether a log that ends at end is at least as recent as those of the other voters, as far as
-// safety requires. With up to three voters, all of their logs must be known. With more, some may be unknown, as long as
-// every majority contains two known voters. A committed entry is on a majority, so even if one of the two was rolled
-// back, the other still has the entry.
+// isMostRecent reports whether a log that ends at end is at least as recent as those of the other voters. It returns false
+// while too many of those logs are unknown.
+//
+// A committed entry is on a majority of the voters, and one of them may have lost it in a rollback. Every majority must
+// therefore contain two voters whose logs are known, so that one of the two still has the entry. With up to three voters,
+// all logs must be known. With five voters, one log may be unknown.
 func (c *Core) isMostRecent(end position) bool {
 	unknown := 0
 	for _, id := range c.members.voters {

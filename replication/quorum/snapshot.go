@@ -83,9 +83,9 @@ func (l *leaderState) transferTo(id raftID) *transfer {
 // that member.
 func (c *Core) beginTransfer(to raftID) {
 	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
-		// A transfer needs c.leader to keep it, and a snapshot that lists the receiver as a member. The receiver's raft
-		// library would ignore an older snapshot. So take a new one, and report a failure, after which raft asks again
-		// following the next heartbeat.
+		// The transfer cannot begin. Either c.leader, which keeps the transfers, is nil, or the latest snapshot is from before
+		// the receiver became a member. The receiver's raft library would ignore such a snapshot. Take a new snapshot and
+		// report a failure. Raft then asks again after the next heartbeat.
 		c.queueSnapshot()
 		c.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
@@ -187,9 +187,10 @@ func (c *Core) install(accepted *pb.Snapshot) {
 	invariant.Check(s.index == accepted.GetMetadata().GetIndex(), "raft accepted snapshot %d, but %d was received",
 		accepted.GetMetadata().GetIndex(), s.index)
 	c.cfg.Logger.Info("installing a metadata snapshot", "offset", s.offset, "epoch", s.term, "bytes", s.size)
-	// Raft accepts a snapshot only if the log lacks the snapshot's last entry. So the batches beyond the snapshot's
-	// offset cannot be committed. They are truncated first, or after a crash they would seem to continue the snapshot.
-	// The batches before that offset may have counted toward a commit, and are removed only when the snapshot is durable.
+	// Raft accepts a snapshot only if the log lacks the snapshot's last entry. The log is removed in two steps:
+	//   - The batches from the snapshot's offset on cannot be committed. After a crash they would seem to continue the
+	//     snapshot, so they are truncated before the snapshot is written.
+	//   - The batches before that offset may have counted toward a commit, so they stay until the snapshot is durable.
 	c.issue(Write{kind: writeTruncate, offset: s.offset})
 	c.saveSnapshot(writeSnapshot, s)
 	c.members = s.members

@@ -37,7 +37,7 @@ type Refusal struct {
 	Reason string // for the operator; it says what to do
 }
 
-// Replica describes one member. Only the leader knows more than the node ID; unknown values are -1.
+// Replica describes one member. Only the leader knows LogEndOffset, SinceHeard and SinceCaughtUp. Each is -1 if unknown.
 type Replica struct {
 	NodeID        NodeID
 	LogEndOffset  int64         // how far the member's durable log is known to match the leader's

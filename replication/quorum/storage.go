@@ -246,8 +246,9 @@ func (s *storage) load(st state) (stored Stored, err error) {
 // in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...)
-	// retry calls mayHold when rest[0] finds no space. A call of write without new writes only retries the held ones, and
-	// keeps holding them instead of waiting. The wait would block later writes that free space, such as a topic's deletion.
+	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. If writes
+	// is empty, this call only retries writes that are held already, and must not wait. Waiting would block later writes
+	// that free space, such as a topic's deletion.
 	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
 	for ; len(rest) > 0; rest = rest[1:] {
 		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {

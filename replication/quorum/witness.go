@@ -29,8 +29,9 @@ func (c *Core) storedMarks(id raftID) [2]runMark {
 // marksAgainst returns the stored marks of a frame's sender. They are used when the sender is first heard after this
 // node's start, and are sent back so that the sender can detect a rollback.
 //
-// It returns none if the sender already acknowledges entries again, which a mark with an index above 0 shows. A leader
-// was then elected with the sender's vote, and would lose its majority if the sender took a new raft ID.
+// A voter that detects its rollback takes a new raft ID, and has no vote until it is admitted again. If the sender already
+// acknowledges entries, a leader has been elected, and could lose its majority that way. marksAgainst then returns no marks.
+// It recognizes such a sender by a mark with an index above 0.
 func (c *Core) marksAgainst(f frame) [2]runMark {
 	if f.mark.index > 0 {
 		return [2]runMark{}

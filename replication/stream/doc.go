@@ -40,8 +40,9 @@
 // through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs, the buffers in which a log
 // keeps its recent batches, only while it writes them.
 //
-// With a [Memory], the windows shrink as the number of leaders grows. Frames beyond a window, and leaders that join later, can
-// still exhaust the memory of a log dir. The connection's reader then waits, which holds up all lanes of that connection.
+// A [Memory] bounds the frames that wait for one log dir. The follower divides that bound among its leaders, so more leaders
+// mean smaller windows. The bound can still be reached, because a frame may exceed its window and more leaders may join later.
+// The connection's reader then waits for memory, which holds up all lanes of that connection.
 //
 // # Throttles
 //

@@ -192,8 +192,8 @@ func (l *leaderLink) sendCatchUpFrame(t turn) {
 // read it is an empty frame, and the scheduler repeats the read later.
 func (l *leaderLink) prepare(f *frame) bool {
 	s := f.sender
-	// replica.Frame returns the frame's message, or false if the subscription has ended. It must be called after the read.
-	// Only then does its success prove that the log was not truncated meanwhile.
+	// replica.Frame returns the frame's message, or false if the subscription has ended. The log may have been truncated
+	// during the read. A successful call proves that it was not, but only if the call comes after the read.
 	m, ok := s.replica.Frame(l.stream.follower, s.subscription, f.offset, f.end)
 	if !ok {
 		l.stream.scheduler.stop(s)
@@ -211,8 +211,8 @@ func (l *leaderLink) prepare(f *frame) bool {
 	return true
 }
 
-// commit ends the frame's turn, and moves the frame to out. The scheduler has the frame dropped instead if the subscription
-// has ended, or if other frames have used up the credit meanwhile.
+// commit ends the frame's turn, and moves the frame to out if the scheduler accepts it. The scheduler refuses the frame if
+// the subscription has ended, or if other frames have used up the credit meanwhile.
 func (l *leaderLink) commit(f *frame, out *output) {
 	readFailed := f.err != nil
 	if l.stream.scheduler.commit(f.turn, &f.record, readFailed) {

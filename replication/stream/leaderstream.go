@@ -24,8 +24,9 @@ var (
 // helloRecord that has the stream's ID. The first connection to arrive creates the leaderStream, and the second completes
 // it.
 //
-// At most one stream of a follower is served at a time. A new stream starts only after the loss of the previous one was
-// reported, because a late Broker.FollowerLost would end the subscriptions of the new stream.
+// At most one stream of a follower is served at a time. When a stream ends, Broker.FollowerLost ends all subscriptions of
+// the follower. If the next stream were already being served, its subscriptions would end too. The next stream therefore
+// waits until FollowerLost has returned.
 type leaderStream struct {
 	transport *Transport
 	follower  isr.BrokerID

@@ -40,9 +40,11 @@ func (m *memory) init(bounds Memory) {
 	}
 }
 
-// windows returns the credit that each lane of a new stream gets on the two connections. Normally the windows of all
-// leaders add up to at most half of ReceivedPerDir, because a buffer can be twice as large as its frame. A reader
-// therefore seldom has to wait for memory. l gives the largest windows.
+// windows returns the credit that each lane of a new stream gets on the two connections. Each window is at least
+// minWindow, and at most what l allows.
+//
+// Within those bounds, the windows of all leaders add up to half of ReceivedPerDir, so that a reader seldom has to wait
+// for memory. It is only half because a buffer can be twice as large as its frame.
 func (m *memory) windows(l limits) (tail, catchUp int64) {
 	if m.ReceivedPerDir == 0 {
 		return l.tailWindow, l.catchUpWindow

@@ -41,10 +41,10 @@ const (
 	maxCreditBytes = 1 << 40
 	// maxStarvedReport bounds the time in a starvedRecord for the same reason.
 	maxStarvedReport = time.Hour
-	// progressSlowDisk is the value of an optional last field of a Progress message. Its presence means Disk.Slow.
+	// progressSlowDisk is an optional last field of a Progress message. It is present if the follower's disk is slow.
 	progressSlowDisk = 1
-	// progressNearlyFull in the high watermark field of a Progress message means Disk.NearlyFull. Progress has no other
-	// use for that field, and a further field is not possible because a broker of version 1.0 would refuse the record.
+	// progressNearlyFull says in a Progress message that the follower's disk is nearly full. A broker of version 1.0 would
+	// refuse a record with a further field, so the value goes in the high watermark field, which Progress does not need.
 	progressNearlyFull = 1
 )
 

@@ -161,9 +161,9 @@ type socketWriter struct {
 	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
 	wait    waitMarker            // shows the supervisor how long the socket has been full
 	active  atomic.Bool           // set by each write; the supervisor clears it, and asks for a keep-alive if it was unset
-	// delay sums the nanoseconds spent in writes, except while the network was the limit (backlogged). The follower reports
-	// how long it has waited for data, and the leader compresses if the network is the cause. The leader subtracts delay
-	// from those waits, because its own writer may have caused that much of them.
+	// The follower reports how long it has waited for data, and the leader compresses if the network has caused those
+	// waits. A slow writer on the leader makes the follower wait too, so the leader first subtracts delay from the report.
+	// delay sums the nanoseconds spent in writes, without the time in which the network was the limit (backlogged).
 	delay atomic.Int64
 
 	// The state of the write in progress.

@@ -38,8 +38,8 @@ type Throttle struct {
 type budget struct {
 	debt float64   // bytes that were sent ahead of the rate
 	at   time.Time // when debt was last updated
-	// awaitedUntil is when a waiting sender will return to use the budget. Until then, other senders pause for
-	// throttleRecheck, so that they do not all wake at the same moment.
+	// Senders that wait for the same budget should not all wake at the same moment. Only the first one therefore waits
+	// for the end of the debt, and sets awaitedUntil. Until that time, the others pause for throttleRecheck.
 	awaitedUntil time.Time
 }
 
@@ -64,8 +64,8 @@ func (b *budget) wait(now time.Time, rate float64) time.Duration {
 		// The debt outlasts the longest pause, or another sender is already waiting for its end.
 		return throttleRecheck
 	}
-	// This sender becomes the one that returns exactly when the debt is paid off. The budget is usable throttleBurst
-	// earlier than that (the first case above).
+	// This sender returns exactly when the debt is paid off. awaitedUntil is throttleBurst earlier, because from then on
+	// the first case above lets any sender through.
 	wait := time.Duration(b.debt / rate * float64(time.Second))
 	b.awaitedUntil = now.Add(wait - throttleBurst)
 	return wait

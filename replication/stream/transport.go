@@ -26,8 +26,8 @@ type Broker interface {
 	// Replica returns the local replica of a partition, or nil. It is called for each message, and must not wait for I/O.
 	Replica(id election.PartitionID) Replica
 	// LeaderLost reports the end of the stream from leader. It must call isr.Replica.StreamLost(leader) on the replicas
-	// whose role is Follower. It must leave out the replicas that lead: they use the stream in the opposite direction,
-	// which is still intact, so the other broker would not know that it has to subscribe again.
+	// whose role is Follower, and on no others. A replica that leads uses the stream in the opposite direction, which is
+	// still intact. If that replica ended its subscription, the other broker would not know that it has to subscribe again.
 	LeaderLost(leader isr.BrokerID)
 	// FollowerLost reports the end of the stream to follower. It must call isr.Replica.StreamLost(follower) on the
 	// replicas whose role is Leader, and on no others.
@@ -36,9 +36,9 @@ type Broker interface {
 
 // Replica is the local replica of one partition. Its methods may be called concurrently.
 type Replica interface {
-	// Step passes m to isr.Replica.Step and starts the resulting actions. If one of them is Append, Step appends the
-	// batches, and returns only after it has reported the result with isr.Replica.LogOperationDone. Otherwise it must
-	// not wait for I/O. The batches are valid only during the call.
+	// Step passes m to isr.Replica.Step and starts the resulting actions. If one of the actions is Append, Step appends
+	// the batches, and returns only after it has reported the result with isr.Replica.LogOperationDone. Without an Append,
+	// Step must not wait for I/O. The batches are valid only during the call.
 	Step(m isr.Message, batches []byte)
 	// TryStep is like Step, but never waits. It returns nil if it has done everything. Otherwise the caller must call
 	// finish, which may wait, with the batches or a copy of them, before it delivers another frame.

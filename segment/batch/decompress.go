@@ -92,9 +92,9 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 // provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
 const UsualDecompressedBytes = 64 << 20
 
-// grow returns the next size of a buffer whose current size is too small. The result is normally the wanted size. But a
-// buffer below UsualDecompressedBytes stops at exactly that size first. Otherwise a batch of that size could get a buffer
-// several times as large.
+// grow returns the next size of a buffer whose current size is too small. That is wanted, limited so that the buffer does
+// not skip the size UsualDecompressedBytes. For example, a buffer of 48 MiB for which 192 MiB are wanted grows to 64 MiB
+// first. A batch of 64 MiB would otherwise get a buffer three times its size.
 func grow(size, wanted int) int {
 	if size < UsualDecompressedBytes {
 		return min(wanted, UsualDecompressedBytes)

@@ -9,9 +9,9 @@ package batch
 // like NoProducerID, because it is negative. Produce refuses it.
 const BrokerProducerID int64 = -2
 
-// HasHidden reports whether the leader has marked b as holding records that consumers must not see. In a producer's batch,
-// those are the delayed messages. If the marked batch has the BrokerProducerID, all of its records are hidden. Validate
-// refuses the attribute, so clients cannot set it.
+// HasHidden reports whether the leader has marked b as holding records that consumers must not see. In a marked batch from a
+// producer, the hidden records are the delayed messages. In a marked batch with the BrokerProducerID, all records are hidden.
+// Validate refuses the attribute, so clients cannot set it.
 func (b Batch) HasHidden() bool { return b.Attributes()&attrHidden != 0 }
 
 // SetHidden sets the hidden attribute of b, sets its max timestamp to the broker's time nowMs, and recomputes the CRC. The

@@ -192,8 +192,10 @@ func (b Batch) EndBefore(offset int64) {
 //
 // An empty batch would be the obvious choice. But if a response holds only an empty batch, kafka-go starts again from
 // offset 0, and librdkafka assumes that a record did not fit and doubles its size limit. So the batch is a transaction
-// marker without a producer. Some clients deliver a marker as a record, but all of them drop records before their
-// position. The marker's record therefore lies at offset-1.
+// marker without a producer.
+//
+// Some clients would deliver the marker as a record. All clients drop records before their position, so the marker's record
+// is placed at offset-1.
 func Skip(offset, end int64) Batch {
 	const timestampMs = 0
 	b := Marker{ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, Commit: true}.Batch(timestampMs)

@@ -69,8 +69,9 @@ func (o *DeepOptions) latest() int64 {
 // 0 to count-1, that timestamps are within the limits, and that keys are present if the topic is compacted. The rules
 // are the same for every codec. A compressed batch is decompressed first, which must not happen on an event loop.
 //
-// The error applies to the whole batch and matches ErrInvalidRecord, ErrInvalidTimestamp or ErrBomb. The slice
-// describes up to 100 of the records that break a rule of the topic.
+// The error applies to the whole batch. It matches ErrInvalidRecord, ErrInvalidTimestamp or ErrBomb, unless it comes from
+// o.CheckContent, whose error is returned unchanged. The slice describes up to 100 of the records that break a rule of the
+// topic.
 //
 // If the max timestamp in the header differs from that of the records, ValidateRecords corrects it and the CRC in
 // place, because retention and lookups by time rely on it. For example, sarama before 1.45.1 leaves it at -1.
@@ -223,9 +224,11 @@ func (w *walk) all(records []byte, count int32) error {
 // has no headers and is smaller than 1 MiB. It returns size 0 for any other record, and possibly for a record close to the
 // end of b. The caller must then use readRecord.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
-	// Lengths stay zigzag-encoded, so length>>1 is the number of bytes. Null is encoded as 1, which also gives 0 bytes. Any
-	// other odd value is a negative length, or the -1 that shortUvarint returns for a long varint. So one test of the low
-	// bit rejects both.
+	// Lengths stay zigzag-encoded:
+	//   - An even value is a valid length, and length>>1 is the number of bytes.
+	//   - 1 is null, for which length>>1 gives 0 bytes.
+	//   - Any other odd value is a negative length, or the -1 that shortUvarint returns for a long varint. One test of the
+	//     low bit finds both.
 	const null = 1
 	// head is the most that is read before the key: the attributes, the timestamp delta, and three short varints (length,
 	// offset delta and key length).

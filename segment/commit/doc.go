@@ -39,13 +39,14 @@
 // A small commit thus takes the log's lock twice, in steps 1 and 4. Only a log that had to queue for a place in a group or for a direct
 // write is asked again, because it may have grown or been closed since.
 //
-// A log that joins a group adds only references to its memory. The bytes must then be copied and checksummed. The writer does that itself,
-// except for a group of Options.CopierBytes or more. Just before such a group is submitted, a second goroutine, the copier, copies it.
-// Logs that are pushed meanwhile wait for the next group.
+// A log that joins a group adds only references to its memory. The bytes must then be copied and checksummed. The writer
+// does that for a group below Options.CopierBytes. A second goroutine, the copier, does it for a larger group, just before
+// that group is submitted. Logs that are pushed while the copier works wait for the next group.
 //
 // # Backpressure
 //
-// The journal takes bytes faster than write-back can move them on. Under overload, the pipeline therefore delays commit groups, which
+// The journal takes bytes faster than write-back can move them on. Until then the bytes occupy memory, and they occupy room
+// in the journal until a checkpoint frees that room. Under overload, the pipeline therefore delays commit groups, which
 // slows the producers down evenly to what the disk sustains:
 //
 //   - When memory gets short, groups advance no faster than write-back (yieldsToWriteback in group.go).
@@ -56,8 +57,8 @@
 //
 //   - A log is told that a commit is durable only after the engine has completed its write without an error.
 //   - After a failed write the log dir is offline, and no group is reported as durable.
-//   - A log that was pushed is dispatched. No wake-up is lost, because the writer sets sleeping before its last look at the pushed
-//     logs, and Wake reads sleeping after the push.
+//   - A log that was pushed is dispatched. No wake-up is lost: the writer sets the flag Pipeline.sleeping before its last
+//     look at the pushed logs, and Wake reads that flag after the push.
 //   - Logs get places in groups in the order of their pushes.
 //   - Direct commits cannot starve write-back, which has a share of the engine reserved for it.
 //

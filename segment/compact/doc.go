@@ -1,8 +1,11 @@
 // Package compact implements log compaction (cleanup.policy=compact), which keeps only the newest record of each key.
 //
 // One Cleaner serves all log dirs of a process. Its scheduling goroutine chooses the log with the highest dirty ratio.
-// Each pass over a log runs on its own goroutine and low-priority thread (pacer.go), at most Config.Threads at a time,
-// unless compaction falls behind the producers. It then uses more threads, with the normal priority (debt.go).
+// Each pass over a log runs on its own goroutine. The number of passes depends on the load:
+//
+//   - While compaction keeps up with the producers, up to Config.Threads passes run, with a low priority (pacer.go).
+//   - When compaction falls behind, more passes run, with the normal priority (debt.go).
+//
 // Nothing here runs on an event loop or a log dir's writer. Package segment provides the segments to read, and swaps in
 // the rewritten ones atomically.
 //
@@ -32,7 +35,8 @@
 //     it does not roll a log without a write, and programs that load a table wait for it.
 //   - every batch.ResetMarker.
 //   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
-//     log. Unlike in Kafka, that applies to its last five batches outside transactions, because it may retry any of them.
+//     log. Outside transactions a producer may retry any of its last five batches, so, unlike Kafka, a pass keeps all five
+//     headers.
 //
 // Offsets never change, and a rewritten batch keeps its base and last offset, so a consumer's position reaches the end
 // of the log.

@@ -41,9 +41,10 @@ func (t *transactions) expect(list []segment.AbortedTxn) {
 	slices.SortFunc(t.known, func(a, b segment.AbortedTxn) int { return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1)) })
 }
 
-// begin moves the aborted transactions to which b may belong from t.known to t.aborted. If reading starts inside a
-// segment, some of the segment's transactions have ended before b although their markers were never read. begin drops
-// those transactions, so that later batches of the same producers do not count as aborted.
+// begin moves the aborted transactions to which b may belong from t.known to t.aborted.
+//
+// Reading may start inside a segment, after the marker of an aborted transaction. That marker is then never read, so the
+// producer's later batches would count as aborted too. begin therefore drops the transactions that have ended before b.
 func (t *transactions) begin(b batch.Batch) {
 	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() { // it has ended before b
 		delete(t.aborted, b.ProducerID())

@@ -239,8 +239,11 @@ func (f *File) Write() error {
 	return nil
 }
 
-// flush makes the written pages durable, and the first time also the file's directory entry. A failed fsync of the file
-// is permanent unless the disk is full. After any other error, the next call tries again. f.writeMu must be held.
+// flush makes the written pages durable, and the first time also the file's directory entry. f.writeMu must be held.
+//
+// There are two kinds of errors:
+//   - The disk is full, or the sync of the directory has failed. The next call tries again.
+//   - The fsync of the file has failed for another reason. That failure is permanent, and is kept in f.failure.
 func (f *File) flush() error {
 	if !f.unsynced {
 		return nil

@@ -49,8 +49,8 @@ func (c *Cache) Assign(epoch int32, start int64) {
 // EndOffsetFor answers an OffsetForLeaderEpoch query. It returns the largest epoch at or below the given one, and its end
 // offset: the start of the next epoch. The caller passes the log end offset as end, because the newest epoch ends there.
 //
-// An epoch older than all entries is returned as it is, and ends where the first entry begins, because its records were
-// deleted and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
+// If the given epoch is older than all entries, its records have been deleted from the start of the log. The result is then
+// that epoch itself, and the start offset of the first entry. The result is -1, -1 if the cache is empty or epoch is negative.
 func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
 	for _, e := range slices.Backward(c.entries) {
 		if e.Epoch <= epoch {
@@ -99,9 +99,10 @@ func (c *Cache) TruncateFromStart(offset int64) {
 // DropContradicted makes the cache agree with a segment that recovery has read. The segment begins at baseOffset and ends
 // just before nextOffset. Its last batch has the epoch lastEpoch, which is negative if unknown; nothing changes then.
 //
-// The segment contradicts a newer epoch that claims to start before nextOffset, and such an entry would cause every append
-// to be refused. DropContradicted removes these entries from the end of the cache, and reports whether there were any.
-// If it has removed any, it also makes lastEpoch the newest epoch, beginning at baseOffset at the latest.
+// Suppose that the segment ends with offset 99 in epoch 5, and the cache says that epoch 7 starts at offset 80. That entry is
+// wrong, and would cause every append to be refused. DropContradicted removes such entries from the end of the cache: those
+// with an epoch above lastEpoch that start before nextOffset. If there were any, it makes lastEpoch the newest epoch, beginning
+// at baseOffset at the latest, and returns true.
 func (c *Cache) DropContradicted(lastEpoch int32, nextOffset, baseOffset int64) bool {
 	n := len(c.entries) // the number of entries that stay
 	for n > 0 && c.entries[n-1].Epoch > lastEpoch && c.entries[n-1].StartOffset < nextOffset {

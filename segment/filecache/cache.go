@@ -62,8 +62,8 @@ type Cache struct {
 	prefetches atomic.Int32 // background loads of File.Prefetch that are in progress
 }
 
-// New returns a Cache that keeps up to softLimit unused files open, and refuses readers when hardLimit are in use.
-// File.Load waits in the queue reads, and File.LoadForReplica in replicaReads.
+// New returns a Cache. It evicts unused files when more than softLimit slots are filled, and refuses to fill a slot when
+// hardLimit files are in use. reads is the queue in which File.Load waits, and replicaReads is that of File.LoadForReplica.
 func New(softLimit, hardLimit int, reads, replicaReads *iosched.Queue) *Cache {
 	return &Cache{softLimit: softLimit, hardLimit: hardLimit, reads: reads, replicaReads: replicaReads}
 }

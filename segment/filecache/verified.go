@@ -11,9 +11,10 @@ import (
 // A log with replicas checks the CRCs of the batches that it sends to consumers from a file. This file remembers which
 // ranges were checked, so that a range that many consumers read is checked only once.
 //
-// A check holds only for the copy in the page cache: a page that is evicted and loaded again may come back corrupt. The
-// kernel does not say whether that has happened to a cached page. But it loads a page only because of a read of the file.
-// So before each read, forgetEvicted drops the verified ranges near the read whose pages are no longer all cached.
+// A check holds only for the copy in the page cache: a page that is evicted and loaded again may come back corrupt. Once the
+// page is back, the kernel does not say that it was ever evicted, so the eviction must be noticed while the page is missing.
+// Only a read of the file brings a page back. So before each read, forgetEvicted looks for missing pages near the read, and
+// drops the verified ranges that have any.
 
 const (
 	// A read may load this many bytes before and after itself: the rest of its first block, and the kernel's read-ahead.

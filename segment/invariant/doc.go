@@ -1,5 +1,6 @@
-// Package invariant holds assertions that stop the process, and that production does not check. They are checked in every Go test and
-// benchmark, also in those of other projects that start a broker, and in a program that was built with the tag "invariants".
+// Package invariant holds assertions. A failed assertion panics. Production does not check assertions. They are checked in
+// every Go test and benchmark, including those of other projects that start a broker. They are also checked in a program that
+// was built with the tag "invariants".
 //
 //	if invariant.Enabled {
 //		invariant.Check(highWatermark <= logEndOffset, "high watermark %d passed log end offset %d", highWatermark, logEndOffset)

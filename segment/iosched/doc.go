@@ -9,14 +9,14 @@
 //
 // # The rule
 //
-//   - If no commit has waited for a second, every piece starts at once. Background work then has the whole disk.
+//   - If there has been no commit during the last second, every piece starts at once. Background work then has the whole disk.
 //   - Otherwise each [Queue] runs one piece at a time. A commit therefore waits behind about one piece for each busy queue.
 //   - After a piece, its queue pauses for as long as the piece took, but at most 2 ms. So each queue has a piece in flight for at least
 //     half of the time, and never starves.
 //   - A piece that hangs holds up the next one for only 250 ms.
 //
-// The pause does not end early when no commit is in flight. That was tried: under a light load the disk was then always busy with a piece,
-// and each of a commit's requests waited for one.
+// A queue takes its pause even if no commit is in flight at that moment. Otherwise, under a light load, the disk would always
+// be busy with a piece when a commit arrives, and each of the commit's requests would wait for a piece.
 //
 // A file system has one queue each for consumers' reads, followers' reads, deletion and the scrubber. Each running compaction and each copy
 // between log dirs has a queue too. The queues do not wait for each other. Otherwise many consumers that read from disk could keep a follower

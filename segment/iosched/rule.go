@@ -43,8 +43,10 @@ func (s *queueState) start(now time.Time) (number uint64) {
 	return s.started
 }
 
-// end records that a piece has ended, and adds its duration to the pause. Only the end of the newest piece lets another
-// piece start. So if many pieces were started on an idle disk, they are not replaced one for one when commits begin.
+// end records that a piece has ended. For the newest piece, it adds the piece's duration to the pause.
+//
+// The end of any older piece is ignored. Many pieces may have started on an idle disk, and still be running when commits begin.
+// If the end of each let another piece start, their number would never fall to one.
 func (s *queueState) end(number uint64, now time.Time) {
 	if number != s.started {
 		return

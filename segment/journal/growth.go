@@ -13,8 +13,8 @@ import (
 // spares, empty and preallocated, so that a commit does not wait for the creation of one.
 
 const (
-	// firstBytes is the size of a journal's first file. Each further file is growth times larger, up to the maximum
-	// size or until half a file lasts for targetFillTime. A lightly loaded broker thus keeps a small journal.
+	// firstBytes is the size of a journal's first file. It is small, so that a lightly loaded broker keeps a small journal.
+	// If the files fill too quickly, the next one is growth times larger, up to the maximum size; see nextBytes.
 	firstBytes = 1 << 20
 	growth     = 8
 	// targetFillTime is roughly the time between checkpoints, which recycle files. If half a file lasts that long, two
@@ -44,9 +44,10 @@ func (j *Journal) needsFile() bool {
 	return len(j.spare) < wantedSpares
 }
 
-// nextBytes returns the size of the next file. If a third or later file is needed, the files are too small, so the next
-// one is larger. A second file is needed at any load, so it is larger only if the first has filled too quickly. j.mu must
-// be held.
+// nextBytes returns the size of the next file. j.mu must be held.
+//   - The first file has firstBytes.
+//   - A second file is needed at any load. It is larger only if half of the first file does not last for targetFillTime.
+//   - If a third or later file is needed, the files are too small, so the next one is larger.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest() // 0 if there is no file yet
 	if j.files == 1 {

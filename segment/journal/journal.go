@@ -90,8 +90,9 @@ func (j *Journal) Room() int64 {
 // Claim returns the size of the largest group that can be placed alongside the groups in flight, and keeps that room
 // available until Place or Unclaim. With no group in flight it equals Room. Only the writer may call it.
 //
-// While a group is in flight, Claim allows a second one only in the rest of the current file. A new file must wait, so that
-// a reader of a full file sees all of its groups. Claim returns 0, and still needs its Unclaim, in these cases:
+// While a group is in flight, Claim allows a second one only in the rest of the current file, because the last group of a file
+// must complete before the next file is used. In the following cases Claim allows no further group, and returns 0. The writer
+// must call Unclaim even then.
 //
 //   - Depth groups are in flight already.
 //   - The journal uses buffered I/O. The kernel then reports a write error only once per file, possibly to the

@@ -17,8 +17,8 @@ const (
 	// minShare is the number of producers that every log may have, however many logs there are.
 	minShare = 16
 	// minIdleMs is the time without an append after which a producer counts as idle, and may be evicted for the Budget.
-	// An evicted producer's retry would be appended twice, but by default a client stops retrying a batch after two
-	// minutes.
+	// If an evicted producer retried a batch, the batch would be appended twice. minIdleMs is therefore well above the two
+	// minutes after which a client stops retrying by default.
 	minIdleMs = 5 * 60_000
 )
 
@@ -78,8 +78,8 @@ func (s *State) countExpected(n int) {
 	s.countedExpected = n
 }
 
-// expectedFull reports whether State.expected has no room for another entry. The log's limit is much lower while all
-// logs together have half as many entries as the Budget has room for producers.
+// expectedFull reports whether State.expected has no room for another entry. The log's limit is usually maxExpected. It falls
+// to minExpected while all logs together have at least Budget.size/2 entries.
 func (s *State) expectedFull() bool {
 	n := len(s.expected)
 	nodeHasMany := s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
@@ -154,10 +154,11 @@ func (s *State) evictIdle(nowMs int64) bool {
 	return p != nil
 }
 
-// makeRoom evicts a producer before another is added, if a limit calls for that. It prefers an idle producer. There may
-// be none, because a follower and the replay of a log cannot refuse a batch, and during a replay no producer looks idle.
-// makeRoom therefore evicts an active producer at evictFactor, at hardFactor, and at maxProducers, the fixed limit of
-// one log.
+// makeRoom evicts a producer before another is added, if a limit calls for that.
+//
+// A full log evicts an idle producer. If none is idle, a leader usually refuses the new producer (CheckBudget). But a follower
+// and the replay of a log cannot refuse a batch, and during a replay no producer looks idle. To bound their memory too,
+// makeRoom evicts an active producer at evictFactor, at hardFactor, and at maxProducers, the fixed limit of one log.
 func (s *State) makeRoom(nowMs int64) {
 	if s.evictIdle(nowMs) {
 		return

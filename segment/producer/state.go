@@ -135,10 +135,11 @@ func CheckFirst(b batch.Batch) error {
 		ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
 }
 
-// Expect records that b passed Check but could not be appended for a transient reason, so that the producer will retry
-// b. Check then refuses the producer's other batches of that epoch. This is needed only for an unknown producer, which
-// may start at any sequence: a batch that was pipelined behind b would be accepted as the first, and the retry of b
-// would be out of order.
+// Expect records that b passed Check but could not be appended for a transient reason, so that the producer will retry b.
+//
+// An unknown producer may start at any sequence. A batch that was pipelined behind b would thus be accepted as the producer's
+// first, and the retry of b would be out of order. After Expect, Check refuses the producer's other batches of that epoch
+// until b is appended. Expect does nothing for a known producer, whose batches must continue the sequence anyway.
 func (s *State) Expect(b batch.Batch, nowMs int64) {
 	if s.producers[b.ProducerID()] == nil {
 		s.ExpectAfterReset(b, nowMs)

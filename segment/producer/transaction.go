@@ -53,9 +53,9 @@ func (s *State) FirstOpenOffset() (int64, bool) {
 // OpenTxns returns the number of transactions without a marker.
 func (s *State) OpenTxns() int { return len(s.open) }
 
-// FirstUnstable returns the first offset and the marker's offset of the earliest transaction that is open, or whose
-// marker is at or above the high watermark. markerOffset is math.MaxInt64 if that transaction is open, and both results
-// are if there is no such transaction.
+// FirstUnstable returns the first offset and the marker's offset of the earliest unstable transaction. A transaction is
+// unstable while it is open, or its marker is at or above the high watermark. For an open transaction, markerOffset is
+// math.MaxInt64. If no transaction is unstable, both results are math.MaxInt64.
 //
 // FirstUnstable also forgets the transactions that have ended below the high watermark, so highWatermark must not be
 // lower than in earlier calls.

@@ -101,9 +101,11 @@ func (p *producer) inTxn(epoch int16) bool {
 	return p != nil && p.txnFirstOffset >= 0 && p.epoch == epoch
 }
 
-// Revoke makes the producer's Guard invalid if the appended marker may have ended the transaction that is being
-// verified. A marker that bumps the epoch ends only transactions of earlier epochs. Such a marker usually arrives while
-// the producer's next transaction is being verified, and the Guard of that transaction stays valid.
+// Revoke makes the producer's Guard invalid if the appended marker may have ended the transaction that is being verified.
+//
+// Without bumpsEpoch, any marker may have done so. With bumpsEpoch, a marker ends only transactions of lower epochs than
+// its own. For example, the transaction of epoch 5 ends with a marker of epoch 6. That marker usually arrives while the next
+// transaction, of epoch 6, is being verified. It revokes a Guard of epoch 5, and leaves a Guard of epoch 6 valid.
 func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
 	g := s.guards[marker.ProducerID()]
 	if g == nil {

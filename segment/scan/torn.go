@@ -80,8 +80,9 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 }
 
 // firstSectorMayBeUnwritten reports whether a torn write may have missed the sector in which the header at pos begins.
-// The part of the header in that sector is then all zeros. But a complete write leaves the same zeros if the part holds
-// only high bytes of the base offset, and those bytes are zero in baseOffset. The result is then false.
+// The sign is that the part of the header in that sector is all zeros, although it should not be. For example, if only 3
+// bytes of the header are in that sector, they are the high bytes of the base offset. If those bytes are zero in baseOffset
+// too, the zeros are no sign of a torn write.
 func firstSectorMayBeUnwritten(header batch.Batch, pos, baseOffset int64) bool {
 	part := header[:min(sectorBytes-pos%sectorBytes, batch.HeaderSize)]
 	expected := binary.BigEndian.AppendUint64(nil, uint64(baseOffset))

@@ -73,9 +73,10 @@ func (v *Verifier) Run() error {
 			b, err = v.validBatch(pos, minOffset)
 		}
 		if err == nil && b == nil && prev.base > prev.minOffset {
-			// The previous batch followed a gap. Compaction leaves gaps, but so does a base offset that corruption has
-			// raised. The batch at pos then only seems invalid, because minOffset is too high. In that case, report the
-			// previous batch as corrupt, and try pos again with the right minOffset.
+			// The previous batch followed a gap in the offsets. Compaction leaves gaps, but so does a corrupt base offset.
+			// Suppose that a batch has offsets 10-19, and a flipped bit makes them 74-83. minOffset is then 84, and the
+			// intact batch at pos, which begins at 20, seems invalid. In that case, report the previous batch as corrupt,
+			// and try pos again with a minOffset of 20.
 			if base, misplaced, err := v.previousMisplaced(pos, prev.minOffset, minOffset); err != nil {
 				return err
 			} else if misplaced {

@@ -26,9 +26,11 @@ func (m mapping) unmap() {
 	}
 }
 
-// kind is what the slabs of a chunk have in common: their Class, which is their size, and whether they go to the cache.
-// It is encoded as 2*class, plus 1 if cacheable. The two sorts of slabs do not share a chunk, because the cache takes
-// only whole chunks, so that it can return any amount of memory to the system at once.
+// kind is what the slabs of a chunk have in common: their Class, which is their size, and whether they are cacheable.
+// It is encoded as 2*class, plus 1 if cacheable.
+//
+// The cache takes only whole chunks, so that it can return any amount of memory to the system at once. Cacheable slabs
+// therefore never share a chunk with other slabs.
 type kind int8
 
 const kinds = 2 * kind(classes)

@@ -207,8 +207,10 @@ func (p *Pool) reclaim(k kind) bool {
 		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
 			return true
 		}
-		// If s is cacheable, its chunk cannot move yet. Evicting s would keep its data out of the cache, so s is skipped
-		// at its first turn. It is skipped again only if this scan has met no busy slab, and little memory was skipped.
+		// If s is cacheable, its chunk cannot move yet, and evicting s would keep its data out of the cache. So a cacheable
+		// slab is skipped in two cases:
+		//   - It has not been skipped before.
+		//   - This scan has met no busy slab, and the skipped slabs are within the limit of skippedDivisor.
 		maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
 		maySkip := !s.skipped || maySkipAgain
 		if s.chunk.kind.cacheable() && maySkip {

@@ -147,10 +147,12 @@ func (m *Manager) Restore() {
 	}
 }
 
-// onlyReserveIsFree reports whether the disk is full except for the space of a released reserve. That is so if this log
-// dir has released its reserve. If only other log dirs have, it is so only while this log dir measures little free space
-// too: less than the released reserves plus one more. Another log dir's state alone proves nothing, because that log dir
-// may have failed, or may have a quota of its own.
+// onlyReserveIsFree reports whether the disk is full except for the space of a released reserve. That is so in two cases:
+//
+//   - This log dir has released its reserve.
+//   - Other log dirs have released theirs, and this log dir measures less free space than those reserves plus one more.
+//
+// The second case needs the measurement because another log dir may have failed, or may have a quota of its own.
 func (m *Manager) onlyReserveIsFree() bool {
 	releasedReserves := m.shared.released.Load()
 	if m.released.Load() {

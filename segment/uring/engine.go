@@ -66,9 +66,9 @@ func UsesRing(kind string) bool {
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
 // io_uring and falls back to pwritev2. depth is the most operations that may be in flight. The engine is not started.
 //
-// lock is the descriptor of the log dir's lock file, or 0 for none. io_uring operations continue after the process is
-// killed, so the io_uring engine has the kernel keep that file open until they have all completed. A new process thus
-// cannot lock the log dir while writes of the old process are in flight.
+// lock is the descriptor of the log dir's lock file, or 0 for none. io_uring writes continue after the process is killed, and
+// a new process must not lock the log dir while they are in flight. The io_uring engine therefore has the kernel keep the
+// lock file open until they have all completed.
 func New(kind string, depth, lock int) (e Engine, why string, err error) {
 	switch kind {
 	case "pwritev2":

@@ -14,8 +14,10 @@ import (
 const brokerWriteTimeout = 5 * time.Second
 
 // brokerWrite appends a batch that a broker has made, such as a transaction marker or dead letters. It does not block, and
-// calls done once, when the batch is committed or has failed. It stops retrying when the leader epoch ends, because the
-// sender may then have written the batch through another leader.
+// calls done once, when the batch is committed or has failed.
+//
+// If the log cannot accept the batch yet, brokerWrite waits and tries again. It gives up if the leader epoch has changed
+// meanwhile, because the sender may then have written the batch through another leader.
 func brokerWrite(p *replication.Partition, b batch.Batch, rules segment.TxnRules, done func(errorCode int16)) {
 	epoch, deadline := p.LeaderEpoch(), time.Now().Add(brokerWriteTimeout)
 	o := replication.AppendOptions{Rules: rules, Backlog: new(replication.AppendBacklog), CommitTimeout: brokerWriteTimeout}

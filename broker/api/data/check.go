@@ -19,9 +19,9 @@ import (
 // request can have a hundred thousand such batches.
 const maxExplained = 1000
 
-// maxAbandonedWork is how long a request may have spent on decompression before a closed connection makes its remaining
-// batches fail. It is not 0, because a client with acks=0 closes its connection as soon as it has sent its last request,
-// and still expects the records to be stored.
+// maxAbandonedWork limits the decompression that is done for a client that has gone. If the connection is closed and the
+// request has already spent this long on decompression, the remaining batches fail. The limit is not 0 because of acks=0:
+// such a client closes its connection as soon as it has sent its last request, and still expects the records to be stored.
 const maxAbandonedWork = time.Second
 
 // chargeChecks makes the request's batches use its client's share of the node's decompression slots. The wait for a slot
@@ -59,12 +59,12 @@ func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *pro
 // smallBatchBytes is a batch size that the memory of any node allows, so checkSize need not look up the limits for it.
 const smallBatchBytes = 2 << 20
 
-// checkSize refuses a batch that is too large for the memory of a broker. It leaves max.message.bytes of a small batch to
-// the later validation.
-//
-// checkSize also refuses a batch of which only the header is left. If a Produce request exceeds socket.request.max.bytes,
-// the server drops the records of some batches instead of closing the connection, and sets op.r.Shortened. Such a batch is
-// too large if it would not fit in a request of its own. Otherwise the client is told to send it again.
+// checkSize refuses two kinds of batch:
+//   - A batch above smallBatchBytes that exceeds max.message.bytes, or is too large for the memory of a broker. A smaller
+//     batch is compared with max.message.bytes later, when it is validated.
+//   - A batch whose records the server has dropped. If a Produce request exceeds socket.request.max.bytes, the server does
+//     not close the connection. It cuts some batches down to their headers, and sets op.r.Shortened. If such a batch would
+//     be accepted in a request of its own, the client is told to send it again. Otherwise the batch is too large.
 func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	dropped := op.r.Shortened != nil && len(b) == batch.HeaderSize
 	if !dropped && len(b) <= smallBatchBytes {

@@ -88,8 +88,9 @@ func (c *BatchChecker) Conform(
 	return out, errs, err
 }
 
-// maxUncountedBytes is how much larger a conversion may make a batch without any budget accounting for the growth. A batch
-// that has grown more keeps its slot until the caller releases it, so that the slots bound that memory.
+// A conversion to another codec can make a batch larger, and no memory budget counts the added bytes. A batch that has grown
+// by more than maxUncountedBytes therefore keeps its decompression slot until the caller releases the slot. The number of
+// slots then limits how many such batches are in memory.
 const maxUncountedBytes = 1 << 20
 
 // conformWithin does the work of Conform. The batch may decompress to at most limit bytes, and the rules may use another

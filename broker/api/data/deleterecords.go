@@ -68,7 +68,8 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 		err = kerr.RequestTimedOut // do not wait for a hung disk
 	}
 	if err == nil && offset == -1 {
-		// RaiseHold may append copies of the waiting messages. They must not be deleted, so read the high watermark first.
+		// In a queue, the call of RaiseHold below may append copies of delayed messages. The copies must not be deleted,
+		// so the high watermark is read before that call.
 		offset = p.HighWatermark()
 	}
 	// If the offset is valid and deletes something, move the hold of delayed messages as far towards it as is safe.

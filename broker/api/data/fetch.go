@@ -150,10 +150,13 @@ func (e *fetchEntry) endsFetch() bool {
 
 var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
 
-// A partition takes about 30 bytes in a request and ten times as much in a fetchOp. Requests larger than
-// largeFetchBytes therefore share a budget. (Incremental fetches stay small, because they name only what changed.)
-// Because other fetches may be waiting for that budget, a large fetch waits for data no longer than Kafka's default
-// fetch.max.wait.ms, and much less if some are waiting already.
+// A partition takes about 30 bytes in a request, and ten times as much in a fetchOp. To bound that memory, all large fetches
+// share a budget, Service.fetchBudget. A fetch is large if its request exceeds largeFetchBytes. Incremental fetches are
+// usually small, because they name only what has changed.
+//
+// A large fetch holds its part of the budget while it waits for data, and other fetches may need that part. A large fetch
+// therefore waits for at most largeFetchMaxWaitMs, which is Kafka's default fetch.max.wait.ms. If other fetches are already
+// waiting for the budget when it begins, the limit is contendedFetchMaxWaitMs.
 const (
 	largeFetchBytes         = 16 << 10
 	largeFetchMaxWaitMs     = 500
@@ -223,13 +226,13 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	}
 	s.fetched.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
-	// An incremental fetch continues a session, which serves one fetch at a time. enter sets op.serving, and returns false
-	// if the session is busy. If the session is unknown, op.serving stays nil and begin refuses the fetch.
+	// An incremental fetch continues a session, which serves one fetch at a time. enter returns false if the session is
+	// busy. If the session is unknown, op.serving stays nil, and begin refuses the fetch.
 	if op.continues() {
 		x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
 		if busy := x != nil && !x.enter(op); busy {
 			if op.serving == nil {
-				// The exception: a fetch that holds part of the budget must not wait, so enter has not queued it.
+				// enter has not queued the fetch. It holds part of the fetch budget, and so must not wait for the session.
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {
 				// The fetch is queued, and resumeSession starts it. The earlier fetches may be long polls, so the wait
@@ -333,9 +336,10 @@ func (op *fetchOp) minBytes() int {
 	return min(int(op.req.MinBytes), op.maxBytes)
 }
 
-// tierWaitMs is the extra time for which an empty fetch waits while its records are loaded from tiered storage, or while a
-// schema is loaded that a view's filter needs. It applies if the client has asked for a shorter wait, because some clients
-// take an empty response for the end of the partition. It is like Kafka's remote.fetch.max.wait.ms.
+// tierWaitMs is the extra time for which a fetch without records waits for a load. The load is either of records from tiered
+// storage, or of a schema that a view's filter needs. Some clients would take an empty response for the end of the
+// partition. The time is added only if the client has asked for a wait shorter than tierWaitMs. Kafka's counterpart is
+// remote.fetch.max.wait.ms.
 const tierWaitMs = 500
 
 // collect makes one pass: it reads the active entries, beginning at op.start, into op.ranges. The only possible error is

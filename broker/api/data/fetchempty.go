@@ -13,8 +13,9 @@ import (
 // (batch.Skip), which moves the position and delivers no record. An entry (fetchEntry) is one partition of the fetch, and
 // op.bound(e) is its end: the high watermark, or the last stable offset for read_committed.
 
-// hiddenEndWait is how long a fetch waits for data if it could move the client past hidden records. Some clients, such as
-// kafkajs, advance by only one offset for each response without records, and would fetch without a pause if there were no wait.
+// hiddenEndWait is how long a fetch that has found only hidden records waits for visible ones, before it moves the client
+// past the hidden ones. Some clients, such as kafkajs, advance by only one offset for each response without records. If the
+// response came at once, they would fetch without a pause.
 const hiddenEndWait = 100 * time.Millisecond
 
 // noteHiddenEnd notes that all records from the entry's offset on are hidden. It shortens the wait of the fetch to
@@ -55,10 +56,13 @@ func (op *fetchOp) skipHiddenEnds() {
 	}
 }
 
-// hasBatchToHide reports whether an entry has a batch that the client must not get as it is stored. That is a batch.ResetMarker, which
-// clients without transactions deliver as a record, or an empty batch, which several clients mishandle (see batch.Skip). Compaction,
-// mirrors and restores store such batches. It also sets endsInMarker, which says that the last offset before the
-// bound has an ordinary transaction marker. The only possible error is segment.ErrWouldBlock.
+// hasBatchToHide reports whether the ranges just read for e have a batch that the client must not get as it is stored.
+// Compaction, mirrors and restores store two kinds of such batches:
+//   - A batch.ResetMarker, which clients without transactions would deliver as a record.
+//   - An empty batch, which several clients mishandle (see batch.Skip).
+//
+// If it finds one, hasBatchToHide also notes in endsInMarker whether the ranges end with an ordinary transaction marker at
+// op.bound(e)-1. The only possible error is segment.ErrWouldBlock.
 func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ error) {
 	ranges := op.ranges[e.first:]
 	// The log has no batch to hide at or above plainFrom. An empty batch is only a header, so a result whose size is a

@@ -8,11 +8,12 @@ import (
 	"millrace/net/server"
 )
 
-// The partitions of a fetch share its limits, so those that are read first can starve the others. In a session, the
-// broker rotates them. Without one, Kafka leaves that to the client (KIP-74). But librdkafka can send the same order
-// again and again, and no client knows of this broker's limits on files, scans and copies. So a fetch without a session
-// begins with the first partition for which the previous fetch on its connection had no room. The same holds for the full
-// fetch that opens a session.
+// The partitions of a fetch share its limits, so those that are read first can starve the others. This file varies the order:
+//   - For an incremental fetch, the session moves the partitions that have returned data to the end (rotateSession).
+//   - A full fetch begins with the first partition that the connection's previous full fetch had no room for (chooseStart).
+//
+// Kafka leaves the order of a full fetch to the client (KIP-74). That is not enough here: librdkafka can send the same order
+// again and again, and no client knows of this broker's limits on files, scans and copies.
 
 // resumePoints maps a *server.Conn to its resumePoint, from the first fetch that leaves out a partition until the
 // connection closes.

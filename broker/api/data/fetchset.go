@@ -28,8 +28,8 @@ type fetchSet struct {
 	parked replication.Watcher
 }
 
-// request adds or updates an entry. As in Kafka, the last mention of a partition replaces the earlier ones, so that a parked
-// fetch cannot cost more than the partitions that exist.
+// request adds or updates an entry, and makes it active. If a request names a partition several times, the last mention
+// counts, as in Kafka. Repeating a partition thus adds no entry.
 func (s *fetchSet) request(k partitionKey, p *wire.FetchPartition) {
 	e := s.byKey[k]
 	if e == nil {

@@ -89,17 +89,21 @@ func (op *fetchOp) lookupHiding(named *replica.Topic, index int32) (*replication
 	return stored.Lookup(index)
 }
 
-// skipDeleted serves queues that delete consumed records (retention.consumed.groups). A fetch below the log start offset
-// continues at that offset, as after a gap that compaction has left. Given OFFSET_OUT_OF_RANGE, most clients would go to the
-// end of the log and commit there, and the queue would then delete the records that they have skipped.
+// skipDeleted raises a fetch offset that is below the log start offset to the log start offset. It does so only in a queue
+// that deletes consumed records (retention.consumed.groups). To the client, the deleted offsets look like a gap that
+// compaction has left.
+//
+// The usual answer, OFFSET_OUT_OF_RANGE, would lose records. Most clients would go to the end of the log and commit there,
+// and the queue would then delete the records that they have skipped.
 func (op *fetchOp) skipDeleted(e *fetchEntry) {
 	h := &op.hiding.entry
 	if h.skipsDeleted && 0 <= e.fetch.fetchOffset && e.fetch.fetchOffset < e.logStart {
 		e.search.skippedBy += e.logStart - e.fetch.fetchOffset
 		e.fetch.fetchOffset = e.logStart
 	}
-	// The first batch may begin below the log start offset. The client drops only the records below the offset that it
-	// has asked for, so the batch must go through a scan, which needs rules.
+	// Suppose that the client has asked for offset 10, the log starts at 25, and the first batch has the offsets 20 to 29.
+	// The client drops only records below 10, so it would deliver the deleted records 20 to 24. A scan removes those
+	// records, and only an entry with rules is scanned.
 	if e.search.skippedBy > 0 && h.rules == nil {
 		h.rules = op.s.opts.Filter.DefaultRules()
 	}

@@ -128,8 +128,8 @@ func (s *Service) BeginProduce(r *server.Request, mayBlock bool) bool {
 	return true
 }
 
-// maxUnknownPartitions is how many more partitions a Produce request may name than the cluster has. Each takes microseconds on
-// the event loop, and ten times the memory that it needs in the request.
+// maxUnknownPartitions is how many more partitions a Produce request may name than the cluster has. Even a partition that does
+// not exist takes microseconds on the event loop, and ten times as much memory as it takes in the request.
 const maxUnknownPartitions = 4096
 
 // decode decodes the request, and refuses one that names far more topics or partitions than the cluster has.
@@ -218,7 +218,8 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		res.message = "the transactional batches of one request must have the same producer ID and epoch"
 	}
 	if err == replica.ErrOpening {
-		// Waiting saves the producer a retry, in which its next batch could overtake this one.
+		// The broker is about to open the partition or to lead it, so wait for that. If the batch were refused, the
+		// producer's next batch could be appended before the retry of this one.
 		if !op.mayBlock {
 			return false
 		}
@@ -256,12 +257,18 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	return true
 }
 
-// expectFirstBatch handles a refused batch, which has not been validated. If it is a producer's first (sequence 0), the
-// log is told to refuse the producer's later batches until this one is retried. They could otherwise overtake it, if the
-// replica begins to accept appends in between.
+// expectFirstBatch keeps a new producer's batches in order after b was refused for a transient reason. b has not been
+// validated. A log accepts any sequence from a producer that it does not know, so this could happen:
 //
-// Nothing is done for a higher sequence. The batch before it may have gone to another broker, so the refused batch need
-// not be the one that the producer retries first.
+//  1. The producer's first batch, with sequence 0, is refused.
+//  2. The replica begins to accept appends.
+//  3. The producer's second batch, which was already in flight, is appended.
+//  4. The retry of the first batch is out of order.
+//
+// So if b has sequence 0, the log is told to refuse the producer's other batches until b is retried.
+//
+// Nothing is done for a higher sequence. The batch before b may have gone to another broker, so b need not be the batch that
+// the producer retries first.
 func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 	if len(b) >= batch.HeaderSize && b.Magic() == 2 && b.BaseSequence() == 0 {
 		p.Log().ExpectRetry(b)
@@ -387,8 +394,9 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 // claim that ID.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
 	cfg := t.Config()
-	// A mirrored topic's log would refuse the batch too, but too late for a transactional one. Its verification comes
-	// before the append, and would compare its producer with the producers that were copied from the source cluster.
+	// The log of a mirrored topic refuses the append too, but a transactional batch is verified before the append. The
+	// verification would compare the batch's producer with the producers that were copied from the source cluster. So the
+	// batch is refused here already.
 	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}

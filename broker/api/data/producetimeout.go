@@ -18,10 +18,11 @@ import (
 )
 
 // A Produce request can wait for a partition to be opened, for a log to accept appends, for write buffers, and for its
-// acknowledgement. Each wait ends with REQUEST_TIMED_OUT for that partition when the request's timeout_ms has passed.
+// acknowledgement. A wait that times out gives REQUEST_TIMED_OUT for that partition. The limit is the request's timeout_ms,
+// adjusted by minWait and maxMemoryWait.
 //
-// Waiting requests count against the server's request memory, which all log dirs share. When that memory runs short,
-// requests that wait for a stalled log dir are therefore timed out early (shouldShed).
+// A waiting request holds request memory, which all log dirs share. The requests for one stalled log dir could thus take
+// all of that memory. When it runs short, they are therefore timed out early (shouldShed).
 const (
 	// minWait is how long a request may wait for a log dir that is not stalled, even if its timeout has passed. The
 	// request may have used up its time on another partition, or may have a timeout that is shorter than a flush.
@@ -152,8 +153,8 @@ type ackWait struct {
 	firstSeen time.Time // when scan first saw the op, which approximates the start of the wait
 }
 
-// add starts the timeout of an op whose batches have all been appended or refused. The caller holds a count of
-// op.pending, which keeps the op from being answered and reused meanwhile.
+// add starts the timeout of an op whose batches have all been appended or refused. An op is answered and reused when its
+// reference count, op.pending, reaches zero, so the caller must hold one count.
 func (w *ackWaits) add(op *produceOp) {
 	l := &w.lists[op.r.Conn.ID()%uint64(len(w.lists))]
 	l.mu.Lock()

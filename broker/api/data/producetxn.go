@@ -79,8 +79,8 @@ func (op *produceOp) checkTransactional() (err error) {
 // instead of asking the coordinator if the op may not block.
 func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
 	rules := segment.TxnRules{BumpsEpoch: op.r.Header.APIVersion >= implicitAddSince}
-	// ErrUnverified does not prove that the transaction has ended, because a guard is also lost when the log moves to
-	// another log dir. Only the coordinator can tell, so the loop forgets the verification and asks again.
+	// A guard is lost when a marker is appended, but also when the log moves to another log dir. ErrUnverified therefore does
+	// not prove that the transaction has ended. Only the coordinator can tell, so the loop verifies the batch again.
 	for range maxVerifications {
 		rules.Guard, err = op.guardFor(p, b, slot)
 		if err != nil {
@@ -121,7 +121,8 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 	}
 	v := op.verifications[slot]
 	err := op.verificationError(v.code, &op.results[slot])
-	// The producer will send b again. Keep a new producer's later batches from overtaking it.
+	// The producer will send b again. A log accepts any sequence from a producer that it does not know, so a later batch
+	// could overtake b. ExpectRetry makes the log refuse such a batch.
 	if kerr.IsRetriable(err) || err == kerr.ConcurrentTransactions {
 		p.Log().ExpectRetry(b)
 	}

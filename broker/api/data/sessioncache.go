@@ -221,8 +221,13 @@ func (c *sessionCache) remove(s *session) {
 	for _, e := range s.partitions.byKey {
 		e.trigger.Disarm()
 	}
-	// A fetch may have found the session just before it was closed, and enter it later. With the triggers disarmed, that
-	// fetch would miss changes of idle entries. Clearing the conditions makes it read all entries.
+	// The session can still get one more fetch:
+	//
+	//  1. The fetch finds the session in the cache.
+	//  2. remove disarms the triggers, so idle entries no longer become active when their partitions change.
+	//  3. The fetch enters the session. It would read only the active entries, and miss those changes.
+	//
+	// Clearing the conditions makes that fetch read all entries.
 	s.conditions = fetchConditions{}
 }
 

@@ -80,8 +80,8 @@ func (g *group) flush() {
 	if c.writing || g.dead || !c.pending() {
 		return
 	}
-	// A retry leaves the marked records for a later write. Encoding them for each retry would let c.records grow without
-	// bound.
+	// After a failure, c.records still has the records of the failed write. If each retry added the marked records to them,
+	// c.records would grow without bound. The marked records therefore wait until a retry has succeeded.
 	if encode := c.encode; encode != nil && !c.failed {
 		c.encode = nil
 		c.records = append(c.records, encode()...)

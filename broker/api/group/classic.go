@@ -50,8 +50,9 @@ type classicGroup struct {
 	syncTimer coordinator.Timer
 	// generationPending is set until the current generation is on disk. No member may learn of it before then.
 	generationPending bool
-	// writingGeneration is set while any generation is being written, even a superseded one. The next generation waits
-	// for that write. Otherwise every joining member would cause the whole group to be written again.
+	// writingGeneration is set while a generation is being written, even if a new rebalance has abandoned that generation.
+	// Until the write ends, the join phase goes on even if all members have joined. Members that join meanwhile thus share
+	// the next generation, instead of each causing a write of the whole group.
 	writingGeneration bool
 	// writingAssignment is set while the leader's assignment is being written.
 	writingAssignment bool

@@ -1,8 +1,12 @@
 package group
 
-// This file serves the members of a consumer group that use the classic protocol. To such a member, its epoch is the
-// generation and it is never the leader. Each step of its reconciliation is a rebalance of its own: Heartbeat tells it
-// to rejoin, JoinGroup reports the partitions that it owns, and SyncGroup returns its assignment.
+// This file serves the members of a consumer group that use the classic protocol. Such a member is given its member epoch
+// as the generation, and is never made the leader. It moves towards its target assignment in steps (consumerreconcile.go),
+// and sees each step as a rebalance:
+//
+//  1. Heartbeat tells the member to rejoin.
+//  2. The member's JoinGroup reports the partitions that it owns.
+//  3. SyncGroup returns the member's new assignment.
 
 import (
 	"cmp"

@@ -142,9 +142,11 @@ func (p StoredPosition) Equals(c CopiedPosition) bool {
 	return p.Offset == c.Offset && p.MetadataHash == hashMetadata(c.Metadata)
 }
 
-// YieldsTo reports whether c, the source's position, may replace p. A position from before a failback is always replaced. A
-// position that was set locally only moves forward. A position that the mirror has stored follows the source in both
-// directions.
+// YieldsTo reports whether c, the source's position, may replace p. The first case that applies decides:
+//
+//   - p was stored before a failback: c replaces it.
+//   - p was set locally: c replaces it only if c is higher.
+//   - p was stored by the mirror: c replaces it, unless c is both lower and Capped.
 func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	switch {
 	case p.StoredMs < c.SinceMs: // p refers to the log before a failback
@@ -160,8 +162,8 @@ func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 // IsBeyond reports whether a committed offset refers to records that a failback has removed. cut comes from a Copy
 // with the action RewindPosition, and its Offset is where the log was truncated.
 //
-// The time of the commit is not enough to tell, because a consumer that was running can commit such an offset after the
-// truncation. The leader epoch of its commit then shows that the offset refers to the old log.
+// An offset above the cut refers to such records if it was stored before the failback. But a consumer that kept running
+// can also commit such an offset afterwards. That commit is recognized by its leader epoch, which is below cut.CutEpoch.
 func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
 	storedBeforeCut := p.StoredMs < cut.SinceMs
 	hasEpochBeforeCut := p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch

@@ -10,10 +10,13 @@ import (
 )
 
 // This file applies a Copy (copy.go), the request with which a mirror stores the positions of a source cluster's group in
-// the local group of the same name. The mirror must not disturb local consumers. It therefore sets and deletes positions
-// only while the group has no members, and never lowers an offset that was committed locally. The exception is a failback,
-// which truncates the local log. RewindPosition then moves offsets back to the point of truncation, even if the group has
-// members, and offsets from before the failback may be replaced by lower ones.
+// the local group of the same name. There are two situations:
+//
+//   - In normal operation, the mirror must not disturb local consumers. It sets and deletes positions only while the group
+//     has no members, and does not lower an offset that was committed locally.
+//   - A failback has truncated the local log, so older offsets may refer to records that are gone. RewindPosition moves such
+//     offsets back to the point of truncation, even if the group has members. SetPosition may lower any offset that was
+//     stored before the failback.
 
 // serveCopy serves an OffsetCommit that Copy.Request has built. field is the value of its copyTag, which has the mirror's
 // name and the action. Each mirror counts as one user in the coordinator's limits, so the groups of its source cannot take

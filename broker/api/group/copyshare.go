@@ -17,9 +17,12 @@ import (
 // offset of its share state. The share coordinators keep that state, and do not know who has set it. The group therefore
 // keeps a startMark for each mirrored partition, in the record that lists its partitions with state (shareGroup.stored).
 //
-// To move a start offset, the group replaces the partition's whole share state. judgeStart decides when that happens. As
-// for committed offsets, the local position follows the source, but the progress of local consumers is not undone. The
-// exception is a failback, which truncates the local log at an offset called the cut.
+// To move a start offset, the group replaces the partition's whole share state. judgeStart decides when that happens:
+//
+//   - A start offset that is still where the mirror has set it follows the source in both directions.
+//   - A start offset that was set or moved locally only moves forward, so that the progress of local consumers is not undone.
+//   - State from before a failback is always replaced. A failback turns a local topic into a mirrored one again, and truncates
+//     its log at an offset called the cut. A rewind (RewindPosition) then moves the start offset back to the cut or below.
 
 // startMark records how the start offset of a share partition in a mirrored topic was last set. If the present start offset differs
 // from the mark, local consumers have moved it. The zero value stands for state from before the topic was mirrored.
@@ -233,8 +236,10 @@ func (g *shareGroup) judgeStart(cp *Copy, wanted CopiedPosition, start int64, ha
 		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
 		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
 	case cp.Action == RewindPosition, fromLaterRead && local.Equals(wanted), local.Copied && !local.YieldsTo(wanted):
-		// Nothing changes in three cases: a rewind finds no state from before the failback; a later read of the source has
-		// stored the same offset; or the source's offset is below the mirror's mark only because it was capped.
+		// Nothing changes in three cases:
+		//   - A rewind finds no state from before the failback.
+		//   - A later read of the source has stored the same offset.
+		//   - The wanted offset is below the mirror's mark only because the mirror has capped it at the end of the local log.
 		return startMark{}, false, nil
 	case fromLaterRead: // the request is out of date, and differs from what is stored
 		return startMark{}, false, kerr.UnstableOffsetCommit

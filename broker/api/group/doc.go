@@ -6,9 +6,9 @@
 //
 // The hash of a group's ID selects one partition of __consumer_offsets, by the same rule as in Kafka, and the leader of
 // that partition is the group's coordinator. A shard holds the groups of one partition under one mutex. Package
-// coordinator loads and unloads it as the leadership moves, and writes its records. Nothing blocks under that mutex:
-// replies are sent after it is released, and the callbacks of writes take it again. The lock order is
-// one shard, then the writer or the timers.
+// coordinator loads and unloads the shard as the leadership moves, and provides its timers and the writer of its records.
+// Nothing blocks under the shard's mutex. Replies are sent after the mutex is released, and the callbacks of writes take it
+// again. The lock order is one shard, then the writer or the timers.
 //
 // A group is an ID, its offsets and a membership, which is the part that depends on the protocol:
 //
@@ -44,26 +44,29 @@
 // # Records
 //
 // The records are Kafka's: offset commits and the metadata of classic groups (record.go), and several kinds for each
-// heartbeat protocol (heartbeatrecord.go). The metadata of a classic group is written when a generation begins, when
-// its assignment is known, when a static member gets a new ID, and when the group becomes empty. Kafka does not write
-// the first of these. It has a null leader, which marks a rebalance in progress, and loading it restarts the rebalance.
-// Every generation that a member has seen is therefore on disk, and a restart cannot give one generation number to two
-// sets of members.
+// heartbeat protocol (heartbeatrecord.go).
+//
+// The metadata of a classic group is written when its assignment is known, when a static member gets a new ID, and when the
+// group becomes empty. Unlike in Kafka, it is also written when a generation begins. Every generation that a member has seen
+// is therefore on disk, and a restart cannot give one generation number to two sets of members. The record that begins a
+// generation has a null leader, which marks a rebalance in progress. Loading such a record restarts the rebalance.
 //
 // # Share groups
 //
-// A share group keeps its positions with the share coordinators (package sharestate). It lists in a record of its own
-// which partitions have state there, and assigns only those. Creating, resetting and deleting state are operations of
-// which one runs at a time (sharestate.go). Each writes the list, calls the share coordinators, and writes the list again.
-// After a failover, the next heartbeat repeats an interrupted creation, and the client repeats the other two.
-// If a share coordinator has lost the state of a listed partition, the partition's leader has it created again (NewRecreateRequest).
+// A share group keeps its positions with the share coordinators (package sharestate). A record of the group lists the
+// partitions that have state there, and the group assigns only those partitions.
+//
+// Three operations change the state: creation, reset and deletion (sharestate.go). A group runs one operation at a time. Each
+// operation writes the list, calls the share coordinators, and writes the list again. If a failover interrupts a creation,
+// the next heartbeat repeats it. The client repeats an interrupted reset or deletion. If a share coordinator has lost the
+// state of a listed partition, the partition's leader has the state created again (NewRecreateRequest).
 //
 // # Queues
 //
 // A queue, like any topic that names groups in retention.consumed.groups, deletes the records that those groups have
 // consumed. The comments call such a group a named group. The leader of each partition asks the coordinators which named
 // groups have changed their position (moves.go), and moves a group past records that nobody can receive (queueleader.go).
-// It sends Kafka's requests with an extra tagged field, which is ignored unless the sender is a node.
+// For both, the leader sends Kafka's requests with an extra tagged field. The field is ignored unless the sender is a node.
 //
 // A position that is too high would delete unread records, so the coordinator checks the commits of named groups
 // (queueguard.go, logend.go, truncation.go).
@@ -93,9 +96,10 @@
 //
 // # Limits
 //
-// Each group is charged to one user, the one who last made it grow, and a user gets a share of the number and the memory
-// of all groups (memory.go, size.go). A request that adds nothing is never refused, and a load keeps everything. A
-// record of Millrace's own names the owner (owner.go), so the shares hold after a failover.
+// The coordinator limits the number of groups and their memory, and each user gets a share of both limits (memory.go,
+// size.go). A group is charged to its owner, the user who last made it grow. A record of Millrace's own names the owner
+// (owner.go), so the shares hold after a failover. These limits never refuse a request that adds nothing. A load keeps every
+// group, even beyond the limits.
 //
 // # Invariants
 //
@@ -104,9 +108,10 @@
 //   - Of two commits for one partition, the later record in the log wins, whether or not they are transactional.
 //   - A generation number is never used twice in the life of a group.
 //   - A commit is answered, and visible to OffsetFetch, only once its record is written. Offsets change in log order.
-//   - An OffsetFetch is answered after the commits that preceded it, and never with an offset older than one that
-//     any coordinator had acknowledged when the request arrived. On a partition with other replicas this takes a write
-//     (coordinator.Shard.Confirm), so OffsetFetch is unavailable below min.insync.replicas, unlike in Kafka.
+//   - An OffsetFetch is answered after the commits that preceded it.
+//   - An OffsetFetch never returns an offset older than one that any coordinator had acknowledged when the request arrived.
+//     If the partition has other replicas, the broker must first prove with a write that it is still the coordinator
+//     (coordinator.Shard.Confirm). OffsetFetch is therefore unavailable below min.insync.replicas, unlike in Kafka.
 //   - A failover causes no rebalance: the members of a loaded group get a full session timeout.
 //   - A member of a consumer group gets a partition only after its previous owner has given it up or been removed.
 //   - A classic group sends a member ID to a client, or accepts it from one, only while it is that of a member or a

@@ -16,9 +16,9 @@ type sharing int8
 const (
 	// sharedByAll is the normal case, and that of a single member.
 	sharedByAll sharing = iota
-	// heldByNone is an intermediate generation on the way to heldByOldest. It is needed if a future standby rejoins without
-	// giving up its partitions, as cooperative consumers do, because the oldest member must not get those partitions yet.
-	// Everyone gets an empty assignment and may still commit, and another rebalance follows.
+	// heldByNone is an intermediate generation on the way to heldByOldest. A cooperative consumer keeps its partitions when
+	// it rejoins. If that consumer is to become a standby, the oldest member must not get its partitions yet. Every member
+	// therefore gets an empty assignment, and may still commit. Another rebalance follows.
 	heldByNone
 	// heldByOldest makes all other members standbys.
 	heldByOldest

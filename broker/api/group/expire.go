@@ -51,15 +51,18 @@ func (g *group) expire() {
 
 // expired returns the offsets that are past retention at nowMs, and whether those are all of the group's offsets.
 //
-// A group with members keeps its offsets, except that a stable consumer group loses those of topics it no longer
-// subscribes to. For an empty group, retention counts from when it became empty or from a later commit. Kafka ignores
-// the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
-// retention counts from each commit. An offset committed with its own retention time expires at that time.
+// An offset cannot expire while a member may be consuming its topic. The retention time of any other offset counts from
+//
+//   - the commit, if the group has members or has never had any;
+//   - the commit or the departure of the last member, whichever is later, if the group has become empty. Kafka ignores a
+//     later commit, and so deletes offsets that an operator has just reset.
+//
+// If a commit has its own retention time, that time replaces the configured one, and always counts from the commit.
 //
 // Three kinds of offsets never expire:
 //
-//   - Offsets in a queue, or another topic that names the group in retention.consumed.groups. Depending on auto.offset.reset,
-//     the group would otherwise repeat the records that are kept for other groups, or skip unread ones.
+//   - Offsets in a queue, or another topic that names the group in retention.consumed.groups. Without its offset, the group
+//     would start at auto.offset.reset. It would then repeat the records that are kept for other groups, or skip unread ones.
 //   - The offsets of a redrive group, which record the dead letters that have been sent back to their queue. The next
 //     redrive would otherwise send all of them again.
 //   - An offset that a mirror has copied, while its topic is mirrored. The mirror deletes the offset when the source does. If

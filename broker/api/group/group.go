@@ -21,9 +21,9 @@ type group struct {
 	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
 	idleWaiters  []func() // run when writing becomes empty
-	// writingMarked counts, by partition, the offsets in writing that were beyond the end of a queue's log. Such an offset
-	// is marked with NoLogEpoch, and later commits for its partition inherit the mark (truncation.go). The map is usually
-	// nil.
+	// writingMarked counts, by partition, the offsets in writing that have NoLogEpoch. That value marks an offset as beyond
+	// the end of a queue's log. A later commit for the partition must inherit the mark, even while the marked offset is still
+	// being written (truncation.go). The map is usually nil.
 	writingMarked map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,

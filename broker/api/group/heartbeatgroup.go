@@ -224,8 +224,10 @@ func (g *heartbeatGroup[M]) checkFetch(memberID *string, epoch int32) *kerr.Erro
 }
 
 // checkMemberCommit implements checkCommit. The Generation of the request is the member epoch, or negative if the sender is
-// not a member. A member's epoch can rise while its commit is under way, so an older epoch is accepted for partitions that
-// the member has held since that epoch (KIP-1251). heldSince returns the epoch in which the member got a partition, or
+// not a member.
+//
+// A member's epoch can rise while its commit is under way. An older epoch is therefore accepted if the member has held every
+// partition of the commit since that epoch (KIP-1251). heldSince returns the epoch in which the member got a partition, or
 // false if the member does not hold it.
 func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commitOffset) (int32, bool)) *kerr.Error {
 	req, transactional := c.req, c.producer != nil

@@ -276,9 +276,9 @@ func (g *heartbeatGroup[M]) disarm(m M) {
 	g.sh.Disarm(m.base().rebalance)
 }
 
-// leave handles a heartbeat with a negative epoch. If the member is static and leaves for a restart, it stays in the group,
-// and leave calls suspend, in which the protocol releases what the member was still revoking. suspend may be nil if the
-// protocol has no static members.
+// leave handles a heartbeat with a negative epoch. A static member that leaves for a restart stays in the group, and any other
+// member is removed. For the member that stays, leave calls suspend, which must release what the member was still revoking.
+// suspend may be nil if the protocol has no static members.
 func (g *heartbeatGroup[M]) leave(h *heartbeat, suspend func(M)) *refusal {
 	m, r := g.find(h.memberID, h.instance)
 	switch {

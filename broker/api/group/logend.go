@@ -28,9 +28,11 @@ const (
 )
 
 // compareWithLogEnds sets the placement of each offset of c whose topic names the group in retention.consumed.groups. An
-// offset stays notCompared if the partition's leader is needed and does not answer. setLineages acts on the result: it
-// marks an offset that is beyondLog, so that the topic does not count it as progress, and makes the client retry if a
-// missing comparison matters.
+// offset stays notCompared if the partition's leader has to be asked and does not answer. setLineages later acts on the
+// placement:
+//
+//   - An offset that is beyondLog is stored with NoLogEpoch, so that the topic does not count it as progress.
+//   - An offset that is notCompared gets an error that clients retry, if setLineages needs the comparison for that offset.
 //
 // compareWithLogEnds blocks while it asks leaders. Waiting on the caller's goroutine keeps the requests of a connection in
 // order.
@@ -39,8 +41,9 @@ func (s *Service) compareWithLogEnds(c *commit) {
 		return
 	}
 
-	// Compare with this broker's replica first. Its high watermark can lag, and is 0 without a replica that is in sync, so
-	// it can only show that an offset is within the log. For a higher offset, the partition's leader is asked.
+	// Compare with the high watermark of this broker's replica first. An offset up to that watermark is within the log. A
+	// higher offset may be within the log too: the watermark can lag, and is 0 if the broker has no replica in sync. For a
+	// higher offset, the partition's leader is therefore asked.
 	im := s.opts.Image()
 	requests := coordinator.OffsetQueries{}
 	asked := map[topicPartition]bool{}

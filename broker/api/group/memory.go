@@ -11,8 +11,8 @@ import (
 
 // This file keeps the groups within the coordinator's three limits: the number of groups (Service.groups), their memory
 // (Service.bytes), and the records that wait to be written (Service.queued). Each limit is a fair.Ledger, which gives every
-// user a share. Ledger.Grow refuses what exceeds the user's share, and its last argument is room that must remain free in
-// addition. Ledger.Set never refuses. A whole group is charged to one user, its owner.
+// user a share. Ledger.Grow refuses an amount that would exceed the user's share. Its last argument is room that must remain
+// free afterwards. Ledger.Set never refuses. A whole group is charged to one user, its owner.
 //
 // A request adds an estimate to its group's usage before it changes anything. A little later the group is measured (size.go),
 // which corrects the estimate and releases what has been removed.
@@ -168,9 +168,9 @@ func (g *group) releaseCommit(c *commit) {
 
 // commitGrowth returns the bytes that c adds to the group, or false if c would exceed maxPendingCommits.
 //
-// The offsets of a transaction are pending, and take memory beside the committed ones until the transaction ends. The first
-// pending offset of a partition nevertheless counts as replacing the committed one. A transactional application can
-// therefore go on committing when its user's share is full.
+// The offsets of a transaction are pending, and take memory beside the committed ones until the transaction ends. If all of
+// that memory were charged, a transactional application could not commit once its user's share is full. The first pending
+// offset of a partition is therefore charged as if it replaced the committed one.
 func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 	for i := range c.offsets {
 		o := &c.offsets[i]

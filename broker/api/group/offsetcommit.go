@@ -14,13 +14,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file has the path of an offset commit. beginCommit resolves its topics and locks the shard, checkCommit checks the
-// sender against the group, and commitChecked checks each offset and reserves memory. writeCommit appends the records, and
-// applyCommit makes the offsets visible once they are written. endCommit (commitqueue.go) sends the reply. A partition that
-// fails on the way gets its error in the response and leaves commit.offsets.
+// This file has the path of an offset commit:
 //
-// TxnOffsetCommit takes the same path. So do the commits of mirrors and of the leaders of queues, which other nodes mark
-// with a tagged field. nodeField returns such a field only if the sender is a node.
+//  1. beginCommit resolves the topics and locks the shard.
+//  2. checkCommit checks the sender against the group.
+//  3. commitChecked checks each offset and reserves memory.
+//  4. writeCommit appends the records.
+//  5. applyCommit makes the offsets visible once they are written.
+//  6. endCommit (commitqueue.go) sends the reply.
+//
+// A partition that fails on the way gets its error in the response and is removed from commit.offsets.
+//
+// TxnOffsetCommit takes the same path. So do the commits of mirrors and of the leaders of queues, which carry a tagged field.
+// nodeField returns such a field only if the sender is a node.
 
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.

@@ -151,10 +151,12 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 	}
 }
 
-// orphanedOffsets returns the partitions whose offsets are for a topic that is missing, and those whose offsets are for a
-// topic that was replaced by another of the same name. The topic ID stored with an offset tells whether the topic was
-// replaced. The names in the map deleted are less reliable, because a deletion can be reported after commits for the new
-// topic. They decide only for an offset without a topic ID.
+// orphanedOffsets returns the partitions whose offsets belong to a deleted topic. A partition is missing if no topic has
+// its topic's name now. It is replaced if a new topic has taken the name.
+//
+// An offset usually stores its topic's ID, which shows whether the topic was replaced. An offset without a topic ID counts
+// as replaced if its topic's name is in deleted. That test is only the fallback, because a deletion can be reported after
+// the group has committed offsets for the new topic.
 //
 // A tombstone deletes both the committed and the pending offsets of a partition. A partition therefore counts as replaced
 // only if none of those offsets is for the current topic.

@@ -18,10 +18,11 @@ import (
 // start offset instead (see addLogStarts). With RequireStable, a partition for which an open transaction has committed an
 // offset gets UNSTABLE_OFFSET_COMMIT.
 //
-// OffsetFetch calls reply once, after the groups' earlier commits have been answered. A client may send a commit and
-// fetch its offsets without waiting for the response. Given the old offset, that client would consume records twice.
-// OffsetFetch also confirms that this broker is still the coordinator, because a successor may have acknowledged later
-// commits.
+// OffsetFetch calls reply once. A consumer that is given an outdated offset consumes records twice, so the reply waits for
+// two things:
+//
+//   - The groups' earlier commits have been answered. A client may send OffsetFetch without waiting for its commit.
+//   - This broker has confirmed that it is still the coordinator. A successor may have acknowledged later commits.
 //
 // A client's request has a cost.Ticket, which holds the memory of its response. OffsetFetch blocks for such a request,
 // because a ticket may wait for memory only on the caller's goroutine. A request of another node has no ticket.
@@ -90,8 +91,8 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 	}
 	// add completes the response for one group and charges it to the ticket. It reports whether to go on.
 	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
-		// Only clients get log start offsets. The leader of a queue, which has no ticket, must see that an offset is
-		// missing, and its request must not block.
+		// Only clients get log start offsets in place of missing offsets. A request without a ticket may come from the
+		// leader of a queue, which must see that an offset is missing. addLogStarts also blocks, and that request must not.
 		if ticket != nil {
 			s.addLogStarts(out)
 		}
@@ -184,8 +185,8 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
 	// response huge. left is how many more committed offsets the response may have.
 	left := g.offsetCount() + wire.MaxRepeats
-	// The leader of a queue also asks for each offset's lineage, which says to which leader epoch's log the offset refers.
-	// That lets it detect records that were skipped after an unclean election (truncation.go).
+	// The leader of a queue also asks for each offset's lineage: the leader epoch to whose log the offset refers. From the
+	// lineage it can tell whether the group may have skipped records after an unclean election (truncation.go).
 	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, topicErr := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)

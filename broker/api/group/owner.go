@@ -30,10 +30,13 @@ func decodeOwnerKey(b []byte) (recordKey, error) {
 	return k, r.Complete()
 }
 
-// storeOwner writes the group's owner if the log names a different one. An authenticated owner is always written. An
-// owner that is known only by its address is written only once it holds more than 1/64 of the limit on memory or on
-// groups, and in the second case more than one group. An ordinary cluster without authentication therefore writes exactly
-// Kafka's records.
+// storeOwner writes the group's owner if the log names a different one, and one of these conditions holds:
+//
+//   - The owner is authenticated.
+//   - The owner holds more than 1/64 of the limit on memory.
+//   - The owner holds more than 1/64 of the limit on groups, and more than one group.
+//
+// An ordinary cluster without authentication meets none of them, and so writes exactly Kafka's records.
 func (g *group) storeOwner() {
 	s, owner := g.sh.svc, g.usage.bytes.User
 	if owner == g.usage.storedOwner {

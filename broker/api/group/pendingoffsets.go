@@ -13,8 +13,8 @@ type pendingOffsets map[topicPartition][]pendingOffset
 type pendingOffset struct {
 	offset
 	producerID int64
-	// superseded is set once a later record for the partition has taken effect, so that this offset never will. The entry
-	// stays until the marker arrives, and OffsetFetch reports the partition as unstable until then.
+	// superseded is set once a later record for the partition has taken effect. This offset will then never take effect.
+	// Its entry still stays until the marker arrives, and until then OffsetFetch reports the partition as unstable.
 	superseded bool
 }
 

@@ -68,15 +68,16 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	case g == nil: // there is no position to protect yet
 		return false
 	}
-	// A reset is a commit outside a transaction that names no member, to a group that has had members and has none now.
-	// Every other commit passes.
+	// Only a commit that may be a reset is refused. Such a commit is outside any transaction and names no member. Its group
+	// has had members, and has none now.
 	_, neverHadMembers := g.membership.(offsetsOnly)
 	mayBeReset := c.producer == nil && c.isAnonymous() && !neverHadMembers && g.isUnused()
 	if !mayBeReset {
 		return false
 	}
-	// A consumer that assigns its partitions itself sends the same commits as a reset. The commit is therefore refused
-	// only if it raises an offset that a member has committed, in a topic that names the group.
+	// A consumer that assigns its partitions itself sends commits that look like a reset, and they must pass. The offsets
+	// that such a consumer replaces are usually its own, not a member's. So refuse the commit only if it raises an offset
+	// that a member has committed, in a topic that names the group.
 	return slices.ContainsFunc(c.offsets, func(o commitOffset) bool {
 		topic := o.topicPartition.topic
 		stored, exists := g.committed(topic, o.topicID, o.partition)
@@ -103,9 +104,9 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 	return queries.Ask(ctx, s.opts.Call).Offset
 }
 
-// addLogStarts completes an OffsetFetch response. Where a named group has no offset in a queue, it fills in the
-// partition's log start offset. A consumer could otherwise begin at the log end, and its first commit would delete the
-// whole backlog.
+// addLogStarts completes an OffsetFetch response. A consumer that finds no committed offset may begin at the log end. If
+// its group is a named group of a queue, its first commit would then delete the whole backlog. So addLogStarts replaces
+// each missing offset of such a group with the partition's log start offset.
 //
 // If a leader does not answer, the group gets COORDINATOR_LOAD_IN_PROGRESS, so that the client retries. A guess such as 0
 // is not safe, because some clients go to the log end when their offset is below the log start. addLogStarts blocks.

@@ -15,12 +15,14 @@ import (
 	"millrace/net/wire"
 )
 
-// This file has requests that the leader of a partition sends to a group coordinator, and the code that serves them. The
-// leader of a queue moves a group past records that nobody can receive (NewRaiseRequest), and gives a share group its
-// first position (NewStartRequest). If a share coordinator has lost the state of a partition, of a queue or not, the
-// leader asks for new state (NewRecreateRequest). Each is one of Kafka's requests with the tagged field nodeTag.
+// This file has three requests that the leader of a partition sends to a group coordinator, and the code that serves them.
+// Each is one of Kafka's requests with the tagged field nodeTag.
+//
+//   - NewRaiseRequest moves a group past records of a queue that nobody can receive.
+//   - NewStartRequest gives a share group its first position in a queue.
+//   - NewRecreateRequest replaces state that a share coordinator has lost. It applies to any topic.
 
-// nodeTag is the tagged field that marks the requests of a queue's leader to a group coordinator.
+// nodeTag is the tagged field that marks the requests of a partition's leader to a group coordinator.
 const nodeTag = 10100
 
 // nodeField returns the value of a tagged field, or nil if the request has none or does not come from a node.
@@ -43,10 +45,12 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	return req
 }
 
-// checkRaise takes the place of the usual checks of a commit for NewRaiseRequest, and for NewRewindRequest, which moves a
-// group back after an unclean election (truncation.go). It returns the error that rejects c. Otherwise the new offsets in
-// c inherit the metadata and the lineage of the stored ones, except where checkRewind changes them. A lineage says to which
-// leader epoch's log an offset refers. g may be nil.
+// checkRaise replaces the usual checks for a commit from a queue's leader. The commit is either a NewRaiseRequest, or a
+// NewRewindRequest, which moves a group back after an unclean election. checkRaise returns the error that rejects c, or
+// nil. g may be nil.
+//
+// checkRaise also completes the offsets in c. Each inherits the metadata and the lineage (truncation.go) of the stored
+// offset. For a rewind, checkRewind may then change them.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
@@ -55,8 +59,8 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
-		// The later record in the log wins. If a commit is being written or is part of an open transaction, c would
-		// replace it without having been compared with it.
+		// c is compared only with the stored offset. Another commit may be on its way: being written, or pending in a
+		// transaction. c would come later in the log and so replace that commit, even if that commit is higher.
 		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
 			return kerr.UnstableOffsetCommit
 		}

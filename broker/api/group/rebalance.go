@@ -38,8 +38,8 @@ func (g *classicGroup) prepareRebalance(reason string) {
 			g.answerSyncError(m, kerr.RebalanceInProgress)
 		}
 	}
-	// Abandon the current generation, and stop waiting for its record and its assignment to be written. The callbacks of
-	// those writes notice that it has been superseded. writingGeneration stays set until its write has really ended.
+	// Abandon the current generation. Its record or its assignment may still be being written. The callbacks of those
+	// writes notice that the generation was superseded. writingGeneration is not cleared here; see completeJoin.
 	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
@@ -57,8 +57,8 @@ func (g *classicGroup) prepareRebalance(reason string) {
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
-	// While an earlier generation is being written, the join phase goes on even if all have joined. The callback of that
-	// write completes it, unless the rebalance timeout comes first.
+	// If an earlier generation is still being written, the join phase goes on even if all members have joined. The phase
+	// then ends in the callback of that write, or at the rebalance timeout.
 	if g.allJoined() && !g.writingGeneration {
 		g.completeJoin()
 		return
@@ -131,9 +131,11 @@ func (g *classicGroup) completeJoin() {
 			g.unsynced[m.id] = struct{}{}
 		}
 	}
-	// Write the generation before any member learns of it, so that a restart cannot use its number again.
-	// generationPending holds back the responses, and a new rebalance clears it. writingGeneration holds back the next
-	// generation, and only the end of the write clears it.
+	// Write the generation before any member learns of it, so that a restart cannot use its number again. Two flags are set
+	// during the write:
+	//
+	//   - generationPending holds back the JoinGroup responses. A new rebalance clears it early.
+	//   - writingGeneration holds back the next generation. Only the end of the write clears it.
 	generation := g.generation
 	g.generationPending, g.writingGeneration = true, true
 	g.persist(nil, func(err *kerr.Error) {
@@ -173,8 +175,8 @@ func (g *classicGroup) becomeEmpty() {
 	g.persist(nil, func(*kerr.Error) {}) // after a failed write, a load merely restores members that then time out
 }
 
-// persist writes the group's metadata record, and calls done under the lock. With nil for assignments, the record
-// has the members' present assignments, and otherwise the given ones.
+// persist writes the group's metadata record, and calls done under the lock. If assignments is not nil, the record has
+// them in place of the members' present assignments.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
 	g.resized()

@@ -35,9 +35,9 @@ type shard struct {
 	transactions map[int64]map[groupPartition]struct{}
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
-	// queuedMarkers counts, by producer ID, the markers that are being written and do not bump the producer's epoch
-	// (transaction version below 2). The producer's verifications wait for these markers. The counts survive an unload,
-	// because the callback of each write still decrements its count.
+	// queuedMarkers counts, by producer ID, the transaction markers below transaction version 2 that are being written.
+	// While a producer has such a marker, its commits in verifying wait to be verified (verification.go). Unload keeps the
+	// counts, because the callback of each write still decrements its count.
 	queuedMarkers map[int64]int
 
 	topicHashes topicHashes // hashes of topic metadata, by which the heartbeat protocols notice that a topic has changed
@@ -91,8 +91,9 @@ func (sh *shard) Unload(cause *kerr.Error) {
 	sh.Disarm(&sh.measuring)
 	sh.reset()
 	if sh.State() == coordinator.NotLeader {
-		// Another leader may now accept commits for new topics with these names. If the names stayed, a later load here
-		// could delete those valid offsets.
+		// Forget the deleted topics. A topic may be created again under the same name, and the new coordinator may accept
+		// commits for it. If this broker later loaded the partition with the name still in deleted, it could delete those
+		// valid offsets.
 		clear(sh.deleted)
 	}
 }

@@ -16,9 +16,14 @@ import (
 
 // The positions of a share group, its share state, are stored by the share coordinators, which may be on other brokers.
 // This file creates, replaces and deletes that state. The group lists the partitions that may have state in g.stored,
-// which is a record of its own. An operation writes that list, makes one call for each partition without the shard's
-// lock, and writes the list again with the results. A failover in between therefore cannot leave state that no group
-// lists.
+// which is a record of its own. An operation has three steps:
+//
+//  1. Write the list, with every partition that the operation may give state.
+//  2. Call the share coordinators, once for each partition and without the shard's lock.
+//  3. Write the list again, with the results.
+//
+// A partition is thus listed before its state is created, and until its state is deleted. A failover between the steps
+// cannot leave state that no group lists.
 //
 // One operation runs at a time. It begins by setting g.operation and ends with endOperation. Unless a comment says
 // otherwise, the methods of shareGroup here are called under the shard's lock.
@@ -158,9 +163,11 @@ func (g *shareGroup) deleteState(topics []*meta.Topic, done func([]*topicCalls, 
 	})
 }
 
-// confirmCoordinator calls done with nil if this broker still coordinates the group. ShareState.Delete calls it before
-// each retry, because no epoch fences a deletion, and a late one would remove state that a successor has created.
-// confirmCoordinator takes the lock, and done runs without it.
+// confirmCoordinator calls done with nil if this broker still coordinates the group. It takes the lock, and done runs
+// without the lock.
+//
+// No epoch fences the deletion of share state. If a former coordinator retried a deletion, it could remove state that the
+// new coordinator has created since. ShareState.Delete therefore calls confirmCoordinator before each retry.
 func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
@@ -230,8 +237,9 @@ func (g *shareGroup) retryInitializationLater() {
 	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 }
 
-// initialized ends an initialization. A topic counts as initialized only if all of its calls have succeeded. If only some
-// partitions were listed, the next attempt would assume that the others were added later, and start them at offset 0.
+// initialized ends an initialization. It lists the partitions of a topic as initialized only if all of the topic's calls
+// have succeeded. Suppose that it listed partition 0 of a new topic after the call for partition 1 had failed. The next
+// attempt would take partition 1 for one that was added later, and start it at offset 0 instead of NoOffset.
 func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	if g.dead {
 		return // there is nothing to end: stop has failed the queued operations

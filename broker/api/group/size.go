@@ -38,9 +38,9 @@ const recordsPerMember = 3
 
 func emptyGroupBytes(id string) int64 { return groupBytes + listedBytes(id) }
 
-// listedBytes returns the size that is charged for a name that ListGroups returns. Each byte beyond the first nameBytes
-// counts expansion times, as a penalty. ListGroups has no pages, so a user who filled the groups' memory with long names
-// would otherwise make its response too large for an administrator's client.
+// listedBytes returns the size that is charged for a name that ListGroups returns. ListGroups has no pages, so a user who
+// filled the groups' memory with long names could make the response too large for an administrator's client. Long names
+// therefore cost extra: each byte beyond the first nameBytes counts expansion times.
 func listedBytes(name string) int64 {
 	return int64(len(name) + (expansion-1)*max(len(name)-nameBytes, 0))
 }
@@ -136,10 +136,11 @@ func (g *heartbeatGroup[M]) emptyMemberBytes() int64 {
 	return memberBytes + recordsPerMember*int64(len(g.id))
 }
 
-// membersBytes returns the size of all members and their assignments. sizes returns, for one member, the bytes of the protocol's
-// own fields, of its target and of its current assignment. The assignment counts once, as the sum of the targets or of
-// the current assignments, whichever is larger. membersBytes also stores that amount in g.assignmentBytes, so that only the
-// excess of the next target assignment is charged.
+// membersBytes returns the size of all members and their assignments. sizes returns three sizes for one member: its
+// protocol's own fields, its target assignment and its current assignment.
+//
+// The group is charged for either the targets or the current assignments, whichever sum is larger. membersBytes stores
+// that sum in g.assignmentBytes. The next target assignment is then charged only for what it needs beyond that sum.
 func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int64)) int64 {
 	var n, targets, currents int64
 	for _, m := range g.members {

@@ -10,10 +10,9 @@ import (
 // A static member of a classic group has a group.instance.id, which lets a restarted process take the member's place
 // without a rebalance (KIP-345). This file handles that replacement. It runs under the shard's lock.
 
-// replaceStatic handles a client that joins with the group.instance.id of a member but without its member ID, as a
-// restarted process does. The client replaces the member under a new ID, and the old ID is fenced. A stable group whose
-// protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
-// id is the new member ID.
+// replaceStatic handles a client that joins with the group.instance.id of the member old but without its member ID, as a
+// restarted process does. The client replaces old under the new member ID id, and the old ID is fenced. A stable group
+// whose protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
 func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
 	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id), "instance", coordinator.TruncateForLog(*old.instance),
 		"old", coordinator.TruncateForLog(old.id), "new", coordinator.TruncateForLog(id), "state", g.state.String())

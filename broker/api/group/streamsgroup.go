@@ -30,8 +30,8 @@ type streamsGroup struct {
 	holders       streams.Holders   // the members that may be running each task
 	creation      topicCreation     // of the topology's missing internal topics
 
-	// These two are stored with the group epoch, and a change of either raises it. validatedEpoch is the topology's epoch
-	// if its topics are ready, and otherwise notValidated.
+	// validatedEpoch and settings are stored with the group epoch, and a change of either raises the group epoch.
+	// validatedEpoch is the topology's epoch if the layout has no problem, and otherwise notValidated.
 	validatedEpoch int32
 	settings       assignorSettings
 
@@ -253,9 +253,10 @@ func (g *streamsGroup) checkCommit(c *commit) *kerr.Error {
 	})
 }
 
-// resume starts the timers after a load. The endpoint table is not stored, so resume starts it at a random epoch. If the
-// table started at 0, it could reach the epoch of a table that a member has from the previous coordinator, and that
-// member would miss the changes.
+// resume starts the timers after a load, and gives the endpoint table a random epoch.
+//
+// The table is not stored, but the members still have the previous coordinator's table and report its epoch. If the epoch
+// restarted at 0, it could soon equal the reported one, and those members would not get the new table.
 func (g *streamsGroup) resume() {
 	g.heartbeatGroup.resume()
 	g.endpoints.epoch = rand.Int32N(1 << 30) // leaves room to count up within an int32

@@ -13,8 +13,9 @@ import (
 // and a new assignment. It caches, for one version of the metadata, a hash of what assignors know of each topic: its ID,
 // its number of partitions and the racks of their replicas.
 //
-// A group stores the sum of its topics' hashes, and compares it in its first heartbeat after the metadata has changed. A
-// change therefore costs nothing for idle groups, and a change that happens during a failover is noticed too.
+// A group stores the sum of its topics' hashes in its record. The first heartbeat after a change of the metadata computes
+// the sum again, and compares the two. An idle group therefore does no work. The stored sum also reveals a change that
+// happens during a failover.
 //
 // Kafka uses another hash function, so a group that moves between Kafka and Millrace gets one new epoch.
 type topicHashes struct {

@@ -1,25 +1,33 @@
 package group
 
-// This file protects queues, and other topics with retention.consumed.groups, from consumers that skip records after an unclean
-// election. For example, a group is at offset 100 when the election cuts the log back to 80. New records get the offsets 80 to 99.
-// A consumer that does not notice continues at 100, and its next commit would make the topic delete those records unread.
+// A queue, like any topic with retention.consumed.groups, deletes the records that the groups in that list (its named
+// groups) have consumed. This file keeps such a topic from deleting records that a group has skipped. For example:
 //
-// Each committed offset of a named group (one that the topic lists in retention.consumed.groups) therefore has a log epoch: the
-// latest leader epoch to whose log the offset is known to refer. A partition's UncleanEpoch is the leader epoch that began with
-// its latest unclean election, or 0. An offset is confirmed if its log epoch is at least the UncleanEpoch. Otherwise the group
-// may have skipped records below it, and the partition's leader keeps those records and tries to move the group back (Rewind).
+//  1. A group is at offset 100 when an unclean election cuts the log back to 80.
+//  2. New records get the offsets 80 to 99.
+//  3. A consumer does not notice, and continues at 100. Its next commit would make the topic delete 80 to 99 unread.
 //
-// After an unclean election an offset stays unconfirmed until
+// Two leader epochs detect this:
 //
-//   - a commit is checked: its leader epoch is at least the UncleanEpoch, and it has naming.CheckedTag, with which
-//     Millrace's own tools mark the offsets that they chose on purpose, or
-//   - a member commits after the partition's leader has moved the group back while it had no members.
+//   - Each committed offset of a named group has a log epoch: the latest leader epoch to whose log the offset is known
+//     to refer.
+//   - Each partition has an UncleanEpoch: the leader epoch that began with its latest unclean election, or 0.
 //
-// A leader epoch in a commit proves nothing by itself. Clients that check epochs (KIP-320) also skip records, when they start or reset.
+// An offset is confirmed if its log epoch is at least the UncleanEpoch. Below an unconfirmed offset, the partition's
+// leader keeps the records that the group may have skipped, and tries to move the group back to them (Rewind).
 //
-// A consumer that continues from an offset beyond the log end skips records too. Such an offset gets NoLogEpoch, which lasts until one
-// of the same two events. The coordinator sets NoLogEpoch at the commit (logend.go). If the topic did not name the group at that time,
-// the partition's leader sets it later (Rewind.BeyondEnd).
+// An ordinary commit that follows an unconfirmed offset is unconfirmed too. The leader epoch in that commit proves
+// nothing, because even clients that check epochs (KIP-320) skip records when they start or reset. These commits are
+// confirmed:
+//
+//   - A checked commit. It has naming.CheckedTag, with which Millrace's own tools mark the offsets that they chose on
+//     purpose, and its leader epoch is at least the UncleanEpoch.
+//   - A member's commit after the partition's leader has moved the group back while the group had no members.
+//   - A mirror's commit.
+//
+// A consumer also skips records if it continues from an offset beyond the log end. Such an offset gets the log epoch
+// NoLogEpoch, and so is unconfirmed even without an election. The coordinator sets NoLogEpoch at the commit (logend.go).
+// If the topic names the group only after the commit, the partition's leader sets it (Rewind.BeyondEnd).
 
 import (
 	"cmp"
@@ -45,9 +53,10 @@ const NoLogEpoch = -1
 // lineage is stored with a committed offset. It says to which leader's log the offset refers, and how it can be confirmed.
 type lineage struct {
 	logEpoch int32
-	// rewoundIn is the leader epoch in which the partition's leader moved the group back while it was stopped. If that has
-	// not happened, it is 0, or NoLogEpoch if logEpoch is NoLogEpoch. The next commit of a member is confirmed if rewoundIn
-	// is at least the UncleanEpoch.
+	// rewoundIn is the leader epoch in which the partition's leader moved the group back while the group was stopped. The
+	// next commit of a member is confirmed if rewoundIn is at least the UncleanEpoch.
+	//
+	// Without such a move, rewoundIn must confirm nothing. It is NoLogEpoch if logEpoch is NoLogEpoch, and otherwise 0.
 	rewoundIn int32
 	origin    origin
 }
@@ -154,8 +163,8 @@ func (g *group) countMarked(c *commit, delta int) {
 // compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
 // that comparison, and the comparison could not be made.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
-	// Find the offset from which the consumer continues. That is normally the committed one. But an offset with NoLogEpoch
-	// takes its place, even if that offset is still pending in a transaction or being written.
+	// Find the offset from which the consumer continues. If an offset with NoLogEpoch is pending in a transaction or is
+	// being written, it is that offset. Otherwise it is the committed one.
 	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
 	for _, pending := range g.pendingOffsets[o.topicPartition] {
 		if pending.logEpoch == NoLogEpoch {
@@ -178,8 +187,8 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
-		// The offset is confirmed, unless the check after the switch finds it beyond the log end. The result is known without
-		// the log end if a confirmed offset is committed again, or if a mirror commits: it sends only offsets within the log.
+		// The offset is confirmed, unless the check after the switch finds it beyond the log end. Two cases do not need the
+		// log end: a confirmed offset that is committed again, and a mirror's commit, whose offsets are always in the log.
 		unchanged := stored.offset == o.offset.offset && wasConfirmed
 		known = unchanged || fromMirror
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
@@ -189,8 +198,8 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
 		next.origin = max(next.origin, stored.origin)
-		// rewoundIn becomes 0, except for an offset with NoLogEpoch. Such an offset can exist while the UncleanEpoch is 0,
-		// and a rewoundIn of 0 would then confirm the member's next commit.
+		// Reset rewoundIn to a value that confirms nothing. For an offset with NoLogEpoch that value is NoLogEpoch, because
+		// the UncleanEpoch may be 0. For any other offset it is 0.
 		next.rewoundIn = min(stored.logEpoch, 0)
 		// The log end does not matter if the offset has not risen, or has NoLogEpoch already.
 		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
@@ -259,7 +268,7 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 	_, neverHasMembers := g.membership.(offsetsOnly)
 	stopped := !neverHasMembers && stored.origin == fromMember && g.isUnused()
 	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
-	// If neither case applies, the move is forced. It is accepted, but does not raise rewoundIn.
+	// A forced move that matches neither case is accepted, but does not raise rewoundIn.
 	switch {
 	case stopped && changesOffsetOrLineage:
 		o.rewoundIn = r.LogEpoch // the next commit of a member confirms the offset

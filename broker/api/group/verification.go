@@ -11,14 +11,17 @@ import (
 // were not part of the transaction, no marker would come, and they would stay pending forever. The commit therefore waits
 // for a verification: the transaction coordinator must confirm that the transaction includes the partition (KIP-890).
 //
-// A marker can end the transaction between that answer and the write of the commit. What prevents the write then depends on
-// the marker's transaction version:
+// The transaction can end between the verification and the write:
 //
-//   - From version 2 on, the marker bumps the producer's epoch, so the log refuses a commit of the ended transaction.
-//   - An older marker may keep the epoch. While it is queued for writing, no verification of the producer is sent.
+//  1. The transaction coordinator confirms the transaction.
+//  2. The transaction ends, for example by a timeout, and its marker is queued for writing.
+//  3. The commit is written after the marker, so no marker follows the commit.
 //
-// In both cases, the verifications that the marker may have made wrong are repeated. The methods in this file need the
-// shard's lock.
+// To prevent step 3, step 2 discards the answers for the producer's waiting commits, including the answers that are still
+// in flight. Those commits are verified again (verifyAgain), and the new answer refuses a commit whose transaction has
+// ended.
+//
+// The methods in this file need the shard's lock.
 
 // verification is a transactional commit that waits for the transaction coordinator's answer, or for earlier commits.
 type verification struct {
@@ -49,9 +52,17 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	sh.askCoordinator(v)
 }
 
-// askCoordinator sends the request of v, or defers it if a marker of the producer is queued. The marker may come from a new
-// transaction coordinator, and requests are routed to the new one only once the marker is in the log. A request sent earlier
-// could reach the old coordinator, which would confirm the transaction that the marker ends.
+// askCoordinator sends the request of v. While sh.queuedMarkers counts a marker of the producer, it defers the request
+// instead, because the answer could be wrong:
+//
+//  1. The transaction coordinator moves to another broker. This broker's metadata still names the old coordinator.
+//  2. The new coordinator ends the transaction, and its marker is queued here.
+//  3. The request goes to the old coordinator, which knows nothing of the marker and confirms the transaction.
+//
+// Once the marker is in the log, txn.Router sees the marker's coordinator epoch and no longer asks the old coordinator.
+//
+// Only markers below transaction version 2 are counted. From version 2 on, a marker bumps the producer's epoch, so the
+// log itself refuses a commit of the ended transaction.
 func (sh *shard) askCoordinator(v *verification) {
 	if sh.queuedMarkers[v.request.ProducerID] > 0 {
 		v.state = deferred

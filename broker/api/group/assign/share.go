@@ -62,8 +62,8 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	for i := range shares {
 		d.keep(&shares[i], quota)
 	}
-	// If partitions are shared, the quota is 1. A member's second partition must then not take the vacancy that another
-	// member needs for its first, so the quotas are filled before any extra partition is kept.
+	// With sharing > 1 the quota is 1. A member that kept a second partition now could take the vacancy that another member
+	// needs for its first. Every member therefore gets its first partition before any member keeps a second.
 	if sharing > 1 {
 		d.fill(shares, quota, len(shares)) // at most one vacancy for each member
 	}
@@ -108,8 +108,8 @@ func (d *division) fill(shares []share, limit, count int) {
 			for d.vacancies[d.open[0]] == 0 { // drop the leading partitions that have all their members
 				d.open = d.open[1:]
 			}
-			// s must not get the same partition twice. That could happen only if partitions are shared. s then has at most
-			// one partition so far, so it is enough to compare with the first.
+			// s must not get the same partition twice. That is possible only if partitions have several members. In that case
+			// a member gets at most two partitions, so it is enough to compare with its first.
 			next := slices.IndexFunc(d.open, func(p partition) bool {
 				return d.vacancies[p] > 0 && (len(s.assigned) == 0 || s.assigned[0] != p)
 			})

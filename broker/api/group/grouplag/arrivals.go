@@ -10,12 +10,12 @@ import (
 // differ by a factor of less than 3.
 const maxSightings = 24
 
-// sighting says that the rounds saw the high watermark end in a partition from the time fromMs to the time toMs.
+// sighting says that a partition's high watermark was the offset end in all rounds from the time fromMs to the time toMs.
 type sighting struct{ end, fromMs, toMs int64 }
 
 // arrivals is the history of a partition's high watermark, ascending in offset and time. It tells when a record became
-// readable, whatever timestamp its producer chose: after the last sighting whose end is at most the record's offset, and
-// before the next sighting.
+// readable, whatever timestamp its producer chose. For example, if the high watermark was last seen at 100 at 12:00, and
+// first seen at 150 at 12:01, then the records 100 to 149 became readable in that minute.
 type arrivals []sighting
 
 // add notes the high watermark at a time. Old sightings are thinned out more than recent ones.
@@ -45,7 +45,7 @@ func (a arrivals) above(offset int64) int {
 	return sort.Search(len(a), func(i int) bool { return a[i].end > offset })
 }
 
-// from drops the sightings that age needs only for records below offset.
+// from drops the old sightings that are not needed to compute the age of the records from offset on.
 func (a arrivals) from(offset int64) arrivals { return slices.Delete(a, 0, max(a.above(offset)-1, 0)) }
 
 // age returns how long the record at offset has been readable. byTimestampMs is the age according to the record's

@@ -7,9 +7,10 @@ import (
 	"millrace/broker/base/extension/counts"
 )
 
-// subtractHidden corrects the lag in offsets, which also counts offsets that hold nothing to deliver, such as transaction
-// markers. Wherever that lag is positive, it asks the partition's leader to count the records. It stores the difference in
-// a hidden, which partitionOffsets.lag subtracts. If a leader does not answer, the lag in offsets stands.
+// subtractHidden corrects the lag in offsets, which includes hidden offsets: those that hold nothing to deliver, such as
+// transaction markers. Wherever the lag in offsets is positive, it asks the partition's leader to count the records. It
+// stores the difference as the number of hidden offsets, which partitionOffsets.lag subtracts. If a leader does not
+// answer, the lag in offsets stands.
 func (r *round) subtractHidden(ctx context.Context) {
 	// targets[i] belongs to questions[i]. It has the lag in offsets, and the place for the result.
 	type target struct {

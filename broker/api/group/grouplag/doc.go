@@ -1,21 +1,34 @@
 // Package grouplag measures the lag of the groups that this broker coordinates, in records and in time.
 //
-// A group's coordinator knows its positions, but the offsets of a partition are known only to its leader, and the positions
-// of a share group only to the share coordinators. A [Monitor] therefore measures in rounds. Each round takes the committed
-// offsets, and asks each leader for the offsets of all partitions that the groups read. Where those leave a lag, it asks the
-// leader to count the records. It asks the share coordinators only if that fails. A broker that coordinates no group sends no
-// request. Nothing is written to disk.
+// A group's coordinator cannot compute the lag alone. Only a partition's leader knows its offsets, and only the share
+// coordinators know the positions of a share group. A [Monitor] therefore measures in rounds. Each round does this:
 //
-// The lag in a partition is the number of records from the group's position on that could be delivered now and that a share
-// group has not finished; see package backlog. If the leader does not count them, every offset up to the high watermark counts.
-// Without a position, all of the partition counts. "millrace group describe" uses the same definition.
+//  1. It takes the committed offsets of the groups.
+//  2. It asks the leaders for the log start offset and the high watermark of each partition that a group reads.
+//  3. Where a group may be behind, it asks the leader to count the records.
+//  4. Where a leader has not counted for a share group, it asks the share coordinator for the group's position.
 //
-// # Time
+// A broker that coordinates no group sends no request. Nothing is written to disk.
 //
-// The lag in time is the age of the first of those records. Producers choose timestamps, so the age is kept within what the
-// rounds have seen of the high watermark (arrivals.go). A track (track.go) follows each group in each partition, for its rate, its
-// trend and whether it is stuck. Progress is a new position, not a new commit. Both are only in memory: a new coordinator
-// believes timestamps, and finds a stuck partition again after lagtime.StuckAfter.
+// # Lag in records
+//
+// The lag in a partition is the number of records from the group's position on that could be delivered now; see package
+// backlog. Records that a share group has finished do not count. A group without a position is at the start of the
+// partition. "millrace group describe" uses the same definition.
+//
+// If the leader does not count the records, the round counts the offsets up to the high watermark instead.
+//
+// # Lag in time
+//
+// The lag in time is the age of the first record that counts towards the lag. The age comes from the record's timestamp,
+// which the producer chooses and which may be wrong. The rounds therefore note when the high watermark rises, and limit
+// the age to what that history allows (arrivals.go).
+//
+// A track (track.go) follows one group in one partition, to find its rate, its trend and whether it is stuck. Committing
+// the same position again is not progress.
+//
+// The history and the tracks are only in memory. A new coordinator therefore has to trust the timestamps of older records,
+// and needs lagtime.StuckAfter to find a stuck partition again.
 //
 // # Invariants
 //

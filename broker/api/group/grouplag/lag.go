@@ -15,9 +15,10 @@ const Unknown = -1
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	// Offset is the committed offset. For a share group it is normally 0, and hidden then includes what the group has
-	// finished. If the leader has not counted, the round asks the share coordinator. Offset is then the group's start offset,
-	// or Unknown if no answer came.
+	// Offset depends on the kind of group:
+	//   - For a group that commits, it is the committed offset.
+	//   - For a share group whose records the leader has counted, it is 0. hidden includes what the group has finished.
+	//   - For a share group without a count, it is the start offset from the share coordinator, or Unknown if no answer came.
 	Offset   int64
 	Finished int64 // the number of offsets from Offset on that a share group has finished
 	hidden   hidden

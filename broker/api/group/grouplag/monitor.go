@@ -20,13 +20,16 @@ import (
 	"millrace/net/wait"
 )
 
-// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size. Each
-// position, each topic of a group and each partition is one unit of work (round.work). The pause is minPause plus two terms.
+// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size.
+// Each position, each topic of a group, each partition and each requested count is one unit of work (round.work). The
+// pause is
+//
+//	minPause + work*pausePerPosition + min(work*steepPausePerPosition, maxSteepPause)
 const (
 	minPause         = 2 * time.Second
-	pausePerPosition = 50 * time.Microsecond // the first term, for each unit of work
-	// With only the first term, thousands of idle groups would still take a few percent of a processor. The second term
-	// therefore grows faster, but only up to a typical scrape interval.
+	pausePerPosition = 50 * time.Microsecond
+	// Without the steep term, thousands of idle groups would still take a few percent of a processor. maxSteepPause is a
+	// typical scrape interval.
 	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
 )
 

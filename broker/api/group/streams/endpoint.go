@@ -15,7 +15,8 @@ type topicPartitions = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoin
 // listed as standby tasks.
 func (l *Layout) PartitionsAt(endpoint kmsg.Endpoint, tasks Tasks) EndpointPartitions {
 	if l.Problem != nil {
-		// The member is losing all tasks. Their inputs are not listed, because they may exceed maxInputPartitions.
+		// A layout with a Problem assigns no tasks, so the member is about to lose those that it has. Their partitions are
+		// not listed, because such a layout may read more than maxInputPartitions.
 		return EndpointPartitions{UserEndpoint: endpoint}
 	}
 	e := EndpointPartitions{UserEndpoint: endpoint, ActivePartitions: l.inputs(tasks.List(Active))}
@@ -35,7 +36,7 @@ func (l *Layout) inputs(tasks []kmsg.TaskIDs) (inputs []topicPartitions) {
 		for _, topic := range inputsOf(s) {
 			tp := topicPartitions{Topic: topic}
 			// A topic may have fewer partitions than its subtopology has tasks, so keep only the numbers below the topic's
-			// partition count. All topics share ids.Partitions, which avoids a copy for each of many inputs.
+			// partition count. Each topic gets a prefix of ids.Partitions and not a copy, because there may be many topics.
 			n, _ := slices.BinarySearch(ids.Partitions, l.existing[topic])
 			if n > 0 {
 				tp.Partitions = ids.Partitions[:n:n]

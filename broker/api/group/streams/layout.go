@@ -145,9 +145,14 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 	}
 }
 
-// copartition gives the topics of a copartition group, which are joined by key, one partition count. The counts of source
-// topics are fixed, and so are those that the topology declares for repartition topics. Fixed counts must agree, and the
-// other topics follow them. If no count is fixed, the largest one wins. The group refers to topics by their indexes in s.
+// copartition gives one partition count to the topics of a copartition group, which are joined by key. A topic's count is
+// fixed if it is a source topic, or a repartition topic for which the topology declares a count.
+//
+//   - If the fixed counts differ, copartition returns a problem.
+//   - If they agree, the other topics get that count.
+//   - If no count is fixed, all topics get the largest count in the group.
+//
+// The group refers to topics by their indexes in s.
 func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 	fixed := map[string]int32{}
 	for _, i := range group.SourceTopics {

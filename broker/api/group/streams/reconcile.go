@@ -39,8 +39,8 @@ func (hs Holders) Set(m *Member, assigned, revoking Tasks) {
 	}
 }
 
-// prevent reports whether another member has to give up a task before m can run it in a role. A task has one active
-// member, and runs only once in a process.
+// prevent reports whether another member has to give up t before m can run it in the given role. That is so if another
+// member of m's process holds t in any role, or if role is Active and another member holds t as an active task.
 func (hs Holders) prevent(m *Member, t Task, role Role) bool {
 	return slices.ContainsFunc(hs[t], func(h holding) bool {
 		return h.member != m && (h.member.ProcessID == m.ProcessID || role == Active && h.role == Active)

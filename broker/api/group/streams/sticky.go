@@ -44,8 +44,8 @@ func (l *Layout) CountTasks(standbyReplicas int) (total int64) {
 }
 
 // listTasks returns all tasks and the stateful ones, which are those with a changelog topic. Both lists are ordered by
-// partition and then by subtopology. A member that has too many tasks keeps the first ones in this order, so it keeps a
-// part of every subtopology.
+// partition and then by subtopology, so that the subtopologies alternate. A member that has too many tasks keeps the first
+// ones in this order, and so keeps tasks of several subtopologies instead of all tasks of one.
 func (l *Layout) listTasks() (all, stateful []Task) {
 	for id, n := range l.tasks {
 		for p := range n {
@@ -215,8 +215,8 @@ func (m *assignee) add(t Task, role Role) {
 	if m != p.least {
 		return
 	}
-	// m was the first member with the fewest tasks, so only a later member can still have that few. If none has, the minimum
-	// has risen, and all members are searched.
+	// Before this task, m was the first member with the fewest tasks. Only a later member can still have that few. If
+	// none has, the minimum has risen, and all members are searched.
 	for _, next := range p.members[m.index+1:] {
 		if len(next.target) < len(m.target) {
 			p.least = next

@@ -120,8 +120,8 @@ func (l Lists) Differ(ts Tasks) bool {
 // released reports whether the heartbeat shows that the member has given up the revoked tasks. It is false if the heartbeat
 // left the lists out.
 //
-// A task that is also in kept only changes its role, and must be gone from the list of the revoked role. Any other revoked
-// task must be gone from every list, because the member may still run it in a role that it had earlier.
+// A revoked task that is also in kept only changes its role, and must be gone from the list of the revoked role. Any other
+// revoked task must be gone from every list, because the member may still run it in a role that it had earlier.
 func (l Lists) released(revoked, kept Tasks) bool {
 	for t, role := range l.all {
 		held, isRevoked := revoked[t]
