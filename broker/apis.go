@@ -33,9 +33,13 @@ import (
 //     calls.
 //   - ForBrokers: like BetweenBrokers, but the calls go to the handler of the given row.
 //   - Blocking: the connection's next request waits for the response of an Async handler.
-//   - Costs: the limits on the size of the request and the response. That(...) adds whether the handler blocks (Waits),
-//     replies after a write (Defers), or builds a response of unknown size (Lists). Collecting is for a handler that
-//     waits while data on all partitions or ACLs is collected.
+//   - Costs: the limits on the size of the request and the response, as a cost.Bound.
+//
+// The methods of that Bound describe the handler:
+//   - That(cost.Waits): it blocks.
+//   - That(cost.Defers): it replies after a write.
+//   - That(cost.Lists): it builds a response of unknown size.
+//   - Collecting(): it waits while data on all partitions or ACLs is collected.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 	// guide answers Metadata and FindCoordinator. A broker that is cut off from the cluster has outdated metadata, and its
 	// clients should ask another broker. In the rows that guide.Guard wraps, such a broker refers the client to another
@@ -44,8 +48,8 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin, Image: b.meta.Image,
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
 	}
-	// These two rows serve only brokers. Brokers produce dead letters and audit events, and a share coordinator sends a
-	// ShareFetch to make a leader load or forget the state of a share partition.
+	// These two rows serve only brokers, and are the arguments of ForBrokers below. Brokers produce dead letters and audit
+	// events. A share coordinator sends a ShareFetch to make a leader load or forget the state of a share partition.
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
 	tokens := admin.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}

@@ -24,14 +24,13 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	if c.File == "" && !c.Topic && !b.config.Authorization.Enabled {
 		return nil
 	}
-	// Check must write nothing, so it only examines the audit file.
+	// The function Check tests a node's setup and must write nothing, so it only examines the audit file.
 	if b.checkOnly {
 		return preflight.CheckAuditFile(c.File)
 	}
 	b.audit = audit.New(b.config.NodeID, b.config.Table(), b.extensions, b.log)
 	b.authorizer = auth.New(b.config.Authorization, b.audit)
-	// The events go to the audit file, to the audit topic, or else to the server log. Only a broker can write to the topic,
-	// and it begins to do so later, in startAuditTopic.
+	// The events go to the audit file, to the audit topic, or else to the server log. Only a broker can write to the topic.
 	switch {
 	case c.File != "":
 		// Writing no events shows whether the file can be opened.
@@ -39,7 +38,9 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 			return fmt.Errorf("audit.log.file: %w", err)
 		}
 		b.audit.Start(audit.File(c.File))
-	case !c.Topic || !b.config.Cluster.IsBroker:
+	case c.Topic && b.config.Cluster.IsBroker:
+		// The events are queued until startAuditTopic runs.
+	default:
 		b.audit.Start(audit.ServerLog{Logger: b.log})
 	}
 	return nil
@@ -65,12 +66,13 @@ func (b *Broker) startAuditTopic() {
 	if !b.config.Audit.Topic {
 		return
 	}
-	// The topic is created with one partition, and all events go to that partition.
+	const partitions, partition = 1, 0 // the topic has one partition, which gets all events
 	produce := func(ctx context.Context, t *meta.Topic, events batch.Batch) error {
-		return data.ProduceTo(ctx, b.calls.Call, t, 0, events)
+		return data.ProduceTo(ctx, b.calls.Call, t, partition, events)
 	}
-	b.audit.Start(audit.Topic{Image: b.meta.Image, Produce: produce, NowMs: b.clock.NowMs, Create: func() error {
-		_, err := b.forwarder.EnsureInternal(meta.AuditLog, 1, b.config.Audit.TopicOverrides())
+	create := func() error {
+		_, err := b.forwarder.EnsureInternal(meta.AuditLog, partitions, b.config.Audit.TopicOverrides())
 		return err
-	}})
+	}
+	b.audit.Start(audit.Topic{Image: b.meta.Image, Produce: produce, NowMs: b.clock.NowMs, Create: create})
 }

@@ -57,10 +57,10 @@ type Options struct {
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
 	// ClaimWait guards against founding a second cluster by mistake. A node with empty log dirs may belong to an existing
-	// cluster, so it waits this long before it serves. The members of that cluster can claim the node meanwhile. 0 means the
-	// default. Tests set it.
+	// cluster, so it waits this long before it serves. A cluster that counts the node as a member can "claim" it meanwhile,
+	// and the node then joins that cluster. 0 means the default. Tests set it.
 	ClaimWait time.Duration
-	// Timeouts has the times of the failure detectors that have no config. Tests set it.
+	// Timeouts sets the timeouts for detecting failures that the config cannot change. Tests set it.
 	Timeouts Timeouts
 	// ClockOffset, if not nil, returns a duration to add to the machine's wall clock, to simulate a wrong clock. Tests set
 	// it.
@@ -96,7 +96,7 @@ type Broker struct {
 	audit      *audit.Log       // nil: no events are kept
 
 	features []feature
-	seams    seams  // the hooks that the features install in the core
+	seams    seams  // the hooks that the features install in the core; see features.go
 	offers   offers // the functions that the features provide to each other
 
 	controlPlane
@@ -129,7 +129,8 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if !claimed || !wasEmpty {
 		return b, err
 	}
-	// The node began with empty log dirs, but an existing cluster counts it as a member. It starts again to join that cluster.
+	// The node began with empty log dirs, but an existing cluster has claimed it (see Options.ClaimWait). It starts again
+	// to join that cluster.
 	if undoErr := claim.JoinInstead(files, o.Logger); undoErr != nil {
 		return nil, errors.Join(err, undoErr)
 	}
@@ -247,13 +248,14 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
-	// The clock keeps the time on which the cluster agrees. From now on it saves its state in each log dir that is online.
+	// b.clock keeps the time on which the cluster agrees. From now on it saves its state in each log dir, for as long as
+	// d.Err reports no failure.
 	for _, d := range b.dirs.Opened {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
 
 	// Step 4: catch up with the metadata. Then make sure that no log dir has been replaced by an old copy, in two ways:
-	//   - CheckRecord fails if the node is alone according to the metadata, but has recorded other members in StateDir.
+	//   - CheckRecord fails if the metadata knows no other node, although the node has recorded some in Options.StateDir.
 	//   - CountStart gives each start a number and writes it to the log dirs. It refuses a dir whose number is too old.
 	b.startup.Step("catching up with the cluster's metadata")
 	if err := b.joinQuorum(ctx, o); err != nil {
@@ -281,10 +283,10 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		return err
 	}
 
-	// In the background, keep the node's record of the members and its settings in the metadata up to date. A node without
-	// configured voters may still have to ask to become a voter; the audit log records those requests.
+	// In the background, keep the node's record of the members up to date, and likewise its settings in the metadata.
 	b.member.KeepMembers(b.running)
 	b.client.PublishSettings(ctx, b.settings())
+	// A node without configured voters may still have to ask to become a voter. The audit log records those requests.
 	b.member.SettleVoters(b.running, b.audit.Answered)
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
@@ -293,8 +295,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	return b.serveHTTP(o.Web, secureHTTP)
 }
 
-// resolveMembership sets the node ID in b.config and b.clusterID, if the node joins a cluster now or has joined one before.
-// For any other node b.clusterID stays empty, and openDirs finds it.
+// resolveMembership asks which cluster the node belongs to. If the node joins a cluster now or has joined one before, that
+// gives it b.clusterID, and a b.config with its node ID. For any other node b.clusterID stays empty, and openDirs finds it.
 func (b *Broker) resolveMembership(ctx context.Context) (err error) {
 	b.clusterID, err = b.member.Resolve(ctx, b.nodes)
 	b.config = b.member.Config()
@@ -312,7 +314,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	// If the config sets cluster.id, it must match. The text becomes part of the error message.
+	// If the config sets cluster.id, it must match. Otherwise the error says "... but the other nodes form the cluster X".
 	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil {
 		return err
 	}
@@ -344,16 +346,21 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 
 // startSecurity loads the credentials and rules that the node needs before it talks to any other.
 // It continues after an error, so that Check finds all problems.
-func (b *Broker) startSecurity(ctx context.Context) (err error) {
-	earlierErrs := errors.Join(b.tls.AddListeners(b.config), b.startAuthorization(ctx))
+func (b *Broker) startSecurity(ctx context.Context) error {
+	listenersErr := b.tls.AddListeners(b.config)
+	authorizationErr := b.startAuthorization(ctx)
+	errs := errors.Join(listenersErr, authorizationErr)
+
+	var err error
 	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log) // not nil, even with an error
-	earlierErrs = errors.Join(earlierErrs, err)
+	errs = errors.Join(errs, err)
+
 	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
 		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator,
 		Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
 	})
 	b.logins.IsOwnUser = b.nodes.IsOwnUser
-	return errors.Join(earlierErrs, err)
+	return errors.Join(errs, err)
 }
 
 // Config returns the node's static configuration, with the ID that it was given if it has joined a cluster.

@@ -43,14 +43,14 @@ type brokerRole struct {
 	lag                *grouplag.Monitor
 	status             *status.Recorder
 	connections        *connadmin.Service
-	handlers           map[kmsg.ConfigResourceType]extension.Handler
+	handlers           map[kmsg.ConfigResourceType]extension.Handler // for Millrace's own requests; see collectHandlers
 	telemetry          *telemetry.Service
 	transactions       *txn.Service
 	shares             *share.Service
 	shareCoordinator   *sharestate.Service
 	shareState         *sharestate.Client
-	calls              *call.Client
-	callChannels       map[peer.Purpose]*callChannel // one of them has calls as its client; immutable once the listeners are bound
+	calls              *call.Client                  // for requests to other brokers, over callChannels[peer.Call]
+	callChannels       map[peer.Purpose]*callChannel // immutable once the listeners are bound
 	callHandlers       call.Handlers
 	router             *txn.Router
 	markers            *txn.MarkerHandler
@@ -75,15 +75,15 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	b.dirs.WarnIfEmptied(image)
 	// A cluster can lose committed metadata, for example through recover-quorum. A replica on this node may then hold the only
 	// copy of some records, although the remaining metadata would have the replica deleted or truncated. doubt says whether
-	// such a loss may have happened. If so, loadReplicas sets those replicas aside. The ones that are still assigned to this
-	// node start again empty, and doubt.Emptied below lists them.
+	// such a loss may have happened. If so, loadReplicas sets those replicas aside instead. One that is still assigned to this
+	// node starts again with an empty log, and doubt.Emptied lists it for the registration.
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
 	b.startup.Step("opening and recovering its partitions")
 	if err := b.loadReplicas(image, doubt, o); err != nil {
 		return err
 	}
 	// The listeners are bound before the broker registers, because the registration states their ports, and the controller
-	// treats a broker with a closed port as dead. Clients' requests wait until d.Open, when the broker leads its partitions.
+	// treats a broker with a closed port as dead. Clients' requests wait until d.Open, which runs when this function returns.
 	d, err := b.listen(image, o)
 	if err != nil {
 		return err
@@ -150,6 +150,8 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, o Options)
 }
 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
+//
+// b.seams holds the hooks by which the features, such as queues and tiering, extend the services.
 func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, err error) {
 	cfg := image.Config
 	servesNodes := func(l *server.Listener) bool {
@@ -159,7 +161,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta.Image)
 	b.callHandlers = d.CallHandler
-	// Create the services, each after those that it uses. b.seams holds the hooks that the features have installed.
+	// Create the services, each after those that it uses.
 	b.prepareShareState(cfg)
 	b.router = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
 	// Without an authorizer, dataGuard must be a nil interface and not hold a nil pointer, so that Produce and Fetch skip
@@ -230,7 +232,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	options := b.serverOptions(cfg, o.Cores, d)
 	options.Admit, options.ServesNodes = d.Accept, servesNodes
 	// A voter without a controller listener has already bound the inter-broker listener, to reach the other voters during
-	// its start. The server then takes that socket over. Otherwise early is nil.
+	// its start. early is that socket, which the server takes over. On any other node, early is nil.
 	interBroker := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool {
 		return l.Name == cfg.Cluster.InterBrokerListener
 	})

@@ -9,8 +9,14 @@ import (
 )
 
 // A condition is one thing that is wrong with a node, with a severity and a message for the operator. This file collects
-// the conditions from the node's components, for the health checks, the metrics and DescribeCluster. Each Check method
-// below adds its findings to the list that it is given.
+// the conditions from the node's components, for the health checks, the metrics and DescribeCluster. The Check method of
+// a component adds its findings to the list that it is given.
+//
+//	conditions           everything that is wrong with the node
+//	readinessConditions  the part of it that cheap checks find
+//	unready              those of the readinessConditions because of which clients should use other nodes
+//	checkReady           fails for unready, and for pendingDefinitions
+//	checkInSync          fails as checkReady does, and also while a replica is catching up
 
 // readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may report the
 // severity condition.Unready, which tells clients to use other nodes. They run for every health probe and every page of the
@@ -44,25 +50,30 @@ func (b *Broker) conditions() condition.List {
 		b.controller.Check(&l)
 	}
 	if b.config.Cluster.IsBroker {
-		condition.CheckEventLoops(&l, b.server)
-		condition.CheckRefusals(&l, b.server.LastRefusal())
-		condition.CheckStateLimits(&l, b.groups.Refusals(), b.transactions.Refusals(), b.shares.Refusals(), b.shareCoordinator.Refusals())
-		b.lifecycle.CheckLinks(&l)
-		// A transaction counts as hanging if it has been idle for longer than the largest transaction timeout, plus the
-		// time that its coordinator gets to abort it.
-		hangingBeforeMs := b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli() - int64(b.config.Transactions.MaxTimeoutMs)
-		b.replicas.Check(&l, hangingBeforeMs)
-		b.groups.CheckOutages(&l, "groups")
-		b.transactions.CheckOutages(&l, "transactions")
-		b.shareCoordinator.CheckOutages(&l, "share groups")
-		b.transactions.CheckOverdue(&l)
-		b.lag.Check(&l)
-		b.shares.Check(&l)
-		for _, f := range b.features {
-			f.checkHealth(&l)
-		}
+		b.checkBrokerRole(&l)
 	}
 	return l
+}
+
+// checkBrokerRole adds the conditions of the components that only a broker has.
+func (b *Broker) checkBrokerRole(l *condition.List) {
+	condition.CheckEventLoops(l, b.server)
+	condition.CheckRefusals(l, b.server.LastRefusal())
+	condition.CheckStateLimits(l, b.groups.Refusals(), b.transactions.Refusals(), b.shares.Refusals(), b.shareCoordinator.Refusals())
+	b.lifecycle.CheckLinks(l)
+	// A transaction counts as hanging if it has been idle for longer than the largest transaction timeout, plus the
+	// time that its coordinator gets to abort it.
+	hangingBeforeMs := b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli() - int64(b.config.Transactions.MaxTimeoutMs)
+	b.replicas.Check(l, hangingBeforeMs)
+	b.groups.CheckOutages(l, "groups")
+	b.transactions.CheckOutages(l, "transactions")
+	b.shareCoordinator.CheckOutages(l, "share groups")
+	b.transactions.CheckOverdue(l)
+	b.lag.Check(l)
+	b.shares.Check(l)
+	for _, f := range b.features {
+		f.checkHealth(l)
+	}
 }
 
 // pendingDefinitions returns a condition until the node's file of definitions (the YAML file of `millrace apply`) is
@@ -99,9 +110,11 @@ func (b *Broker) checkInSync() error {
 //   - Readiness, or any other scope: the conditions that make this node unready.
 func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 	r := condition.Report{Node: b.config.NodeID}
-	if scope == condition.Node {
+	switch scope {
+	case condition.Node:
 		r.Conditions, r.Version = b.conditions(), b.version
-	} else if scope != condition.Controllers {
+	case condition.Controllers: // their reports are added at the end
+	default:
 		r.Conditions = b.unready()
 	}
 	// The report states the metadata on which the node acts. On a broker that is the image which its replicas have been

@@ -69,17 +69,18 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// The connection rate quota normally delays a new connection. Here a delayed connection would count against the
-	// Transport's limit on handshakes in progress, and could keep nodes out. So servesNodes is true, although nodes only share
-	// the listener and never reach this server. The dispatcher then applies the quota to a connection's first request instead.
+	// If servesNodes is true, the dispatcher applies the connection rate quota to a connection's first request, instead of
+	// delaying the new connection. This listener needs that, although nodes never reach this server. A delayed connection
+	// would count against the Transport's limit on handshakes in progress, and could keep nodes out.
 	servesNodes := func(*server.Listener) bool { return true }
 	d := b.newDispatcher(image, servesNodes)
-	// A node's handshake can arrive here only on a connection that began as a client's, which is an error.
+	// The Transport keeps the connections that begin with a node's handshake (its hello). A handshake can thus arrive here
+	// only after a client's request, which is an error.
 	refuseHandshake := func(r *server.Request) { r.Fail("a node's hello follows a client's request") }
 	d.Serve(b.controllerTable(d), refuseHandshake)
 	d.Open()
 
-	// Admin requests are few, so this server gets one event loop and a small part of the limits of a broker's server.
+	// Admin requests are few, so this server gets one event loop and lower limits than a broker's server.
 	const cores = 1
 	o := b.serverOptions(b.config, cores, d)
 	o.Listeners = nil // the Transport accepts the connections
@@ -89,12 +90,13 @@ func (b *Broker) serveControllerClients() {
 	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
 	// Requests and responses get at most as much memory as those of HTTP callers do.
 	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
+	// Connections get an eighth of a broker's limits.
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8
 	clients := &controllerClients{OnDemand: server.NewOnDemand(o), listener: server.ExternalListener(server.ListenerConfig{
 		Name: name, TLS: b.tls.Of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),
 	})}
 	b.controllerClients.Store(clients)
-	// A broker follows the quotas as part of its role. A node that is only a controller has to start that here.
+	// A broker subscribes to changes of the quotas when it registers. A node that is only a controller does so here.
 	if !b.config.Cluster.IsBroker {
 		b.quotas.Update(image)
 		b.meta.Subscribe(image, b.followQuotas)

@@ -30,13 +30,13 @@ import (
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
 // controller.
 type controlPlane struct {
-	member     *membership.Node
-	nodes      *nodeauth.Policy
+	member     *membership.Node // how this node founds or joins a cluster
+	nodes      *nodeauth.Policy // how nodes authenticate each other
 	transport  *transport.Transport
 	meta       *meta.Store
 	controller *controller.Controller // nil unless the node has the controller role
 	client     *cluster.Client
-	early      earlyListener
+	early      earlyListener // the inter-broker listener, if it is bound before the server starts
 	guard      *access.Guard // nil without an authorizer
 	forwarder  cluster.Forwarder
 	admin      *admin.Admin
@@ -97,7 +97,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.logins.Replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
-		o.InCluster()
+		o.InCluster() // tells the caller that the start may wait for other nodes
 	}
 	// A voter without a controller listener gets the quorum's connections on the inter-broker listener, so bind that now.
 	if err := b.listenEarly(); err != nil {
@@ -115,17 +115,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		RecordAuthenticator: b.logins.Replays.Serve,
 	}
 	if b.config.Cluster.IsController {
-		declared := b.declared() // the rules and change handlers that the features add to the controller
-		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: declared.rules, Logger: b.log}
-		if b.config.Cluster.IsBroker {
-			options.Capacity = b.dirs.PartitionCapacity
-		}
-		options.Quotas = b.quotas
-		options.MaxConfigBytes = b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
-		options.StallTimeout = o.Timeouts.Decision
-		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
-		b.controller = controller.New(b.meta, options)
-		clientOptions.Controller, clientOptions.Changes = b.controller, declared.changes
+		b.createController(o, formattedUsers, &clientOptions)
 	}
 	b.client = b.member.Connect(clientOptions)
 	if b.controller != nil {
@@ -155,7 +145,10 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.declared().configRights...)
-	b.forwarder = cluster.Forwarder{Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit, BadRequests: b.badRequests, AwaitLogs: b.awaitLogs}
+	b.forwarder = cluster.Forwarder{
+		Running: b.running, Client: b.client, Guard: b.guard, Audit: b.audit,
+		BadRequests: b.badRequests, AwaitLogs: b.awaitLogs,
+	}
 	b.httpRouter.Cluster = gateway.Cluster{
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,
 	}
@@ -168,6 +161,23 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	return b.dirs.RestoreIDs(b.meta.Image())
 }
 
+// createController sets b.controller, and enters it in the options of the cluster client.
+func (b *Broker) createController(o Options, formattedUsers []*meta.UserScramCredentialRecord, client *cluster.Options) {
+	declared := b.declared() // the rules and change handlers that the features add to the controller
+	options := controller.Options{
+		FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: declared.rules, Logger: b.log,
+	}
+	if b.config.Cluster.IsBroker {
+		options.Capacity = b.dirs.PartitionCapacity
+	}
+	options.Quotas = b.quotas
+	options.MaxConfigBytes = b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
+	options.StallTimeout = o.Timeouts.Decision
+	options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
+	b.controller = controller.New(b.meta, options)
+	client.Controller, client.Changes = b.controller, declared.changes
+}
+
 // settings returns what the other nodes need to know of this node's configuration.
 func (b *Broker) settings() map[string]string {
 	settings := b.config.SettingsForController()
@@ -178,7 +188,8 @@ func (b *Broker) settings() map[string]string {
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		SnapshotBytes: b.memory.MetadataLog / 4, RetainedBytes: b.memory.MetadataLog,
-		Dir: b.dirs.Metadata, Disk: o.files().InjectedDisk(b.dirs.Metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+		Dir: b.dirs.Metadata, Disk: o.files().InjectedDisk(b.dirs.Metadata.Path()),
+		Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
 		RestartWait: quorum.DefaultRestartWait, ElectionTimeout: o.Timeouts.Election,
 		RolledBack: b.dirs.RecordRollback, OnHeld: b.dirs.MetadataHeld, FoundingError: b.member.FoundingError(b.clusterID),
 	}
@@ -199,7 +210,7 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 // servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed.
 // That needs two conditions:
 //   - The node is standalone, so no other node can take the partitions over.
-//   - The log has not stopped with quorum.ErrDiverged or quorum.ErrSuperseded.
+//   - The log has not stopped with quorum.ErrDiverged or quorum.ErrSuperseded, which Status reports as Excluded.
 func (b *Broker) servesWithoutMetadataLog() bool {
 	return b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil
 }
@@ -214,20 +225,22 @@ func (b *Broker) watchMembership() {
 	}
 	for {
 		select {
-		case <-b.running.Done(): // shutdown; nothing to report
+		case <-b.running.Done():
+			return // shutdown; nothing to report
 		case <-quorumStopped:
 			if b.running.Err() != nil || b.servesWithoutMetadataLog() {
 				quorumStopped = nil // not a failure; keep waiting for the other two events
 				continue
 			}
 			b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
+			return
 		case err := <-unregistered:
 			if errors.Is(err, ErrDrained) {
 				b.member.RecordDrained()
 			}
 			b.fail(err)
+			return
 		}
-		return
 	}
 }
 
@@ -237,9 +250,11 @@ const resignTimeout = time.Second
 // handOver moves this node's partition leaderships, and then the leadership of the quorum, to other nodes.
 func (b *Broker) handOver(ctx context.Context) {
 	if b.lifecycle != nil && b.config.Cluster.ControlledShutdown && hasOtherActiveBroker(b.meta.Image()) {
+		err := b.lifecycle.ControlledShutdown(ctx)
 		// A node whose quorum has stopped or whose registration is gone cannot hand anything over, so those errors are not
 		// logged.
-		if err := b.lifecycle.ControlledShutdown(ctx); err != nil && !errors.Is(err, cluster.ErrQuorumStopped) && !errors.Is(err, cluster.ErrReplaced) {
+		expected := errors.Is(err, cluster.ErrQuorumStopped) || errors.Is(err, cluster.ErrReplaced)
+		if err != nil && !expected {
 			b.log.Warn("stopping without handing over partition leaderships", "err", err)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 func Extensions() extension.Table {
 	t := extension.Table{}
 	t.Add(status.NodeRequest, status.TopicCall.Kind(), lagtime.Call.Kind(), connections.ListCall.Kind(), connections.CloseCall.Kind())
-	for _, f := range newFeatures(nil) {
+	for _, f := range newFeatures(nil) { // the method calls needs no Broker
 		t.Add(f.calls()...)
 	}
 	return t
@@ -49,9 +49,10 @@ func (b *Broker) collectHandlers() {
 	for _, h := range all {
 		b.handlers[h.Type] = h
 	}
-	// Compare only the keys of the two maps. If the lengths differ, two handlers have the same resource type.
+	// b.extensions is the result of Extensions. Compare only the keys of the two maps, which are resource types.
 	sameTypes := maps.EqualFunc(b.handlers, b.extensions, func(extension.Handler, extension.Kind) bool { return true })
-	if !sameTypes || len(all) != len(b.handlers) {
+	hasDuplicate := len(all) != len(b.handlers)
+	if !sameTypes || hasDuplicate {
 		panic("the handlers of the features do not match their calls")
 	}
 }

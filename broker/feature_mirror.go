@@ -32,8 +32,8 @@ func (*mirrorFeature) configs() config.Extension { return mirrors.Configs() }
 // declare adds the controller's rules for mirrors, and the handler with which the active controller commits their changes.
 func (f *mirrorFeature) declare(d *declarations) {
 	mirror.AddRules(&d.rules)
-	// Tiered storage sets d.discardRemote. The handler needs it when a change truncates a log that has records in the
-	// remote store.
+	// A change can truncate a log that has records in the remote store. d.discardRemote, which the tiered storage feature
+	// provides, then discards those records.
 	d.changes[mirror.Operation] = cluster.HandleChange(func(ctx context.Context, c link.Change) (any, error) {
 		return mirror.Commit(ctx, f.b.controller, c, d.discardRemote)
 	})
@@ -43,10 +43,11 @@ func (f *mirrorFeature) declare(d *declarations) {
 func (f *mirrorFeature) open(Options) error {
 	// A mirrored topic takes its records and its log start offset only from its source.
 	f.b.seams.logPolicies = append(f.b.seams.logPolicies, mirror.LogPolicy)
-	// A failback turns a topic into a mirror again and may remove records. The transaction coordinator needs the time of
-	// the failback to find the transactions that have lost records.
+	// A failback turns a topic into a mirror again and may remove records. The hook tells the transaction coordinator the
+	// time of the failback, with which it finds the transactions that have lost records.
 	f.b.seams.rewrittenMs = func(topic string) int64 { return link.FailedBackMs(f.b.meta.Image(), topic) }
-	// The schema registry asks where the source cluster's schemas end. f.service does not exist yet, hence the closure.
+	// The schema registry asks where the source cluster's schemas end. The closure reads f.service late, after connect has
+	// set it.
 	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
 	return nil
 }

@@ -32,11 +32,12 @@ import (
 	"millrace/replication"
 )
 
-// queueFeature wires delays, priorities, filters, views, expiry, look-ups and the deletion of acknowledged records. Its
-// methods are the steps of the interface feature (features.go), which the node calls as it starts and stops. b.seams holds
-// the hooks that features install in the core, and b.offers the functions that they provide to each other.
+// queueFeature connects the queue services to the broker: delays, priorities, filters, views, expiry, look-ups and the deletion
+// of acknowledged records. Its methods are the steps of the interface feature (features.go), which the node calls as it starts
+// and stops. b.seams holds the hooks that features install in the core, and b.offers the functions that they provide to each
+// other.
 type queueFeature struct {
-	noSteps
+	noSteps  // implements the remaining steps, which do nothing
 	b        *Broker
 	delay    *delay.Service    // delivers delayed messages when they are due
 	consumed *consumed.Service // deletes the records that have been consumed or have expired
@@ -71,12 +72,13 @@ func (f *queueFeature) open(Options) error {
 	b.seams.raiseHold = func(ctx context.Context, p *replication.Partition, offset int64) error {
 		return f.delay.RaiseHold(ctx, p, offset)
 	}
-	b.seams.progressStored = f.wake
+	b.seams.progressStored = f.wake // called when a share group's progress has been stored
 
 	// The log of a queue has records that consumers never see, so lag is not a difference of offsets. The leaders count it.
 	leaders := report.Client{Image: b.meta.Image, Call: b.calls.Call}
 	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
+	// Mirrors use these two.
 	b.offers.hasNoContent = mark.HasNoContent
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
 	return nil
@@ -105,8 +107,8 @@ func (f *queueFeature) connect(o Options) {
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
 		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.offers.remoteTimeMs,
 	})
-	// Expired records are deleted by the earlier of two times: the cluster's time, and the more careful time that the log
-	// dirs use for deletion, which is 0 while nothing may be deleted.
+	// A record is deleted as expired only if it has expired by two clocks. One is the cluster's time. The other is the time
+	// that the log dirs use for deletion, which is 0 while nothing may be deleted.
 	expiryMs := func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) }
 	// Looking up the coordinator of any group, here the one named "", creates the offsets topic if it is missing.
 	createOffsetsTopic := func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) }
@@ -154,7 +156,7 @@ func (f *queueFeature) checkHealth(l *condition.List) {
 }
 
 func (f *queueFeature) close() {
-	if f.consumed != nil { // nil if the start failed before connect, which creates all three
+	if f.consumed != nil { // nil if the start failed before connect, which creates all the services
 		f.consumed.Close()
 		f.delay.Close()
 		f.indexes.Close()

@@ -55,12 +55,13 @@ func (f *schemaFeature) open(o Options) (err error) {
 	if c.Listener != "" && c.URL != "" {
 		return errors.New("set either " + schemaconfig.RegistryListener + " or " + schemaconfig.RegistryURL + ", not both")
 	}
-	// The calls between brokers travel on channels. Each channel has a window, which limits the bytes in flight. A client can
-	// make a call of the registry large and slow. On the common channel, that call would fill the window and hold up all
-	// other calls. So the registry gets a channel of its own. nil selects the largest window, which is more than the registry
-	// allows for its requests.
-	calls := b.addCallChannel(peer.RegistryCall, nil)
-	// Replica and SourceEnd are closures because b.replicas and the mirror feature's offer are set after this step.
+	// The calls between brokers travel on channels, each with a window that limits the bytes in flight. The registry gets a
+	// channel of its own, because a client can make its calls large and slow. On the common channel, such a call would fill
+	// the window and hold up all other calls.
+	//
+	// A nil window selects the largest one, which is more than the registry allows for its requests.
+	calls := b.addCallChannel(peer.RegistryCall, nil /* window */)
+	// Replica and SourceEnd are closures because b.replicas and b.offers.sourceSchemasEnd are set after this step.
 	f.service, err = registry.New(registry.Options{
 		Config: c, ClusterID: b.clusterID, Version: o.Version, MaxBytes: b.memory.Schemas, Image: b.meta.Image,
 		Replica:      func(topic string, index int32) *replication.Partition { return b.replicas.Partition(topic, index) },
@@ -73,6 +74,7 @@ func (f *schemaFeature) open(o Options) (err error) {
 		return err
 	}
 
+	// Let the other features look up schemas, and have produced records validated before they are appended.
 	b.offers.decoders = f.service.Source()
 	b.offers.hasRegistry = func() bool { return registry.IsServed(b.meta.Image()) }
 	b.seams.appendChecks = append(b.seams.appendChecks, validate.AppendCheck(f.service.Source(), b.offers.hasRegistry))

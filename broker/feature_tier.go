@@ -55,11 +55,11 @@ func (f *tierFeature) open(Options) (err error) {
 	}
 	b.seams.remoteLog = f.service
 	b.seams.logPolicies = append(b.seams.logPolicies, tier.LogPolicy)
-	// A backup in progress reads the logs as a new replica does, so compaction must keep the tombstones until it ends.
+	// A backup reads the logs as a new replica does, so compaction must keep the tombstones while a round of it is pending.
 	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending }
 
-	// Queues ask for the age of records that only the remote store has, and whether a backup still needs the records that
-	// they would delete.
+	// These offers are for queues. The first tells the age of records that only the remote store has. The other two tell
+	// whether a backup still needs the records that a queue would delete: in one partition, and in all queues.
 	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion
 	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }

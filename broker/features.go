@@ -34,7 +34,7 @@ import (
 //   - offers: functions that one feature provides to another.
 
 // newFeatures returns the features of a node, in the order of their start. Each has its wiring in feature_NAME.go.
-// b may be nil if the caller uses only the methods configs and calls.
+// b may be nil if the caller needs only feature.configs or feature.calls, which do not use the Broker.
 func newFeatures(b *Broker) []feature {
 	return []feature{
 		&schemaFeature{b: b},
@@ -56,7 +56,8 @@ var configTable = sync.OnceValue(func() *config.Table {
 	return config.NewTable(extensions...)
 })
 
-// A feature connects one folder of feature/ to the node. It embeds noSteps, and implements the steps that it needs.
+// A feature connects one folder of feature/ to the node. Its methods are called steps. A feature embeds noSteps, and
+// overrides the steps that it needs.
 type feature interface {
 	// configs returns the feature's configs. There is no node yet, so it must not use the Broker.
 	configs() config.Extension
@@ -67,7 +68,7 @@ type feature interface {
 	// calls declares the requests that the feature adds to the Kafka protocol. It runs on every node, and must not use the
 	// Broker.
 	calls() []extension.Kind
-	// check takes part in Check, which calls none of the later steps.
+	// check adds the feature's findings to the report of the function Check. Check calls none of the steps below.
 	check(context.Context, *preflight.Report)
 
 	// The remaining steps run only on a node with the broker role. Those from open to start run once, in this order.
@@ -114,10 +115,10 @@ type declarations struct {
 	configRights     []access.ConfigRule             // further rights that a client needs to set a feature's configs
 	sideFilePrefixes []string                        // name prefixes of the files that features keep beside a log
 
-	// discardRemote is set by tiered storage. The change handler of mirrors calls it when it truncates a log at truncateAt.
-	// If the remote store has records at or above that offset, discardRemote returns the metadata changes that discard the
-	// partition's records in the store. served reports that consumers were reading from the store, and not only from the
-	// local log. The local log may then lack some of the discarded records.
+	// discardRemote is set by tiered storage, and called by mirrors when they truncate a log at truncateAt. If the remote
+	// store has records at or above that offset, it returns the metadata changes that discard the partition's records in
+	// the store. served reports that consumers were reading from the store, and not only from the local log. The local log
+	// may then lack some of the discarded records.
 	discardRemote func(im *meta.Image, topic meta.ID, index int32, truncateAt int64) (changes []meta.Change, served bool)
 }
 
@@ -133,36 +134,37 @@ func (b *Broker) declared() declarations {
 	return d
 }
 
-// seams holds the hooks that the features install in the step open, and that the core calls. Each group of fields says what
-// the hooks do, and which features set them. The package that calls a hook declares its type.
+// seams holds the hooks that the features install in the step open, and that the core calls. The fields are grouped by the
+// features that set them. The package that calls a hook declares its type.
 type seams struct {
-	// Check an append: schema validation and queues.
-	appendChecks []data.AppendCheck
+	// Set by schema validation and queues.
+	appendChecks []data.AppendCheck // may refuse an append
 
-	// Filter a read, and rename the queue headers of a dead letter: queues.
-	fetchFilter         data.Filter
-	shareFilter         share.Filter
-	renamedInDeadLetter func(key, value []byte) bool
+	// Set by queues, mirrors and tiered storage.
+	logPolicies []replica.LogPolicy // delay or prevent the deletion of records
 
-	// Read below the start of the local log: tiered storage.
-	remoteLog replica.RemoteLog
-
-	// Delay or prevent a deletion.
-	logPolicies     []replica.LogPolicy          // queues, mirrors and tiered storage
-	holdsTombstones func() bool                  // backups; whether compaction must keep all tombstones
-	progressStored  func(*replication.Partition) // queues; called when a share group's progress has been stored
-	// raiseHold is set by queues. A hold keeps delayed messages that are still waiting from being deleted. DeleteRecords
-	// calls raiseHold to move the hold as far towards offset as is possible without losing one.
+	// Set by queues.
+	fetchFilter         data.Filter                  // hides records from consumers
+	shareFilter         share.Filter                 // hides records from share groups
+	renamedInDeadLetter func(key, value []byte) bool // whether a record's header gets another name in its dead letter
+	progressStored      func(*replication.Partition) // called when a share group's progress has been stored
+	// A hold keeps delayed messages that are still waiting from being deleted. DeleteRecords calls raiseHold to move the
+	// hold as far towards offset as is possible without losing one.
 	raiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
+	// countLag and countShareLag count the lag of consumer groups and of share groups.
+	countLag      func(context.Context, []counts.Question) []counts.Answer
+	countShareLag func([]sharestate.Key) []int64
 
-	// Answer a request: count the lag of consumer groups and share groups, and serve a connection of another broker's
-	// network test. The features' own requests are in the steps calls and handlers.
-	countLag      func(context.Context, []counts.Question) []counts.Answer // queues
-	serveTestLink func(net.Conn)                                           // the self-test
-	countShareLag func([]sharestate.Key) []int64                           // queues
+	// Set by tiered storage, which includes backups.
+	remoteLog       replica.RemoteLog // reads below the start of the local log
+	holdsTombstones func() bool       // whether compaction must keep all tombstones, for a backup
 
-	// rewrittenMs is set by mirrors. It returns when a failback last made a topic a mirror, or 0. The transaction
-	// coordinator uses it to find the transactions whose records the failback has removed.
+	// Set by the self-test.
+	serveTestLink func(net.Conn) // serves a connection of another broker's network test
+
+	// Set by mirrors. In a failback, a topic goes back to copying from another cluster, and may lose its newest records.
+	// rewrittenMs returns the time of a topic's last failback, or 0. The transaction coordinator uses it to find the
+	// transactions whose records the failback has removed.
 	rewrittenMs func(topic string) int64
 }
 
@@ -173,8 +175,11 @@ type offers struct {
 	// admitDelayed returns an error if a mirror may copy no more delayed records into a topic. The queue feature sets it.
 	admitDelayed func(topic string) error
 
-	// deletionPaused and acknowledgedHeld report that a backup in progress needs records which a queue would delete.
-	deletionPaused   func(*replication.Partition) bool
+	// Tiered storage sets the next three fields, and queues call them.
+
+	// deletionPaused reports whether a backup in progress needs the partition's hold to stay where it is.
+	deletionPaused func(*replication.Partition) bool
+	// acknowledgedHeld reports whether a backup in progress needs all queues to keep the records that are finished.
 	acknowledgedHeld func() bool
 	// remoteTimeMs returns a bound on the time of the first record at or after offset, if only tiered storage has that record.
 	// It returns 0 or less if the time is unknown. Queues use it for the age of their backlog.

@@ -35,8 +35,10 @@ import (
 // server; see tools/web. Without them the port serves metrics, health checks and profiles.
 type Web struct {
 	API, Console func(WebNode) nethttp.Handler
-	NewClients   func() gateway.Clients                                                          // required with either
-	WriteLogin   func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page login.Page) // required with Console
+	// NewClients is required if API or Console is set.
+	NewClients func() gateway.Clients
+	// WriteLogin writes the login page. It is required if Console is set.
+	WriteLogin func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page login.Page)
 }
 
 // WebNode is what an application knows about its node.
@@ -62,8 +64,8 @@ func (b *Broker) openHTTP() (secure *tls.Config, err error) {
 		Logins: login.Options{Report: b.logins.ReportHTTP},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		// b.http stays nil, and serveHTTP tries again. If the cause is that this node is already running, a step before
-		// serveHTTP fails with a clearer message.
+		// b.http stays nil, and serveHTTP tries again. The address may be in use because this node is already running. A
+		// step before serveHTTP then fails with a clearer message.
 		return secure, nil
 	}
 	return secure, err
@@ -87,12 +89,16 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
 	}
-	if err := b.servePorts(o); err != nil || b.config.HTTPAddr == "" { // without an address, only the features have ports
+	if err := b.servePorts(o); err != nil {
 		return err
+	}
+	if b.config.HTTPAddr == "" {
+		return nil // without an address, only the features have ports
 	}
 
 	// The remaining options are for the HTTP port alone.
-	o.Addr, o.Remote = b.config.HTTPAddr, !b.config.HTTPLoopback() // package config has already warned about a remote address
+	o.Addr = b.config.HTTPAddr
+	o.Remote = !b.config.HTTPLoopback() // other machines can reach the port
 	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
 	o.Node = b.identity()
@@ -107,8 +113,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 		return err
 	}
 	o.Provider = provider
-	// If other machines can use a Kafka listener without a login, they may use the console and the API too, with a
-	// generated password that the node shows to the operator.
+	// Visitors are callers on other machines. If they can use a Kafka listener without a login, they may use the console
+	// and the API too. They need a generated password for that, which the node shows to the operator.
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword = rand.Text()
 	}
@@ -171,8 +177,8 @@ func (b *Broker) httpProxy() proxy.Options {
 	return proxy.Options{URL: b.config.HTTPPublicURL(), Trusted: b.config.HTTPTrustedProxies()}
 }
 
-// unreadyFor returns the conditions that make this node unready, as DescribeCluster would show them to the HTTP caller id.
-// A message that the caller may not see is replaced with the kind of its condition.
+// unreadyFor returns the conditions that make this node unready, as DescribeCluster would show them to the HTTP caller with
+// the identity id. VisibleReport blanks a message that the caller may not see, and the kind of the condition replaces it.
 func (b *Broker) unreadyFor(id gateway.Identity) condition.List {
 	l := admin.VisibleReport(b.conditionReport, condition.Readiness, b.authorizer.Describable(id.Client())).Conditions
 	for i, c := range l {
@@ -193,8 +199,8 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 // Gateway returns the source of the Kafka connections that act as the node's HTTP callers.
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
-// listenForGateways prepares the server that answers the Kafka connections which the gateway of any node opens to this
-// broker. It has the same handler as the Kafka listeners, whose options are in o. It has event loops and memory limits of
+// listenForGateways prepares a second Kafka server, for the connections that the gateway of any node opens to this broker.
+// o holds the options of the first server, whose handler the second shares. The second has event loops and memory limits of
 // its own, so that HTTP traffic cannot use up those of Kafka clients. It advertises the address of interBroker.
 func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listener) {
 	b.httpRouter.Listener.Store(gateway.NewListener(server.Options{

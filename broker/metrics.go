@@ -97,7 +97,7 @@ func (b *Broker) startStatus() {
 	}
 }
 
-// identity returns what the HTTP port tells about the node and its process.
+// identity returns what the HTTP server reports about the node and its process.
 func (b *Broker) identity() status.Identity {
 	id := status.Identity{
 		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: b.version, Engine: b.dirs.Describe((*segment.Dir).Engine),

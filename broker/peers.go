@@ -56,38 +56,57 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 			c, err = acceptor.AcceptRelayed(c, self)
 		}
 		endHandshake()
-		switch {
-		case relayed && errors.Is(err, io.EOF): // the original node has chosen another relay
-		case err != nil:
-			b.badRequests.RefusedPeer(client, err)
-		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry, c.Purpose == peer.Relay:
-			b.transport.Accept(c) // the control plane
-		case c.Purpose == peer.Watch:
-			b.serveControllerWatch(c)
-		case c.Purpose == peer.Ask: // one Kafka request from the controller's balancer
-			if err := d.ServeAsk(b.running, c); err != nil {
-				b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
-			}
-		case c.Purpose == peer.Gateway: // a Kafka connection on behalf of another node's HTTP caller
-			if err := b.httpRouter.Serve(b.running, c); err != nil {
-				b.badRequests.RefusedPeer(client, err)
-			}
-		case !b.meta.Image().HasBroker(c.Remote.NodeID):
-			// The purposes below are only for registered brokers. Their connections do not count towards max.connections, so
-			// invented node IDs could open any number of them. A new broker whose registration has not reached this node yet
-			// will reconnect.
-			b.badRequests.RefusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
-			c.Close()
-		case c.Purpose == peer.Probe:
-			b.client.AnswerProbes(c)
-		case c.Purpose == peer.SelfTest && b.seams.serveTestLink != nil:
-			b.seams.serveTestLink(c)
-		case b.callChannels[c.Purpose] != nil:
-			b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
-		default: // replication
-			b.replicas.Node().Accept(c)
+		if relayed && errors.Is(err, io.EOF) {
+			return // the original node has chosen another relay
 		}
+		if err != nil {
+			b.badRequests.RefusedPeer(client, err)
+			return
+		}
+		b.servePeer(d, client, c)
 	}()
+}
+
+// servePeer passes a connection that has completed its handshake to the component that serves its purpose.
+func (b *Broker) servePeer(d *dispatch.Dispatcher, client server.Client, c *peer.Conn) {
+	// Any node may connect for these purposes.
+	switch c.Purpose {
+	case peer.Identify, peer.Control, peer.Inquiry, peer.Relay:
+		b.transport.Accept(c) // the control plane
+		return
+	case peer.Watch:
+		b.serveControllerWatch(c)
+		return
+	case peer.Ask: // one Kafka request from the controller's balancer
+		if err := d.ServeAsk(b.running, c); err != nil {
+			b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
+		}
+		return
+	case peer.Gateway: // a Kafka connection on behalf of another node's HTTP caller
+		if err := b.httpRouter.Serve(b.running, c); err != nil {
+			b.badRequests.RefusedPeer(client, err)
+		}
+		return
+	}
+
+	// The other purposes are only for registered brokers. Their connections do not count towards max.connections, so
+	// invented node IDs could open any number of them. A new broker whose registration has not reached this node yet
+	// will reconnect.
+	if !b.meta.Image().HasBroker(c.Remote.NodeID) {
+		b.badRequests.RefusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
+		c.Close()
+		return
+	}
+	switch {
+	case c.Purpose == peer.Probe:
+		b.client.AnswerProbes(c)
+	case c.Purpose == peer.SelfTest && b.seams.serveTestLink != nil:
+		b.seams.serveTestLink(c)
+	case b.callChannels[c.Purpose] != nil:
+		b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
+	default: // replication
+		b.replicas.Node().Accept(c)
+	}
 }
 
 // serveControllerWatch keeps open the idle connection by which the active controller notices at once that this process
@@ -144,10 +163,11 @@ type callChannel struct {
 }
 
 // addCallChannel creates a channel and returns its client. The channel serves the APIs that are marked BetweenBrokers in
-// the API table. A nil window selects the largest. A feature may call addCallChannel in its step open, but must not use the
-// client before its step connect.
+// the API table. A nil window selects the largest. A feature may call addCallChannel in its method open, but must not use
+// the client before its method connect (features.go).
 func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.Client {
-	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) } // listen sets the field later
+	// b.callHandlers is set later in the start, so it is read at each call.
+	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) }
 	s := call.NewServer(handlers, b.log)
 	s.Window = window
 	dial := func(ctx context.Context, broker int32) (net.Conn, error) {

@@ -10,14 +10,14 @@ import (
 	"millrace/broker/http"
 )
 
-// openPort is the running server of an HTTP port that a feature has in addition to the node's own, such as the schema
-// registry's.
+// openPort is the running server of a feature's port. A feature, such as the schema registry, may listen on HTTP ports
+// of its own, in addition to the node's HTTP port.
 type openPort struct {
 	*http.Server
 	configuredAddr string // as in the config; Server.Addr is the address that was bound
 }
 
-// servesHTTP reports whether the HTTP port or that of a feature is configured.
+// servesHTTP reports whether the node's HTTP port or a feature's port is configured.
 func (b *Broker) servesHTTP() bool {
 	return b.config.HTTPAddr != "" || slices.ContainsFunc(b.features, func(f feature) bool { return len(f.ports()) > 0 })
 }

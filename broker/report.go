@@ -17,7 +17,7 @@ type Report struct {
 	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
 	HTTP       string   // address of the HTTP server; empty if it is disabled
 	Console    string   // URL of the web console; empty if it is disabled
-	Password   string   // lets other machines use the console; empty unless the node has generated one
+	Password   string   // for visitors of the console from other machines; empty unless the node has generated one
 	Engine     string   // the I/O engine in use, and why
 	IO         string   // direct or buffered writes, and why
 	Cache      string   // the size of the cache of recent data
@@ -56,7 +56,8 @@ func (b *Broker) Report() Report {
 		}
 	}
 	for name, p := range b.ports {
-		r.Ports[name] = strings.TrimSuffix(http.ConsoleURL(p.Addr(), b.tls.Of(config.HTTPListener)), "/")
+		root := http.ConsoleURL(p.Addr(), b.tls.Of(config.HTTPListener)) // gives the root URL of any HTTP port
+		r.Ports[name] = strings.TrimSuffix(root, "/")
 	}
 	r.Cache = b.memory.DescribeCache()
 	r.Engine = b.dirs.Describe((*segment.Dir).Engine)

@@ -16,7 +16,7 @@ import (
 	"millrace/segment"
 )
 
-// filesForClients returns the number of file descriptors in use at which new connections are refused, or 0 if the process
+// filesForClients returns how many file descriptors the process may have open before it refuses new connections, or 0 if it
 // has no known limit. The rest, an eighth of the limit but at most 512, is reserved for segments: if clients held every
 // descriptor, no segment could be created and no record acknowledged.
 func filesForClients() int {
@@ -27,9 +27,9 @@ func filesForClients() int {
 	return int(limit.Cur - min(limit.Cur/8, 512))
 }
 
-// httpConnections returns the limit on HTTP connections. The same limit applies to the gateway's connections, which are the
-// Kafka connections made for HTTP callers. An HTTP connection takes one file descriptor and a gateway connection up to
-// three. With a limit of a twelfth of filesForClients, both kinds together take at most a third of those descriptors.
+// httpConnections returns the limit on HTTP connections. The HTTP gateway makes Kafka connections for its callers, and the
+// same limit applies to those. An HTTP connection takes one file descriptor and a gateway connection up to three, which makes
+// four for a pair. With a limit of a twelfth of filesForClients, they take at most a third of those descriptors.
 func httpConnections() int {
 	const most = 2048
 	return min(cmp.Or(filesForClients()/12, most), most)
@@ -40,7 +40,8 @@ func httpConnections() int {
 func clientConnections() int {
 	files := filesForClients()
 	// Without a known limit, files is 0 but httpConnections is not. min keeps the result at 0 then.
-	return files - files/8 - 4*min(httpConnections(), files/12)
+	forLogs, forHTTP := files/8, 4*min(httpConnections(), files/12)
+	return files - forLogs - forHTTP
 }
 
 // maxIdle converts connections.max.idle.ms. As in Kafka, a negative value disables the timeout.
@@ -60,7 +61,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		Logger:          b.log,
 		Loops:           cmp.Or(c.EventLoops, cores),
 		MaxFrameBytes:   int(c.SocketRequestMaxBytes),              // socket.request.max.bytes, lowered to what the memory allows
-		MaxProduceBytes: int(c.Configured(config.RequestMaxBytes)), // the same config as the operator has set it
+		MaxProduceBytes: int(c.Configured(config.RequestMaxBytes)), // socket.request.max.bytes, not lowered
 		MaxControlBytes: int(min(b.memory.Decode, b.memory.Frame)),
 		Limits:          func(from netip.Addr) (all, perIP int) { return b.meta.Image().Config.ConnectionLimits(from) },
 		MaxLoginBytes:   c.MaxLoginBytes(),

@@ -33,8 +33,8 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 			}
 			return 0 // the partition does not exist
 		},
-		// With these two hooks the coordinator makes the leaders of share partitions load their state, or forget it. They
-		// are closures because b.shareState is created below.
+		// Remind makes the leaders of share partitions load their state, and Invalidate makes them forget it. Both are
+		// closures because b.shareState is created below.
 		Remind:     func(keys []sharestate.Key) { b.shareState.Remind(keys) },
 		Invalidate: func(keys []sharestate.Key, done func()) { b.shareState.Invalidate(keys, done) },
 	})
@@ -47,7 +47,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	})
 }
 
-// newShareService returns the service that delivers records to share groups.
+// newShareService returns the service that delivers records to share groups. It takes the hooks of queues from b.seams.
 func (b *Broker) newShareService() *share.Service {
 	var mayConsume func(server.Client, string) bool // nil without an authorizer
 	if b.guard != nil {

@@ -44,9 +44,10 @@ type Rules struct {
 	Refusal error
 	// Slow says that the functions below take too long for an event loop, so they are called on another goroutine.
 	Slow bool
-	// LimitMemory, if not nil, makes the check run in a decompression slot. A node has a fixed number of slots, which
-	// bounds the processors and the memory that such work takes. LimitMemory is called before Record, with the memory that
-	// Record may use. If Record needs more, it returns batch.ErrBomb, and may then get all records again in a larger slot.
+	// LimitMemory is for a check whose Record function needs much memory. If it is set, the check runs in one of the node's
+	// decompression slots, whose fixed number bounds the processors and the memory that such work takes. LimitMemory is
+	// called before Record, with the memory that Record may use. If Record needs more, it returns batch.ErrBomb, and may
+	// then get all records again in a larger slot.
 	LimitMemory func(bytes int)
 	// Headers gets only the records that have headers. The response lists each record for which it fails as invalid.
 	Headers func(batch.Record) error

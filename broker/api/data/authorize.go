@@ -22,7 +22,8 @@ type Guard interface {
 	MayReplicate(c server.Client) bool
 }
 
-// producedTopic remembers the lookup and the authorization of one topic of a request, for all its partitions.
+// producedTopic remembers the lookup and the authorization of one topic of a request, for all its partitions. The
+// request keeps it in produceOp.current.
 type producedTopic struct {
 	requested *wire.ProduceTopic
 	topic     *replica.Topic // nil if the replica manager does not have it
@@ -33,7 +34,7 @@ type producedTopic struct {
 // lookupAuthorized returns the topic and the partition to append to, if the client has Write on the topic. A denied client
 // gets the same error whether or not a topic of that name exists.
 func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
-	if op.current.requested != requested {
+	if op.current.requested != requested { // the first partition of this topic
 		t, ifUnknown := op.findTopic(requested)
 		op.current = producedTopic{requested: requested, topic: t, ifUnknown: ifUnknown, denied: op.authorize(requested)}
 	}
@@ -106,7 +107,8 @@ func (op *fetchOp) authorize(k partitionKey) error {
 
 // decide asks the Guard about the topic of k, without using the remembered verdict.
 func (op *fetchOp) decide(k partitionKey) error {
-	// The client claims to be a follower. Such a fetch always fails later, in lookup, so this only decides which error it gets.
+	// A replica ID claims that the client is a follower. Followers do not use Fetch, so fetchOp.lookup will refuse the
+	// request even if it is authorized. The check only decides which error the client gets.
 	if op.req.ReplicaID >= 0 {
 		if op.s.opts.Guard.MayReplicate(op.r.Client()) {
 			return nil

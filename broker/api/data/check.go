@@ -40,17 +40,18 @@ func (op *produceOp) check(t *replica.Topic, in *wire.ProducePartition, res *pro
 	if in.Null {
 		return nil, fmt.Errorf("%w: no records", batch.ErrInvalidRecord)
 	}
-	if op.checker.Busy() > maxAbandonedWork && op.r.Conn.Closed() {
+	if spent := op.checker.Busy(); spent > maxAbandonedWork && op.r.Conn.Closed() {
 		return nil, context.Canceled
 	}
 	if err := op.checkSize(t, in.Records); err != nil {
 		return nil, err
 	}
 	b, errs, err := op.checker.FromClient(in.Records, op.r, op.mayBlock)
-	if op.explained += len(errs); op.explained <= maxExplained {
+	op.explained += len(errs)
+	if op.explained <= maxExplained {
 		res.records = errs
 	}
-	if err == nil && len(b) > len(in.Records) { // converted to another codec
+	if err == nil && len(b) > len(in.Records) { // the conversion to another codec has enlarged the batch
 		err = op.checkSize(t, b)
 	}
 	return b, err
@@ -80,7 +81,8 @@ func (op *produceOp) checkSize(t *replica.Topic, b batch.Batch) error {
 	case size > most:
 		return fmt.Errorf("%w: %d bytes, but max.message.bytes and the brokers' memory allow %d", batch.ErrTooLarge, size, most)
 	case dropped:
-		// Every client retries NOT_ENOUGH_REPLICAS. The retry is smaller, because it lacks the batches that were stored.
+		// The code NOT_ENOUGH_REPLICAS is used because every client retries it.
+		// The retry is smaller, because it lacks the batches that were stored.
 		return fmt.Errorf("%w: the request exceeds socket.request.max.bytes; send this batch again", kerr.NotEnoughReplicas)
 	}
 	return nil

@@ -11,15 +11,19 @@ import (
 	"millrace/segment/batch"
 )
 
-// checkSession holds the state that the checks of one Produce request need, around the BatchChecker that all requests
-// share. That state includes the request's decompression slot. A node has a fixed number of slots, which bounds the memory
+// checkSession checks the batches of one Produce request. All requests share one BatchChecker, and the checkSession adds
+// what belongs to the request, such as its decompression slot. A node has a fixed number of slots, which bounds the memory
 // and the processors that decompression takes.
 //
-// Features add checks of their own. For each batch, each such AppendCheck returns Rules: a refusal, or optional callbacks
-// that examine the records. A callback returns ErrPending if it lacks information, and Rules.Await waits for that.
+// Features add checks of their own (BatchChecker.Checks). For each batch, each check returns Rules: a refusal, or optional
+// callbacks that examine the records. A callback that lacks information returns ErrPending, and Rules.Await waits for the
+// information.
 //
-// For a client's request, call ChargeTo, then Begin, FromClient and Release for each batch, and Reset at the end. A
-// checkSession belongs to one goroutine at a time.
+// A checkSession belongs to one goroutine at a time. The calls for a client's request are:
+//
+//	at the start     ChargeTo
+//	for each batch   Begin, FromClient, Release
+//	at the end       Reset
 type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
@@ -76,8 +80,9 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 	}
 }
 
-// await prepares another attempt after ErrPending, by calling each Rules.Await. Rules without an Await are created anew, because
-// they may have counted records in the first attempt, or depend on the time.
+// await prepares another attempt after ErrPending. It goes through the Rules of the batch:
+//   - If they have an Await, it calls that. Once an Await has failed, the request calls no further one.
+//   - Otherwise it creates them anew, because they may have counted records in the first attempt, or depend on the time.
 func (s *checkSession) await() error {
 	for i, r := range s.rules {
 		if r.Await == nil {

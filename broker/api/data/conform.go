@@ -23,12 +23,13 @@ const zstdSince = 7
 // BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
 // sets the timestamp type, converts the codec and applies the Checks. It is safe for concurrent use.
 type BatchChecker struct {
-	// Slots limits how many batches are decompressed at a time, and the memory for each: such work must hold a slot. nil
-	// means no limit.
+	// Slots limits how many batches are decompressed at a time. Such work must hold a slot, which also limits its memory. A
+	// slot is either small or large. nil means no limit.
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
 	MaxDecompressedBytes int
-	// Checks are the features' own checks. Each returns the Rules for a batch, which are optional callbacks.
+	// Checks are the checks that features, such as queues, add. For each batch, a check returns Rules: optional callbacks
+	// that examine the batch and its records.
 	Checks []AppendCheck
 	Now    func() time.Time
 	// Doubt, if not nil, returns the uncertainty of the clock: how far the true time may be behind Now, and how far ahead.
@@ -36,8 +37,8 @@ type BatchChecker struct {
 	Doubt func() (behindMs, aheadMs int64)
 }
 
-// fromClient validates the header and the CRC of a client's batch, and then calls Conform. slot is nil on an event loop.
-// fromClient then returns segment.ErrWouldBlock for a batch that needs a slot or has a slow rule.
+// fromClient validates the header and the CRC of a client's batch, and then calls Conform. An event loop, which must not
+// block, passes a nil slot. If the batch then needs a slot or has a slow rule, fromClient returns segment.ErrWouldBlock.
 func (c *BatchChecker) fromClient(
 	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, rules []Rules,
 ) (batch.Batch, []batch.RecordError, error) {
@@ -69,19 +70,20 @@ func (c *BatchChecker) fromClient(
 func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // Conform validates the records of a batch that has passed batch.Validate, applies the rules, and returns the batch with
-// the timestamp type and codec of the topic. It may modify b. errs has the errors of single records.
+// the timestamp type and codec of the topic. It may modify b. errs has the errors of single records. slot may still be held
+// afterwards (see maxUncountedBytes), so the caller must release it when it is done with the result.
 func (c *BatchChecker) Conform(
 	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, rules []Rules,
 ) (out batch.Batch, errs []batch.RecordError, err error) {
 	if !needsSlot(cfg, b, rules) {
-		return c.conformWithin(0, cfg, b, rules) // nothing is decompressed, so the limit is not used
+		return c.conformWithin(0 /* limit */, cfg, b, rules) // nothing is decompressed
 	}
 	// Convert calls the function in a small slot, with that slot's memory limit. If the batch exceeds the limit, Convert
 	// calls the function again in a large slot.
 	err = slot.Convert(b, func(limit int) (err error) {
 		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, rules)
-		if len(out) > len(b)+maxUncountedBytes {
-			slot.Keep() // Convert does not release the slot; the caller of Conform does
+		if grownBy := len(out) - len(b); grownBy > maxUncountedBytes {
+			slot.Keep() // stops Convert from releasing the slot
 		}
 		return err
 	})
@@ -99,7 +101,7 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, limit, nowMs)
 	if c.Doubt != nil {
-		// Widen the range of valid timestamps by the uncertainty of the clock. min prevents an overflow.
+		// Widen the range of valid timestamps by the uncertainty of the clock. min keeps each sum at or below math.MaxInt64.
 		behindMs, aheadMs := c.Doubt()
 		options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
 		options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
@@ -132,11 +134,14 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 		b.ClearLogAppendTime()
 	}
 	for _, r := range rules {
-		if r.Accept != nil && err == nil {
-			err = r.Accept(b, nowMs)
+		if r.Accept == nil {
+			continue
+		}
+		if err := r.Accept(b, nowMs); err != nil {
+			return b, nil, err
 		}
 	}
-	return b, nil, err
+	return b, nil, nil
 }
 
 // both combines two checks of a record, each of which may be nil.

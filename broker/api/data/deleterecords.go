@@ -22,6 +22,7 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	type entry = kmsg.DeleteRecordsRequestTopicPartition
+	// As in Kafka, only the last entry for a partition counts.
 	topics := wire.MergeTopics(req.Topics,
 		func(t *kmsg.DeleteRecordsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
 		func(p entry) int32 { return p.Partition })
@@ -43,7 +44,8 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 		resp.Topics = append(resp.Topics, rt)
 	}
 	// Wait for the followers. If the client disconnects, the wait ends, but the followers still delete.
-	defer context.AfterFunc(c.Context(), cancel)()
+	stopWatchingClient := context.AfterFunc(c.Context(), cancel)
+	defer stopWatchingClient()
 	for rp, partition := range advanced {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
 		rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err)
@@ -57,29 +59,31 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 // deleteOnLeader advances the log start offset of this broker's replica towards offset. It returns the partition and its
 // new log start offset, which is -1 after an error. As in Kafka, the offset -1 stands for the high watermark.
 func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
-	p, err = s.opts.Replicas.LookupSource(topic, index)
-	if err == nil {
-		err = p.CheckLeaderEpoch(-1) // the request has no leader epoch, so this only checks that the replica leads
+	if p, err = s.opts.Replicas.LookupSource(topic, index); err != nil {
+		return nil, -1, err
 	}
-	if err == nil {
-		err = s.CheckDeletable(topic)
+	const anyEpoch = -1 // the request has no leader epoch, so only the role is checked
+	if err = p.CheckLeaderEpoch(anyEpoch); err != nil {
+		return nil, -1, err
 	}
-	if err == nil && p.Log().Dir().Stalled() {
-		err = kerr.RequestTimedOut // do not wait for a hung disk
+	if err = s.CheckDeletable(topic); err != nil {
+		return nil, -1, err
 	}
-	if err == nil && offset == -1 {
+	if p.Log().Dir().Stalled() {
+		return nil, -1, kerr.RequestTimedOut // do not wait for a hung disk
+	}
+	if offset == -1 {
 		// In a queue, the call of RaiseHold below may append copies of delayed messages. The copies must not be deleted,
 		// so the high watermark is read before that call.
 		offset = p.HighWatermark()
 	}
 	// If the offset is valid and deletes something, move the hold of delayed messages as far towards it as is safe.
-	if err == nil && s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
-		err = s.opts.RaiseHold(ctx, p, offset)
+	if s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
+		if err = s.opts.RaiseHold(ctx, p, offset); err != nil {
+			return nil, -1, err
+		}
 	}
-	if err == nil {
-		start, err = p.DeleteRecords(offset)
-	}
-	if err != nil {
+	if start, err = p.DeleteRecords(offset); err != nil {
 		return nil, -1, err
 	}
 	return p, start, nil

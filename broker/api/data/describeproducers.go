@@ -30,9 +30,10 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				rt.Partitions = append(rt.Partitions, rp)
 				continue
 			}
-			// For a view, LookupSource returns the partition of the view's source topic. The view itself has no producers.
+			// A view is a topic that shows the records of another one, its source. It has no producers of its own.
 			partition, err := s.opts.Replicas.LookupSource(t.Topic, i)
-			if err == nil && partition.Topic == t.Topic {
+			isView := err == nil && partition.Topic != t.Topic
+			if err == nil && !isView {
 				for _, x := range partition.Log().Producers() {
 					rp.ActiveProducers = append(rp.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
 						ProducerID:            x.ProducerID,
@@ -47,8 +48,10 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 			rp.ErrorCode = ErrorCode(err)
 			// Charge the list to the request's memory budget. If that fails, stop. The dispatcher then replaces the
 			// incomplete response with an error.
-			if len(rp.ActiveProducers) > 0 && !cost.TicketOf(c.Context()).Add(&rp) {
-				return resp
+			if len(rp.ActiveProducers) > 0 {
+				if fits := cost.TicketOf(c.Context()).Add(&rp); !fits {
+					return resp
+				}
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}

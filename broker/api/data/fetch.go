@@ -40,12 +40,15 @@ type fetchOp struct {
 	r        *server.Request
 	req      wire.FetchRequest
 	maxBytes int       // the limit on the records in the response
-	serving  *session  // the session that this fetch occupies or waits for, or nil; it serves one fetch at a time
-	session  *session  // equals serving if the session goes on after this fetch, and is nil otherwise
 	full     bool      // the response lists every partition, not only those that changed
 	deadline time.Time // the end of the wait for data; set to zero when the wait is over
 	budget   int64     // bytes taken from Service.fetchBudget; 0 unless the request exceeds largeFetchBytes
 	holder   fair.User // the user to whom budget and cold-read slots are charged
+
+	// A fetch session serves one fetch at a time. serving is the session that this fetch occupies or waits for, or nil.
+	// session is the same one if it goes on after this fetch. It is nil if there is none, or if this fetch closes it.
+	serving *session
+	session *session
 
 	*fetchSet                 // points to serving.partitions or to own
 	own       fetchSet        // the partitions of a fetch without a session
@@ -75,7 +78,7 @@ type collected struct {
 	failed     bool // a partition has an error or refers the client to another replica, so the response is due
 	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
 	awaitsTier bool // a partition has records that are being loaded from the remote store, which will wake the fetch
-	outOfFiles bool // a partition was skipped for lack of file descriptors, or because the fetch has used its share
+	outOfFiles bool // a partition was skipped because the process or this fetch may open no more files
 
 	scanned scanned      // summarizes the search for visible records in topics that hide some
 	verdict topicVerdict // for the topic that was authorized last
@@ -90,7 +93,7 @@ type fetchEntry struct {
 	order     uint64              // an incremental fetch reads the lowest first
 	trigger   replication.Trigger // fires once when the partition changes, which activates the entry
 	role      replicaRole         // of the partition, when it was last read
-	hasRole   bool                // role is set, and a change of it ends the current fetch
+	hasRole   bool                // role is valid; a read that finds another role then ends the fetch
 	active    bool                // in set.entries
 	changed   bool                // in set.changed; guarded by set.mu
 	forgotten bool                // the client has removed the partition from its session
@@ -117,7 +120,7 @@ type fetchResult struct {
 	logStart       int64
 	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
 	omitted        bool                // unchanged, and left out of an incremental response
-	awaitsFollower bool                // a nearby follower may become preferred; no trigger reports that
+	awaitsFollower bool                // a nearby follower may become preferred, so the entry must stay active
 	first, n       int                 // the entry's data is ranges[first : first+n]
 	bytes          int
 	aborted        []segment.AbortedTxn // only for read_committed
@@ -128,8 +131,8 @@ var emptyResult = fetchResult{
 	preferred: -1, highWatermark: -1, lastStable: -1, logStart: -1, diverging: wire.DivergingEpoch{Epoch: -1, EndOffset: -1},
 }
 
-// forgetResult clears what a fetch has stored in the entry. If skipDeleted has raised the fetch offset, forgetResult
-// restores the offset that the client has requested.
+// forgetResult clears what a fetch has stored in the entry. The fetch may have raised the fetch offset past deleted records
+// (skipDeleted), so forgetResult also restores the offset that the client has requested.
 func (e *fetchEntry) forgetResult() {
 	e.fetch.fetchOffset -= e.search.skippedBy
 	e.fetchResult, e.search = fetchResult{}, search{}
@@ -226,38 +229,52 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	}
 	s.fetched.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
-	// An incremental fetch continues a session, which serves one fetch at a time. enter returns false if the session is
-	// busy. If the session is unknown, op.serving stays nil, and begin refuses the fetch.
 	if op.continues() {
-		x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
-		if busy := x != nil && !x.enter(op); busy {
-			if op.serving == nil {
-				// enter has not queued the fetch. It holds part of the fetch budget, and so must not wait for the session.
-				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
-			} else {
-				// The fetch is queued, and resumeSession starts it. The earlier fetches may be long polls, so the wait
-				// does not count as the broker's latency.
-				r.Enter(server.PhaseIdle)
-			}
+		if entered := op.enterSession(); !entered {
 			return
 		}
 	}
 	op.begin(r.Arrived)
 }
 
+// enterSession occupies the session of an incremental fetch, and reports whether the fetch can begin now. If the session is
+// busy, it returns false, and has either queued the fetch or refused it.
+func (op *fetchOp) enterSession() bool {
+	s, r := op.s, op.r
+	x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
+	if x == nil {
+		return true // the session is unknown, so op.serving stays nil, and begin refuses the fetch
+	}
+	if x.enter(op) {
+		return true
+	}
+	if queued := op.serving != nil; queued {
+		// resumeSession starts the fetch. The earlier fetches may be long polls, so the wait does not count as the
+		// broker's latency.
+		r.Enter(server.PhaseIdle)
+	} else {
+		// The fetch holds part of the fetch budget, and so must not wait for the session.
+		op.refuse(kerr.InvalidFetchSessionEpoch.Code)
+	}
+	return false
+}
+
 // decode decodes the request. It refuses a large fetch that names more partitions than fit in one user's share of the fetch
 // budget. A node with this budget cannot have that many partitions.
 func (op *fetchOp) decode() error {
-	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
-	if most := int(op.s.fetchBudgetShare / partitionRequestBytes); err == nil && op.budget > 0 && op.requestedPartitions() > most {
+	if err := op.req.Decode(op.r.Header.APIVersion, op.r.Body); err != nil {
+		return err
+	}
+	large := op.budget > 0
+	if most := int(op.s.fetchBudgetShare / partitionRequestBytes); large && op.requestedPartitions() > most {
 		return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
 	}
-	return err
+	return nil
 }
 
 // begin sets up the entries of the fetch and makes the first pass. The wait for data is counted from the time start.
 func (op *fetchOp) begin(start time.Time) {
-	if op.budget > 0 {
+	if op.budget > 0 { // a large fetch
 		op.req.MaxWaitMs = min(op.req.MaxWaitMs, op.s.largeFetchMaxWaitMs())
 	}
 	op.deadline = start.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
@@ -285,7 +302,7 @@ func (s *Service) largeFetchMaxWaitMs() int32 {
 // entries and the numeric fields of req.
 func (op *fetchOp) releaseRequest() {
 	switch {
-	case op.budget > 0:
+	case op.budget > 0: // a large fetch
 		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
 		op.s.fetchBudget.Release(op.holder, op.budget-needed)
 		op.budget = needed
@@ -315,7 +332,11 @@ func (op *fetchOp) step() {
 		op.startColdRead()
 		return
 	}
-	if op.satisfied() || !op.park() { // park returns false after the deadline and at shutdown
+	if op.satisfied() {
+		op.finish()
+		return
+	}
+	if parked := op.park(); !parked { // the deadline has passed, or the broker is shutting down
 		op.finish()
 	}
 }
@@ -325,7 +346,8 @@ func (op *fetchOp) step() {
 func (op *fetchOp) satisfied() bool {
 	mayNotWait := op.req.MaxWaitMs <= 0 && !op.waitExtended
 	hasNoPartitions := op.full && len(op.entries) == 0
-	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() || mayNotWait || hasNoPartitions || op.r.Conn.Closed()
+	partitionEndsFetch := op.failed || op.limited || op.roleChanged
+	return partitionEndsFetch || op.bytes >= op.minBytes() || mayNotWait || hasNoPartitions || op.r.Conn.Closed()
 }
 
 // minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
@@ -336,8 +358,8 @@ func (op *fetchOp) minBytes() int {
 	return min(int(op.req.MinBytes), op.maxBytes)
 }
 
-// tierWaitMs is the extra time for which a fetch without records waits for a load. The load is either of records from tiered
-// storage, or of a schema that a view's filter needs. Some clients would take an empty response for the end of the
+// tierWaitMs is the extra time for which a fetch without records waits while something that it needs is being loaded: records
+// from tiered storage, or a schema for a view's filter. Some clients would take an empty response for the end of the
 // partition. The time is added only if the client has asked for a wait shorter than tierWaitMs. Kafka's counterpart is
 // remote.fetch.max.wait.ms.
 const tierWaitMs = 500
@@ -422,8 +444,11 @@ func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
 		return err
 	}
 	e.highWatermark, e.lastStable, e.logStart = offsets.HighWatermark, offsets.LastStable, offsets.LogStart
-	if err := e.checkDivergence(); err != nil || e.diverging.Epoch >= 0 {
+	if err := e.checkDivergence(); err != nil {
 		return err
+	}
+	if e.diverging.Epoch >= 0 {
+		return nil
 	}
 	e.preferred = op.preferredReplica(e, offsets)
 	if e.preferred >= 0 {
@@ -439,16 +464,18 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	responseEmpty := op.bytes == 0
 	hasRoom := limit > 0 || responseEmpty // the first batch of a response may exceed the limits (KIP-74)
-	outOfRange := e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd
 	switch {
-	case !hasRoom && outOfRange: // the log is not read, so it cannot report the bad offset itself
-		err = segment.ErrOffsetOutOfRange
-	case !hasRoom: // the entry gets no records in this response
+	case !hasRoom:
+		// The entry gets no records in this response. The log is not read, so it cannot report a bad offset itself.
+		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd {
+			err = segment.ErrOffsetOutOfRange
+		}
 	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
 		return errOutOfFiles // the entry has records, but the fetch already holds its share of open files
 	default:
 		err = op.readLog(e, limit, responseEmpty, block)
 	}
+	// Handle the outcome.
 	switch {
 	case err == nil:
 		op.countRanges(e)

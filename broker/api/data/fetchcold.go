@@ -11,9 +11,12 @@ import (
 	"millrace/segment"
 )
 
-// A fetch first reads its partitions on the connection's event loop, which must not block. If a partition fails there
-// with segment.ErrWouldBlock, the fetch becomes a cold read: it repeats the whole pass over its partitions
-// (fetchOp.collect) on another goroutine. The parameter block is true on that goroutine and false on the event loop.
+// A fetch (fetchOp) has one entry for each of its partitions. It reads them in a pass (fetchOp.collect), which puts the
+// records that it finds in op.ranges. It then responds, or parks to wait for more data.
+//
+// A pass first runs on the connection's event loop, which must not block. If a partition fails there with
+// segment.ErrWouldBlock, the fetch becomes a cold read: it repeats the whole pass on another goroutine. The parameter block
+// is true on that goroutine and false on the event loop.
 
 const (
 	// coldReadsPerDir is the number of slots of one log dir. A fetch holds a slot while it waits for the dir's disk.
@@ -57,13 +60,13 @@ func (op *fetchOp) startColdRead() {
 	op.s.cold.running.Go(op.readCold)
 }
 
-// readCold reads the active entries again, waiting for the disk where necessary. It then responds, or returns the fetch
-// to its event loop to park if there is too little data.
+// readCold repeats the pass, waiting for the disk where necessary. It then responds, or returns the fetch to its event loop
+// to park if there is too little data. At shutdown op.s.parked is closed, and no fetch may wait any longer.
 func (op *fetchOp) readCold() {
 	op.skippedDir = nil
 	_ = op.collect(true /* block */) // a blocking collect does not fail
-	// One pass scans only a limited number of bytes for visible records, so a search may need several passes.
-	// op.s.parked is closed at shutdown, when no fetch may wait any longer.
+	// If a topic hides records from consumers, one pass scans only a limited number of bytes for the visible ones. The
+	// search may therefore need several passes, which scansAgain counts and limits.
 	for op.scansAgain() && time.Now().Before(op.deadline) && !op.s.parked.Closed() {
 		op.release()
 		_ = op.collect(true /* block */)
@@ -98,7 +101,7 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	if err != segment.ErrWouldBlock {
 		return err
 	}
-	op.drop(e.first)
+	op.drop(e.first) // removes the ranges that the failed attempt has appended
 	dir := e.partition.Log().Dir()
 	switch {
 	case dir.Stalled(): // the disk does not respond, so skip the partition
@@ -111,13 +114,13 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	slots := op.s.cold.slotsOf(dir)
 	ctx, cancel := context.WithTimeout(context.Background(), maxColdSlotWait)
 	defer cancel()
-	if slots.Acquire(ctx, op.holder, 1) == nil {
-		defer slots.Release(op.holder, 1)
-		return op.readRanges(e, limit, minOne, true /* block */)
+	if err := slots.Acquire(ctx, op.holder, 1); err != nil {
+		// No slot became free in time. Skip this partition, and the dir's later partitions that need the disk.
+		op.skippedDir = dir
+		return nil
 	}
-	// No slot became free in time. Skip this partition, and the dir's later partitions that need the disk.
-	op.skippedDir = dir
-	return nil
+	defer slots.Release(op.holder, 1)
+	return op.readRanges(e, limit, minOne, true /* block */)
 }
 
 // readRanges makes one attempt to append the ranges of an entry to op.ranges. Usually they are the stored bytes of the
@@ -132,33 +135,48 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 		o.Mode = segment.ForVerifier // a tool that compares replicas must see the files, and not a copy in memory
 	}
 	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
-	// The checks for batches to hide follow the read, so that they cover every batch that was read. Mirrors and tools
-	// (readsStored) get all batches as they are stored.
-	hides := false
-	if err == nil && !op.readsStored() {
-		// TookHidden reports that hidden records were appended to the log. The entry has no rules for them if this replica is
-		// a follower that has not learned the topic's config yet.
-		hides = e.partition.Log().TookHidden()
-		if !hides {
-			hides, err = op.hasBatchToHide(e, block)
-		}
+	if err != nil {
+		return err
 	}
-	if hides {
+	// The check for batches to hide follows the read, so that it covers every batch that was read.
+	hide, err := op.mustHideFromRead(e, block)
+	if err != nil {
+		return err
+	}
+	if hide { // discard the read, and repeat it with the default rules
 		op.drop(e.first)
 		e.aborted = nil
 		op.hiding.entry.rules = op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
 	}
-	if err == nil && op.r.Meter != nil { // the client has a quota
-		err = op.dropPartialBatch(e, limit, block)
+	if op.r.Meter != nil { // the client has a quota, which an incomplete last batch would waste
+		return op.dropPartialBatch(e, limit, block)
 	}
-	return err
+	return nil
+}
+
+// mustHideFromRead reports whether the ranges just read for e, an entry without rules, may include a batch that the client
+// must not get as it is stored.
+func (op *fetchOp) mustHideFromRead(e *fetchEntry, block bool) (bool, error) {
+	if op.readsStored() { // mirrors and tools get all batches as they are stored
+		return false, nil
+	}
+	// Hidden records were appended to the log. The entry can lack rules for them if this replica is a follower that has not
+	// learned the topic's config yet.
+	if e.partition.Log().TookHidden() {
+		return true, nil
+	}
+	return op.hasBatchToHide(e, block)
 }
 
 // parkAfterColdRead runs on the event loop, for a fetch whose cold read found too little data.
 func (op *fetchOp) parkAfterColdRead() {
-	if op.r.Conn.Closed() || !op.park() {
-		op.deadline = time.Time{} // step cannot park with this deadline, so it responds with whatever is available
-		op.step()
+	if !op.r.Conn.Closed() {
+		if parked := op.park(); parked {
+			return // new data, the deadline or the closing of the connection continues the fetch
+		}
 	}
+	// The fetch cannot wait. With a zero deadline, step reads once more and responds with whatever is available.
+	op.deadline = time.Time{}
+	op.step()
 }

@@ -15,15 +15,16 @@ func (op *fetchOp) countRecords(e *fetchEntry) int {
 	if bytes >= e.bytes {
 		return records
 	}
-	// density is in records per byte. It is that of the counted batches, or that of the whole log if no record was
-	// counted.
+	// Estimate the records from their density, in records per byte. Use the density of the counted batches, or that of the
+	// whole log if no record was counted.
 	density := float64(records) / float64(max(bytes, 1))
 	if records == 0 {
 		log := e.partition.Log()
 		density = float64(log.LogEndOffset()-log.LogStartOffset()) / float64(max(log.LiveBytes(), 1))
 	}
-	// The estimate is rounded, and cannot exceed the number of offsets that the client may see from its fetch offset on.
-	return max(records, int(min(int64(density*float64(e.bytes)+0.5), op.bound(e)-e.fetch.fetchOffset)))
+	estimate := int64(density*float64(e.bytes) + 0.5)
+	visibleOffsets := op.bound(e) - e.fetch.fetchOffset // the response cannot have more records than that
+	return max(records, int(min(estimate, visibleOffsets)))
 }
 
 // countInMemory counts the records and the bytes of the leading batches of ranges. It stops at the first header that is
@@ -31,20 +32,18 @@ func (op *fetchOp) countRecords(e *fetchEntry) int {
 func countInMemory(ranges []segment.Range) (records, bytes int) {
 	total := segment.BytesIn(ranges)
 	var header [batch.HeaderSize]byte
-	// The next batch begins at byte position at, counted from the start of ranges[0].
-	for n, at := 0, 0; n < maxCountedBatches && bytes < total; n++ {
+	at := 0 // the position of the next batch, counted from the start of ranges[0]
+	for n := 0; n < maxCountedBatches && bytes < total; n++ {
 		if total-bytes < len(header) {
-			return records, total
+			return records, total // the last batch is cut off within its header
 		}
+		// Drop the ranges that end before the next batch.
 		for at >= ranges[0].Len {
-			at, ranges = at-ranges[0].Len, ranges[1:]
+			at -= ranges[0].Len
+			ranges = ranges[1:]
 		}
-		// Copy the header, which may span several ranges.
-		for i, have, from := 0, 0, at; have < len(header); i, from = i+1, 0 {
-			if ranges[i].Mem == nil {
-				return records, bytes
-			}
-			have += copy(header[have:], ranges[i].Mem[from:])
+		if !copyBatchHeader(header[:], ranges, at) {
+			return records, bytes // the caller estimates the rest
 		}
 		b := batch.Batch(header[:])
 		if b.Size() < len(header) || b.Size() > total-bytes { // corrupt, or cut off
@@ -57,4 +56,18 @@ func countInMemory(ranges []segment.Range) (records, bytes int) {
 		bytes += b.Size()
 	}
 	return records, bytes
+}
+
+// copyBatchHeader fills header with the bytes from position at of ranges[0] on, which may span several ranges. It returns
+// false if some of those bytes are in a file.
+func copyBatchHeader(header []byte, ranges []segment.Range, at int) bool {
+	for i := 0; len(header) > 0; i++ {
+		if ranges[i].Mem == nil {
+			return false
+		}
+		n := copy(header, ranges[i].Mem[at:])
+		header = header[n:]
+		at = 0
+	}
+	return true
 }

@@ -8,10 +8,13 @@ import (
 	"millrace/segment/batch"
 )
 
-// If all records from a client's fetch offset to the end of a partition are hidden, an empty response would leave the
-// client's position below the end offset. The response therefore gets a batch that is made up for the purpose
-// (batch.Skip), which moves the position and delivers no record. An entry (fetchEntry) is one partition of the fetch, and
-// op.bound(e) is its end: the high watermark, or the last stable offset for read_committed.
+// Some topics hide records from consumers, such as views and queues with delays (fetchvisible.go). If all records from a
+// client's fetch offset to the end of a partition are hidden, an empty response would leave the client's position below the
+// end offset. The response therefore gets a batch that is made up for the purpose (batch.Skip), which moves the position and
+// delivers no record.
+//
+// An entry (fetchEntry) is one partition of the fetch, and op.bound(e) is its end: the high watermark, or the last stable
+// offset for read_committed.
 
 // hiddenEndWait is how long a fetch that has found only hidden records waits for visible ones, before it moves the client
 // past the hidden ones. Some clients, such as kafkajs, advance by only one offset for each response without records. If the
@@ -41,15 +44,17 @@ func (op *fetchOp) skipHiddenEnds() {
 		}
 		end := op.bound(e)
 		if e.search.end == endHiddenButForMarker && e.fetch.fetchOffset < end-1 {
-			end-- // the next fetch gets the stored marker, without which librdkafka's position and committed offset stay behind
+			// The last offset has a transaction marker. Stop before it, so that the next fetch gets it. Without the marker,
+			// librdkafka's position and committed offset stay behind.
+			end--
 		}
-		// Start at the offset that the client has asked for. skipDeleted may have raised fetchOffset by skippedBy.
-		b := batch.Skip(e.fetch.fetchOffset-e.search.skippedBy, end)
+		asked := e.fetch.fetchOffset - e.search.skippedBy // the client's own offset, before skipDeleted raised it
+		b := batch.Skip(asked, end)
 		if op.bytes > 0 && op.bytes+len(b) > op.maxBytes { // the first batch of a response may exceed the limit (KIP-74)
-			return
+			return // a later fetch moves the client in the remaining partitions
 		}
 		b.SetLeaderEpoch(e.partition.Log().EpochForOffset(end - 1))
-		e.first, e.n = len(op.ranges), 1
+		e.first, e.n = len(op.ranges), 1 // the entry's records are the one range that is appended below
 		e.bytes = len(b)
 		op.ranges = append(op.ranges, segment.Range{Mem: b, Len: len(b), Ref: server.ReleaseFunc(func() {})})
 		op.bytes += e.bytes
@@ -78,7 +83,8 @@ func (op *fetchOp) hasBatchToHide(e *fetchEntry, block bool) (found bool, _ erro
 		hide := h.IsResetMarker() || h.Count() == 0
 		found = found || hide
 		op.hiding.entry.endsInMarker = !hide && h.IsControl() && h.NextOffset() == op.bound(e)
-		// Once a batch to hide is found, go on to the last header, which decides endsInMarker.
+		// The result says whether to go on. Stop at plainFrom, unless a batch to hide was found: the last header then
+		// decides endsInMarker.
 		return found || h.NextOffset() < plainFrom
 	})
 	if err == segment.ErrWouldBlock {

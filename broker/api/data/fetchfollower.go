@@ -21,17 +21,15 @@ const (
 	debuggingReplica = -2
 )
 
-// checkFollowerOffset refuses a fetch offset above the high watermark of a follower. On a leader it returns nil. If the
-// follower has the offset in its log, the record may be committed already without the follower knowing, so the error is a
-// retriable one.
+// checkFollowerOffset refuses a fetch offset above the high watermark of a follower. On a leader it returns nil.
 func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	switch {
 	case e.role.role != replication.Follower || e.fetch.fetchOffset <= offsets.HighWatermark:
 		return nil
 	case e.fetch.fetchOffset <= offsets.LogEnd:
-		return replication.ErrOffsetNotAvailable
+		return replication.ErrOffsetNotAvailable // retriable: the record may be committed without the follower knowing yet
 	default:
-		return segment.ErrOffsetOutOfRange // leaderInstead may replace this with a referral to the leader
+		return segment.ErrOffsetOutOfRange // the reply may send the client to the leader instead; see leaderInstead
 	}
 }
 
@@ -50,8 +48,8 @@ func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
 type nearbyReplicas struct {
 	brokers   []int32 // in the client's rack; empty if the client is to read from the leader
 	followers []replication.FollowerStatus
-	// maybeReferred means that the client may be here because another broker has named this one as its preferred read
-	// replica. That is possible if the client names a rack, this broker has one, and reads from followers are enabled.
+	// maybeReferred means that the leader may have sent the client to this broker, as its preferred read replica. That is
+	// possible if the client names a rack, this broker has one, and reads from followers are enabled.
 	maybeReferred bool
 }
 
@@ -95,8 +93,8 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 		return -1
 	}
 	n.followers = e.partition.Followers(n.followers[:0])
-	// A candidate that lacks the offset can catch up without any event that a fetch session would notice. The flag makes
-	// the session read the entry again in its next fetch.
+	// A nearby follower that lacks the offset may catch up, and no event tells a fetch session of that. So while there is a
+	// nearby follower in sync, awaitsFollower makes the session read the entry again in its next fetch.
 	e.awaitsFollower = slices.ContainsFunc(n.followers, n.isCandidate)
 	follower := n.choose(offset)
 	if follower >= 0 {
@@ -129,8 +127,8 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 // replica. Clients that were not sent here keep the error, which they need in order to refresh their metadata.
 func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	unavailable := e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.KafkaStorageError.Code
-	// e.partition is nil if the replica was refused before its log was read. An error from reading the log does not
-	// count, because the leader would send the client here again.
+	// e.partition is nil if the fetch failed before the log was read. An error from reading the log goes to the client,
+	// because the leader would only send the client here again.
 	replicaRefuses := unavailable && e.partition == nil
 	leaderMayHelp := replicaRefuses || e.err == kerr.OffsetOutOfRange.Code
 	if !op.nearby.maybeReferred || !leaderMayHelp {
@@ -141,7 +139,8 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	if op.byID() {
 		topic = im.TopicByID(e.key.id)
 	}
-	p := im.Source(topic).Partition(e.key.index) // Source resolves a view to the topic with its records; both accept nil
+	// If the topic is a view, Source returns the topic that stores its records. Source and Partition both accept nil.
+	p := im.Source(topic).Partition(e.key.index)
 	// Keep the error if this broker is the leader itself, or if its metadata is older than the client's.
 	if p == nil || p.Leader == im.NodeID || p.LeaderEpoch < e.fetch.currentLeaderEpoch {
 		return -1
@@ -150,7 +149,7 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 }
 
 // readsStored reports whether the client is a mirror or a tool that compares replicas. These get the batches as they are
-// stored, including the records that the Filter hides.
+// stored, including the records that consumers must not see, such as the delayed messages of a queue.
 func (op *fetchOp) readsStored() bool {
 	return op.req.ReplicaID == debuggingReplica || op.req.ReplicaID == wire.MirrorReplica
 }

@@ -13,7 +13,8 @@ import (
 //   - A full fetch begins with the first partition that the connection's previous full fetch had no room for (chooseStart).
 //
 // Kafka leaves the order of a full fetch to the client (KIP-74). That is not enough here: librdkafka can send the same order
-// again and again, and no client knows of this broker's limits on files, scans and copies.
+// again and again. This broker also has limits that no client knows of: on the files that a fetch opens, the bytes that
+// it scans for visible records (fetchvisible.go), and the batches that it copies.
 
 // resumePoints maps a *server.Conn to its resumePoint, from the first fetch that leaves out a partition until the
 // connection closes.
@@ -43,25 +44,26 @@ func (op *fetchOp) chooseStart() {
 		return
 	}
 	p := v.(resumePoint)
-	// The client has not advanced in the partition that was served, so it asks for the same records again. Such a fetch
-	// is read in the order of the request, as in Kafka.
-	asksAgain := slices.ContainsFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset })
-	if !asksAgain {
-		// If the request no longer names the partition that was left out, IndexFunc returns -1 and the fetch starts at 0.
-		op.start = max(slices.IndexFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.leftOut }), 0)
+	// A client that has not advanced in the partition that was served asks for the same records again. Such a fetch is
+	// read in the order of the request, as in Kafka.
+	asksAgain := func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset }
+	if slices.ContainsFunc(op.entries, asksAgain) {
+		return
 	}
+	// If the request no longer names the partition that was left out, IndexFunc returns -1 and the fetch starts at 0.
+	op.start = max(slices.IndexFunc(op.entries, func(e *fetchEntry) bool { return e.key == p.leftOut }), 0)
 }
 
 // noteResumePoint records where the next full fetch of the connection begins.
 func (op *fetchOp) noteResumePoint() {
-	var served, leftOut *fetchEntry
+	var served, leftOut *fetchEntry // the first entry of each kind
 	for i := range op.entries {
 		switch e := op.entryAt(i); {
 		case e.bytes > 0:
 			served = cmp.Or(served, e)
-		// The entry that was read first had all the room. If it has no data, the cause is another one, such as a stalled
-		// disk.
-		case i > 0 && op.isLeftOut(e):
+		case i == 0:
+			// The entry that was read first had all the room. It lacks data for another reason, such as a stalled disk.
+		case op.isLeftOut(e):
 			leftOut = cmp.Or(leftOut, e)
 		}
 	}
@@ -75,8 +77,8 @@ func (op *fetchOp) noteResumePoint() {
 	op.s.resumePoints.set(op.r.Conn, p)
 }
 
-// isLeftOut reports whether an entry without data may have records to return: it has no error or referral, its remaining
-// records are not known to be hidden, and its fetch offset is below the end that the client may see.
+// isLeftOut reports whether an entry without data may have records to return: its result is not final (as an
+// error is), its remaining records are not known to be hidden, and its fetch offset is below the end that the client may see.
 func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
 	return !e.endsFetch() && e.search.end == endNotHidden && e.fetch.fetchOffset < op.bound(e)
 }

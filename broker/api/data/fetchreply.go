@@ -25,8 +25,10 @@ func (op *fetchOp) refuse(code int16) {
 	r.Reply(server.PooledPart(buf, 0 /* from */))
 }
 
-// finish encodes the response and hands it to the connection, together with the references to its ranges. The response
-// consists of pieces of a pooled buffer with the log ranges between them.
+// finish encodes the response, hands it to the connection, and frees op.
+//
+// The records are not copied. They are in op.ranges, each of which refers to memory or to a part of a log file. The response
+// consists of pieces of a pooled buffer with those ranges between them. The connection takes over their references.
 func (op *fetchOp) finish() {
 	// Decide which records the response has. MaxRecordBytes is 0 for a client that is over its quota.
 	if op.r.MaxRecordBytes() == 0 {
@@ -72,7 +74,7 @@ func (op *fetchOp) finish() {
 	op.interleave(buf)
 	r := op.r
 	if op.session != nil {
-		op.deactivateIdle()
+		op.deactivateIdle() // the session's next fetches skip the partitions that have nothing to report
 	}
 	op.leaveSession() // before the reply, which lets the client send its next fetch
 	r.Reply(op.parts...)
@@ -126,7 +128,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 		PreferredReadReplica: e.preferred,
 		RecordsBytes:         e.bytes,
 	}
-	// A client that reads from a follower is sent back to the leader in place of some errors.
+	// For some errors, a client that reads from a follower gets no error code, and is sent back to the leader instead.
 	if leader := op.leaderInstead(e); leader >= 0 {
 		p.ErrorCode, p.PreferredReadReplica = 0, leader
 	}
@@ -142,7 +144,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 			}
 		}
 	}
-	if e.diverging.Epoch >= 0 {
+	if e.diverging.Epoch >= 0 { // the client's log diverges from this one
 		p.DivergingEpoch = &e.diverging
 	}
 	if p.ErrorCode == kerr.NotLeaderForPartition.Code || p.ErrorCode == kerr.FencedLeaderEpoch.Code {
@@ -182,7 +184,8 @@ func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHin
 // partition that has records, it notes a split: the position in buf at which they belong. The splits are therefore in the
 // order of the entries with data, and interleave puts the ranges of such an entry at each split.
 func (op *fetchOp) interleave(buf *bytebufferpool.ByteBuffer) {
-	at, entry := 0, 0
+	at := 0    // the bytes of buf before at are in op.parts
+	entry := 0 // the index of the next entry that may have data
 	for _, s := range op.resp.Splits {
 		op.parts = append(op.parts, server.Part{Bytes: buf.B[at:s.At]})
 		at = s.At

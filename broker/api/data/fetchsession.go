@@ -16,6 +16,9 @@ import (
 //
 // A fetchOp has two references to its session. op.serving is the session that the fetch has exclusive use of, until
 // leaveSession. op.session is set too if the session stays open, so that the response carries its ID.
+//
+// A fetchOp embeds a pointer to a fetchSet, which has one entry for each partition (fetchset.go). op.byKey holds all
+// entries, and op.entries the active ones, which the fetch reads. An entry becomes active when its partition changes.
 
 // Special session epochs of a Fetch request (KIP-227).
 const (
@@ -47,7 +50,7 @@ func (op *fetchOp) openSession() int16 {
 	if x.byID != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
-	// Apply the request. op.request, op.forget, op.takeChanged, op.entries and op.byKey belong to the embedded fetchSet.
+	// Add, change and forget the entries that the request names.
 	op.fetchSet = &x.partitions
 	op.eachRequested(op.request)
 	size := op.sessionSize(x) // measured first, because forgetting entries does not shrink the map and the lists
@@ -56,10 +59,10 @@ func (op *fetchOp) openSession() int16 {
 	op.takeChanged()
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
 	for _, e := range op.entries {
-		e.hasRole = false // a change of the replica's role ends this fetch only if it happens from now on
+		e.hasRole = false // forget the replica's role at the previous fetch, so that only a later change ends this one
 	}
 	x.epoch = nextEpoch(x.epoch)
-	if !op.s.sessions.resize(x, size) { // the session has outgrown its owner's share of the cache, and was closed
+	if fits := op.s.sessions.resize(x, size); !fits { // x has outgrown its owner's share of the cache, and was closed
 		return kerr.FetchSessionIDNotFound.Code
 	}
 	// Close a session that has no partitions left. The request then counts as an empty full fetch, which is answered at once.
@@ -79,6 +82,7 @@ func (op *fetchOp) beginFull() {
 		op.s.sessions.close(op.sessionOwner(), op.req.SessionID)
 	}
 	op.full = true
+	// The fetch uses its own set, unless it gets a session.
 	op.fetchSet = &op.own
 	if op.req.SessionEpoch == initialEpoch && !op.hasOverlongName() { // even without partitions, as in Kafka
 		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.opts.Now())
@@ -90,8 +94,11 @@ func (op *fetchOp) beginFull() {
 		op.byKey = make(map[partitionKey]*fetchEntry, op.requestedPartitions())
 	}
 	op.eachRequested(op.request)
+	if x == nil {
+		return
+	}
 	// If the partitions do not fit in the cache, resize closes the session. The fetch is still served from its entries.
-	if x != nil && op.s.sessions.resize(x, op.sessionSize(x)) {
+	if fits := op.s.sessions.resize(x, op.sessionSize(x)); fits {
 		op.session = x
 	}
 }
@@ -107,15 +114,15 @@ func (op *fetchOp) leaveSession() {
 	op.serving, op.fetchSet = nil, nil
 }
 
-// fetchConditions holds what can change the result of an entry although its partition has not changed, so that no trigger
-// fires. session.roles and session.nearby belong to the conditions too. They are kept apart because slices are not
-// comparable. When any condition changes, the session reads all its entries again.
+// fetchConditions holds what can change the result of an entry although its partition has not changed. When any condition
+// changes, the session reads all its entries again. The principal's roles and the brokers near the client are conditions
+// too. They are in session.roles and session.nearby, because slices would make this struct incomparable.
 type fetchConditions struct {
-	image     int64  // the version of the metadata, which includes the ACLs
-	replicas  uint64 // the generation of the replica manager, which applies the metadata later
-	standing  isr.Standing
-	conn      uint64 // the ID of the connection, because the client's address and listener matter
-	version   int16
+	image     int64        // the version of the metadata, which includes the ACLs
+	replicas  uint64       // the generation of the replica manager, which applies the metadata later
+	standing  isr.Standing // whether the broker's lease lets its leaders serve
+	conn      uint64       // the ID of the connection, because the client's address and listener matter
+	version   int16        // this and the next two are from the request
 	replicaID int32
 	isolation int8
 }
@@ -130,8 +137,13 @@ func (op *fetchOp) refresh() {
 	}
 	roles := op.r.Conn.Principal().Roles // re-authentication may change them
 	now := fetchConditions{
-		image: op.s.opts.Metadata.Image().Version, replicas: op.s.opts.Replicas.Generation(), standing: op.s.opts.Replicas.Standing(),
-		conn: op.r.Conn.ID(), version: op.r.Header.APIVersion, replicaID: op.req.ReplicaID, isolation: op.req.Isolation,
+		image:     op.s.opts.Metadata.Image().Version,
+		replicas:  op.s.opts.Replicas.Generation(),
+		standing:  op.s.opts.Replicas.Standing(),
+		conn:      op.r.Conn.ID(),
+		version:   op.r.Header.APIVersion,
+		replicaID: op.req.ReplicaID,
+		isolation: op.req.Isolation,
 	}
 	if now != x.conditions || !slices.Equal(roles, x.roles) || !slices.Equal(op.nearby.brokers, x.nearby) {
 		x.conditions = now

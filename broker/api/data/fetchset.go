@@ -109,10 +109,14 @@ func (s *fetchSet) setParked(w replication.Watcher) bool {
 	return len(s.changed) > 0
 }
 
-// watch puts the entry on the list of changes as soon as its partition differs from what was last read. If it differs
-// already, watch lists the entry at once but wakes no fetch. A fetch that parks finds such changes through setParked.
+// watch arranges that the entry is put in fetchSet.changed as soon as its partition differs from what was last read.
 func (e *fetchEntry) watch() {
-	if e.partition != nil && !e.trigger.Arm(e.partition, e.seenChanges, e) { // Arm fails if the partition differs already
+	if e.partition == nil {
+		return
+	}
+	if armed := e.trigger.Arm(e.partition, e.seenChanges, e); !armed {
+		// The partition differs already. List the entry now, without waking a fetch. A fetch that parks finds the change
+		// through setParked.
 		e.Triggered()
 	}
 }
@@ -121,12 +125,7 @@ func (e *fetchEntry) watch() {
 // the session's fetchConditions change. It must follow a pass that has read all active entries.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {
-		// An entry stays active in these cases:
-		//   - The response has to include it.
-		//   - It has records beyond its fetch offset, whatever has kept them out of the response.
-		//   - Its fetch offset was raised past deleted records, which holds only for this fetch.
-		//   - A follower near the client may become the preferred replica, which fires no trigger.
-		if e.mustReport() || e.fetch.fetchOffset < op.bound(e) || e.search.skippedBy > 0 || e.awaitsFollower {
+		if op.staysActive(e) {
 			return false
 		}
 		e.watch()
@@ -134,6 +133,19 @@ func (op *fetchOp) deactivateIdle() {
 		e.forgetResult()
 		return true
 	})
+}
+
+// staysActive reports whether the next fetch of the session must read e again, even if its trigger does not fire.
+func (op *fetchOp) staysActive(e *fetchEntry) bool {
+	switch {
+	case e.mustReport(): // the response has to include it
+		return true
+	case e.fetch.fetchOffset < op.bound(e): // it has records, whatever has kept them out of the response
+		return true
+	case e.search.skippedBy > 0: // its fetch offset was raised past deleted records, which holds only for this fetch
+		return true
+	}
+	return e.awaitsFollower // a follower near the client may become the preferred replica, which fires no trigger
 }
 
 // reset empties a set whose entries are all active. The zeroed entries stay in the capacity of s.entries, where the

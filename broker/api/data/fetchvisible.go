@@ -16,6 +16,13 @@ import (
 // and therefore runs in a cold read, off the event loop. A long run of hidden records must not occupy the broker, so each
 // pass (one read of all partitions of the fetch) scans a limited number of bytes, and a fetch makes a limited number of
 // passes.
+//
+// Four types hold the state. They differ in what they cover:
+//
+//	hiding       op.hiding        the whole fetch
+//	search       e.search         one partition, during the whole fetch
+//	scanned      op.scanned       all partitions, during one pass
+//	entryHiding  op.hiding.entry  one partition, while it is being read
 
 // The limits of the search for visible records.
 const (
@@ -46,7 +53,7 @@ type hiding struct {
 type entryHiding struct {
 	rules        readfilter.Rules // nil if the entry hides no records
 	skipsDeleted bool             // a fetch offset below the log start offset is no error
-	endsInMarker bool             // the last offset has a transaction marker, which a fetch at that offset gets
+	endsInMarker bool             // the last offset that the client may see has a transaction marker
 }
 
 // search is how far one fetch has come in looking for the visible records of a partition. It is zero if nothing is hidden.
@@ -63,7 +70,7 @@ type hiddenEnd int8
 const (
 	endNotHidden hiddenEnd = iota
 	endHidden
-	endHiddenButForMarker // the last offset has a transaction marker
+	endHiddenButForMarker // like endHidden, but the last offset has a transaction marker, which the client must get
 )
 
 // scanned summarizes the search for visible records in one pass over the partitions of a fetch.
@@ -74,14 +81,15 @@ type scanned struct {
 	awaitsVerdict bool // an entry's search waits for a schema; see search.awaited
 }
 
-// lookupHiding returns the partition that stores the records of a topic to which the Filter applies. For a view, that is
-// a partition of its source. It also sets the rules for the entry that is being read.
+// lookupHiding looks up a partition of named, the topic that the client asks for, which may have hidden records. It returns
+// the partition that stores the records. For a view, that is a partition of its source. It also sets op.hiding.entry.
 func (op *fetchOp) lookupHiding(named *replica.Topic, index int32) (*replication.Partition, error) {
 	stored := op.s.opts.Replicas.Source(named)
 	if stored == nil {
 		return nil, replica.ErrUnknownPartition
 	}
-	// A view is filtered even for mirrors and tools, because its readers may have no right to read all of its source.
+	// Mirrors and tools that compare replicas get the batches as they are stored (readsStored). A view is filtered even for
+	// them, because its readers may have no right to read all of its source.
 	isView := stored != named
 	if isView || !op.readsStored() {
 		op.hiding.entry.rules, op.hiding.entry.skipsDeleted = op.s.opts.Filter.FetchRules(named.Config(), stored.Config())
@@ -144,12 +152,14 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	case !block:
 		return segment.ErrWouldBlock
 	}
-	// Skip the scan if the connection has no memory left for copied batches, or the pass has used up its scan budget.
-	// Only in the second case can another pass help.
 	conn := op.r.Conn
-	room := op.s.copies.Room(conn)
-	if room <= 0 || op.scanned.bytes >= 2*passScanBytes {
-		op.scanned.unfinished = op.scanned.unfinished || room > 0
+	if op.s.copies.Room(conn) <= 0 {
+		// The connection has no memory left for the batches that a scan copies. Another pass would not help, so the entry
+		// yields nothing.
+		return nil
+	}
+	if op.scanned.bytes >= 2*passScanBytes {
+		op.scanned.unfinished = true // this pass has scanned enough; scansAgain decides whether another follows
 		return nil
 	}
 	if op.hiding.session == nil {
@@ -166,7 +176,8 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	op.scanned.bytes += max(result.ScannedBytes, minScanBytes)
 	found := len(ranges) > e.first // the ranges of this entry begin at index e.first
 	switch {
-	case err != nil: // returned below
+	case err != nil:
+		return err
 	case result.Awaited != nil && !found: // the scan needs a schema to go on
 		e.search.awaited = result.Awaited
 		op.scanned.awaitsVerdict = true
@@ -178,10 +189,11 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	case !found: // the scan reached the end
 		op.noteHiddenEnd(e)
 	}
-	return err
+	return nil
 }
 
-// watchAwaited wakes a parked fetch when the first schema look-up that it awaits has ended. The fetch then parks again for the next one.
+// watchAwaited wakes a parked fetch when the first schema look-up that it awaits has ended. The fetch then
+// parks again for the next one.
 func (w *fetchWait) watchAwaited(entries []*fetchEntry) {
 	i := slices.IndexFunc(entries, func(e *fetchEntry) bool { return e.search.awaited != nil })
 	if i < 0 {
@@ -206,6 +218,7 @@ func (op *fetchOp) scansAgain() bool {
 	}
 	op.hiding.passes++
 	op.hiding.bytes += op.scanned.bytes
-	op.limited = op.bytes > 0 || op.hiding.passes >= maxScanPasses || op.hiding.bytes >= maxFetchScanBytes || op.r.Conn.Closed()
+	atScanLimit := op.hiding.passes >= maxScanPasses || op.hiding.bytes >= maxFetchScanBytes
+	op.limited = op.bytes > 0 || atScanLimit || op.r.Conn.Closed()
 	return !op.limited
 }

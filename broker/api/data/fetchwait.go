@@ -9,8 +9,13 @@ import (
 )
 
 // A fetch that finds less data than its min_bytes is parked: it holds no goroutine and no data, and watches its
-// partitions until one changes or the deadline passes. It then resumes on its event loop and reads again. A complete pass
-// (fetchOp.collect) reads all active entries, which are the partitions that may have something to report.
+// partitions until one changes or the deadline passes. It then resumes on its event loop and reads again.
+//
+// A fetch has an entry for each of its partitions. An entry is active if it may have something to report, and otherwise
+// idle. A complete pass (fetchOp.collect) reads all active entries. Each entry has a trigger, which records the next change
+// of its partition and must then be armed again.
+//
+// A fetch of a view, which is a topic that filters the records of another, may also wait for a schema that the filter needs.
 
 // fetchWait is one wait of a parked fetch. Partitions, the timer and the closing connection call wake from their own
 // goroutines, and wake posts the fetchWait to the connection's event loop. Each wait has a new fetchWait, so that a
@@ -50,13 +55,14 @@ func (op *fetchOp) park() bool {
 		return false
 	}
 	op.release() // drops the records that the last pass has found
-	// The timing statistics leave out the wait, which begins at the request's present age.
-	op.r.EnterAt(server.PhaseIdle, op.deadline.Sub(op.r.Arrived)-left) // computed without another clock read
+	// The timing statistics leave out the wait.
+	age := op.deadline.Sub(op.r.Arrived) - left // the time since the request arrived, without another clock read
+	op.r.EnterAt(server.PhaseIdle, age)
 	w := &fetchWait{conn: op.r.Conn, op: op}
 	op.wait = w
 	op.hiding.hasParked = true
 	op.watchAll()
-	if op.scanned.awaitsVerdict {
+	if awaitsSchema := op.scanned.awaitsVerdict; awaitsSchema {
 		w.watchAwaited(op.entries)
 	}
 	w.timer = op.s.parked.Park(left, w.wake)
@@ -110,15 +116,16 @@ func (op *fetchOp) resume() {
 		op.step()
 		return
 	}
-	if !op.mayComplete(op.takeChanged()) {
-		op.awaitChange()
+	changed := op.takeChanged()
+	if !op.mayComplete(changed) {
+		op.awaitChange() // still too little data
 		return
 	}
 	err := op.collect(false /* block */)
 	switch {
 	case err != nil: // a partition needs the disk or a scan, which would block the event loop
 		op.wait.end()
-		op.startColdRead()
+		op.startColdRead() // continues the fetch off the event loop
 	case op.satisfied():
 		op.wait.end()
 		op.finish()

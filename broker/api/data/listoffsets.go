@@ -44,8 +44,9 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	// A search by timestamp decompresses batches in a slot, which bounds their memory. NonBlocking makes the search fail
-	// with ErrTierBusy instead of waiting for tiered storage, so that the loads of all partitions can start first.
+	// A search by timestamp decompresses batches in a slot, which bounds their memory. With a NonBlocking slot, a search that
+	// needs tiered storage starts to load the records, and fails with ErrTierBusy instead of waiting. It is repeated below, so
+	// the records of all partitions load in parallel.
 	var slot batch.Slot = replication.NonBlocking{Slot: new(s.opts.Slots.For(c.Context(), c))}
 	// Count how often the request names each partition, and then merge the repetitions.
 	mentions := map[meta.TopicPartition]int{}
@@ -68,21 +69,29 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			rp := &rt.Partitions[j]
 			rp.Default()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
-			switch {
-			case c.Context().Err() != nil: // the client has gone, so nobody reads the incomplete response
+			if c.Context().Err() != nil { // the client has gone, so nobody reads the incomplete response
 				return resp
-			case mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] > 1: // the client could not tell two results for one partition apart
-				rp.ErrorCode = kerr.InvalidRequest.Code
-			case s.answerOffset(slot, req, t.Topic, p, rp): // fills in rp, and is true if the search awaits tiered storage
+			}
+			if mentions[meta.TopicPartition{Topic: t.Topic, Partition: p.Partition}] > 1 {
+				rp.ErrorCode = kerr.InvalidRequest.Code // the client could not tell two results for one partition apart
+				continue
+			}
+			if awaitsTier := s.answerOffset(slot, req, t.Topic, p, rp); awaitsTier {
 				pending = append(pending, func() bool { return s.answerOffset(slot, req, t.Topic, p, rp) })
 			}
 		}
 	}
-	// Poll the pending partitions. Their remote records load in parallel, and share one time limit. A partition that is
-	// still pending at the end keeps REQUEST_TIMED_OUT.
+	// Repeat the pending searches, within one time limit for all. A partition that is still pending at the end keeps the
+	// REQUEST_TIMED_OUT that answerOffset has set.
 	deadline := time.Now().Add(tierSearchWait)
-	for round := 0; len(pending) > 0 && time.Now().Before(deadline) && wait.Sleep(c.Context().Done(), tierSearchBackoff.Delay(round)); round++ {
-		pending = slices.DeleteFunc(pending, func(retry func() bool) (answered bool) { return !retry() })
+	for round := 0; len(pending) > 0 && time.Now().Before(deadline); round++ {
+		if !wait.Sleep(c.Context().Done(), tierSearchBackoff.Delay(round)) {
+			break // the client has gone
+		}
+		pending = slices.DeleteFunc(pending, func(retry func() bool) bool {
+			awaitsTier := retry()
+			return !awaitsTier
+		})
 	}
 	return resp
 }
@@ -105,8 +114,8 @@ func (s *Service) answerOffset(
 	return err == replication.ErrTierBusy
 }
 
-// listOffset finds the offset that q asks for in one partition of the named topic, and stores it in out. A view is
-// answered from the partition of its source.
+// listOffset finds the offset that q asks for in one partition of the named topic, and stores it in out. If the topic is a
+// view, which shows the records of another topic, the answer comes from that other topic.
 func (s *Service) listOffset(
 	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
 ) error {
@@ -182,13 +191,17 @@ func (s *Service) listOffset(
 func tieredOffset(p *replication.Partition, timestamp int64) segment.TimestampOffset {
 	found := noOffset
 	t, o := p.Tier(), p.Offsets()
+	if t == nil { // the partition has no remote store
+		return found
+	}
 	// The store has the offsets [t.Start, t.End). They count only if it serves consumers, and is not just a backup.
-	switch uploaded := t != nil && t.Serves && t.Start < t.End; {
-	case uploaded && timestamp == latestTieredTimestamp:
+	uploaded := t.Serves && t.Start < t.End
+	switch {
+	case timestamp == latestTieredTimestamp && uploaded:
 		found.Offset, found.LeaderEpoch = t.End-1, int32(t.LastEpoch)
-	case uploaded: // earliestPendingUpload
+	case timestamp == earliestPendingUpload && uploaded:
 		found.Offset, found.LeaderEpoch = t.End, p.Log().EpochForOffset(t.End)
-	case t != nil && timestamp == earliestPendingUpload && o.LogStart < o.LogEnd: // the whole log counts as pending
+	case timestamp == earliestPendingUpload && o.LogStart < o.LogEnd: // the whole log counts as pending
 		found.Offset, found.LeaderEpoch = o.LogStart, p.Log().EpochForOffset(o.LogStart)
 	}
 	return found

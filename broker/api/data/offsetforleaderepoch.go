@@ -13,7 +13,8 @@ import (
 // OffsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
 func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	// After the deadline, the remaining partitions are answered from their local logs, without asking tiered storage.
+	// Lookups in tiered storage may block, and get as much time as a fetch gives them. After the deadline, the remaining
+	// partitions are answered from their local logs.
 	deadline := time.Now().Add(tierWaitMs * time.Millisecond)
 	for _, t := range req.Topics {
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -22,24 +23,16 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
 			partition, err := s.opts.Replicas.LookupSource(t.Topic, p.Partition)
-			// A tool that compares replicas may ask a follower. Everybody else needs the leader.
-			if err == nil && req.ReplicaID == wire.VerifyingReplica {
-				err = partition.CheckInspection(p.CurrentLeaderEpoch)
-			} else if err == nil {
-				err = partition.CheckLeaderEpoch(p.CurrentLeaderEpoch)
-			}
-			// The client has seen a newer epoch than this replica. CheckLogEnd fails if another broker may have taken
-			// over, so that the client looks for the new leader.
-			if err == nil && p.LeaderEpoch > partition.LeaderEpoch() {
-				err = partition.CheckLogEnd()
+			if err == nil {
+				err = checkEpochLookup(partition, req.ReplicaID, p.CurrentLeaderEpoch, p.LeaderEpoch)
 			}
 			if err == nil {
 				rp.LeaderEpoch, rp.EndOffset = endOfEpoch(partition, p.LeaderEpoch)
-			}
-			// endOfEpoch knows only the local log. An old epoch may end in tiered storage, so ask again in the way that
-			// includes the remote store. That call may block.
-			if rp.LeaderEpoch >= 0 && partition.Tier() != nil && time.Now().Before(deadline) {
-				rp.LeaderEpoch, rp.EndOffset = partition.EndOffsetForEpoch(p.LeaderEpoch)
+				// endOfEpoch knows only the local log, but an old epoch may end in tiered storage.
+				// Partition.EndOffsetForEpoch looks there too.
+				if rp.LeaderEpoch >= 0 && partition.Tier() != nil && time.Now().Before(deadline) {
+					rp.LeaderEpoch, rp.EndOffset = partition.EndOffsetForEpoch(p.LeaderEpoch)
+				}
 			}
 			rp.ErrorCode = ErrorCode(err)
 			rt.Partitions = append(rt.Partitions, rp)
@@ -47,6 +40,27 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
+}
+
+// checkEpochLookup returns nil if this replica may tell a client where the requested epoch ends. current is the leader
+// epoch that the client believes the partition to have.
+func checkEpochLookup(p *replication.Partition, replicaID, current, requested int32) error {
+	// A tool that compares replicas may ask a follower. Everybody else needs the leader.
+	var err error
+	if replicaID == wire.VerifyingReplica {
+		err = p.CheckInspection(current)
+	} else {
+		err = p.CheckLeaderEpoch(current)
+	}
+	if err != nil {
+		return err
+	}
+	if requested > p.LeaderEpoch() {
+		// The client has seen a newer epoch than this replica. CheckLogEnd fails if another broker may have taken over, so
+		// that the client looks for the new leader.
+		return p.CheckLogEnd()
+	}
+	return nil
 }
 
 // endOfEpoch returns the largest epoch that is not above the requested one, and its end offset. The current epoch ends

@@ -32,18 +32,18 @@ type produceCounters struct {
 // produceOp is one Produce request in progress. It is pooled, and belongs to the request until finish has encoded the
 // response.
 type produceOp struct {
-	wait.Links[produceOp] // in ackWait.list, under its lock
+	wait.Links[produceOp] // the op's place in ackWait.list while it waits for acknowledgements; guarded by that list's lock
 
 	s         *Service
 	r         *server.Request
 	req       wire.ProduceRequest
 	results   []produceResult // one for each partition of the request, in request order
-	appended  int             // the number of results whose batch has been appended or refused
-	explained int             // the number of per-record errors in results
+	appended  int             // the number of results whose batch has been appended or refused, and so the next slot
+	explained int             // the number of per-record errors so far, of which a response explains at most maxExplained
 	checker   *checkSession   // validates the batches; stays with the op in the pool
-	checked   checkedBatch
-	current   producedTopic // the topic that was last looked up and authorized
-	names     []byte        // backs the topic names after the frame has been freed
+	checked   checkedBatch    // the batch at which the call on the event loop has stopped, if it was validated there
+	current   producedTopic   // the topic that was last looked up and authorized
+	names     []byte          // backs the topic names after the frame has been freed
 
 	refusal       error          // why no batch of the request is appended, or nil
 	verifications []verification // indexed like results; nil until the transaction coordinator is asked
@@ -59,7 +59,7 @@ type produceOp struct {
 }
 
 // checkedBatch is a batch that passed validation but could not be appended on the event loop. It is not validated
-// again, because check may have changed it.
+// again, because the validation may have changed it.
 type checkedBatch struct {
 	slot  int // index in results
 	batch batch.Batch
@@ -74,7 +74,7 @@ func (c *checkedBatch) of(slot int) batch.Batch {
 }
 
 // produceResult is the outcome for one partition. Appended writes ackErr, Stored writes storedAt, and appendAll writes
-// the other fields, possibly at the same time. produceOp.pending orders them all before finish.
+// the other fields, possibly at the same time. finish reads them only once produceOp.pending is zero, so no lock is needed.
 type produceResult struct {
 	err          int16
 	baseOffset   int64
@@ -134,13 +134,17 @@ const maxUnknownPartitions = 4096
 
 // decode decodes the request, and refuses one that names far more topics or partitions than the cluster has.
 func (op *produceOp) decode() error {
-	err := op.req.Decode(op.r.Header.APIVersion, op.r.Body)
-	if n := max(op.requestedPartitions(), len(op.req.Topics)); err == nil && n > maxUnknownPartitions {
-		if most := op.s.opts.Metadata.Image().PartitionCount + maxUnknownPartitions; n > most {
-			return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
-		}
+	if err := op.req.Decode(op.r.Header.APIVersion, op.r.Body); err != nil {
+		return err
 	}
-	return err
+	n := max(op.requestedPartitions(), len(op.req.Topics))
+	if n <= maxUnknownPartitions {
+		return nil // within the limit in any cluster
+	}
+	if most := op.s.opts.Metadata.Image().PartitionCount + maxUnknownPartitions; n > most {
+		return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
+	}
+	return nil
 }
 
 func (op *produceOp) requestedPartitions() (n int) {
@@ -214,7 +218,7 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	if op.refusal != nil {
 		err = op.refusal
 	}
-	if err == kerr.InvalidProducerIDMapping {
+	if err == kerr.InvalidProducerIDMapping { // from checkTransactional, by way of op.refusal
 		res.message = "the transactional batches of one request must have the same producer ID and epoch"
 	}
 	if err == replica.ErrOpening {
@@ -241,9 +245,13 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		return false
 	}
 
-	// The rest handles a refused batch. review may replace an out-of-order error with the transient error that the
-	// producer's previous batch got.
-	if res.err != 0 && p != nil {
+	if res.err == 0 {
+		return true
+	}
+
+	// The batch was refused. If it is out of order only because the producer's previous batch got a transient error,
+	// review replaces res.err with that error.
+	if p != nil {
 		op.s.refusals.review(p.ID(), in.Records, res)
 	}
 	if res.err != 0 {
@@ -286,24 +294,28 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 	if err == nil && p.IsLeader() {
 		return t, p, nil
 	}
-	// The replica manager has no leader for the partition. But a metadata image is published before the manager applies
-	// it, so the client may know more than the manager. Ask the image.
+	// According to the replica manager, this broker does not lead the partition. But a metadata image is published before
+	// the manager applies it, so the client may know more than the manager. If the image has the partition, it decides.
 	im := op.s.opts.Metadata.Image()
-	listed := op.partitionIn(im, op.current.requested, index)
-	switch {
-	case listed == nil: // the image does not have the partition either, so the manager's answer stands
-	case t == nil || err == replica.ErrUnknownPartition: // the partition is new
-		err = replica.ErrOpening
-	// The image makes this broker the leader in a new epoch, and the manager has not begun to apply that image.
-	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.opts.Replicas.Applied() != im:
-		err = replica.ErrOpening
+	if listed := op.partitionIn(im, op.current.requested, index); listed != nil {
+		isNew := t == nil || err == replica.ErrUnknownPartition
+		if isNew || (err == nil && op.willLeadInNewEpoch(p, im, listed)) {
+			err = replica.ErrOpening
+		}
+		if err == replica.ErrOpening && listed.Leader != im.NodeID {
+			return t, p, replication.ErrNotLeader // another broker leads, so there is no point in waiting
+		}
 	}
-	ledElsewhere := err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID
-	resigned := err == nil && hasStoppedLeading(p)
-	if ledElsewhere || resigned {
-		err = replication.ErrNotLeader // without the cost of waiting, or of validating the batch
+	if err == nil && hasStoppedLeading(p) {
+		return t, p, replication.ErrNotLeader // saves the validation of a batch that the log would refuse
 	}
 	return t, p, err
+}
+
+// willLeadInNewEpoch reports whether im makes this broker the leader of p in a new epoch, and the replica manager has not
+// begun to apply im. listed is the metadata of p in im.
+func (op *produceOp) willLeadInNewEpoch(p *replication.Partition, im *meta.Image, listed *meta.Partition) bool {
+	return listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.opts.Replicas.Applied() != im
 }
 
 // findTopic returns the requested topic or nil, and the error for a topic that does not exist.
@@ -341,7 +353,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 		var err error
 		b, err = op.check(t, in, res)
 		if err == segment.ErrWouldBlock {
-			return false
+			return false // the next call, off the event loop, validates the batch
 		} else if err != nil {
 			res.refuse(p, err)
 			return true
@@ -400,7 +412,7 @@ func (op *produceOp) checkWritable(t *replica.Topic) error {
 	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}
-	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
+	if name := t.Name(); len(name) > 2 && name[:2] == "__" { // only such a name can be that of an internal topic
 		if m := op.s.opts.Metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}
@@ -413,7 +425,8 @@ func (op *produceOp) checkWritable(t *replica.Topic) error {
 const maxShortReplyPartitions = 16
 
 // Appended implements replication.Acker. Its caller is usually the writer of a log dir or the reader of a replication
-// stream, through which the acknowledgements of all connections pass. The response is therefore left to the event loop.
+// stream. The acknowledgements of all connections pass through those goroutines, so Appended does not build the response
+// itself. It posts the op to the event loop, which calls Run.
 func (op *produceOp) Appended(slot int, err error) {
 	if err != nil {
 		op.results[slot].ackErr = err
@@ -463,7 +476,7 @@ func (op *produceOp) release() {
 func (op *produceOp) finish() {
 	op.s.ackWaits.remove(op)
 	op.splitWait()
-	op.r.EnterAt(server.PhaseQueue, op.endedAt)
+	op.r.EnterAt(server.PhaseQueue, op.endedAt) // for the timing statistics: since then the op has only waited for this call
 	r, failed := op.r, false
 	for i := range op.results {
 		res := &op.results[i]
@@ -489,6 +502,7 @@ func (op *produceOp) finish() {
 	}
 }
 
+// free returns the op to the pool.
 func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]

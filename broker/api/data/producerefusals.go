@@ -11,7 +11,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// refusalTimeout is how long a refusal is remembered. The batches that were pipelined behind it arrive within that time.
+// refusalTimeout is how long recentRefusals remembers that a batch was refused. The batches that the producer had already
+// sent after that batch arrive within this time.
 const refusalTimeout = 2 * time.Second
 
 // recentRefusals remembers the batches of idempotent producers that were refused for a transient reason.

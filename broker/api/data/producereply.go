@@ -21,7 +21,8 @@ func (op *produceOp) encode() server.Part {
 	buf := bytebufferpool.Get()
 	var w wire.ProduceResponse
 	w.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID)
-	op.req.Topics = slices.DeleteFunc(op.req.Topics, func(t wire.ProduceTopic) bool { return len(t.Partitions) == 0 }) // as in Kafka
+	// As in Kafka, the response leaves out topics without partitions.
+	op.req.Topics = slices.DeleteFunc(op.req.Topics, func(t wire.ProduceTopic) bool { return len(t.Partitions) == 0 })
 	w.BeginTopics(len(op.req.Topics))
 	var hints LeaderHints
 	slot := 0 // op.results has the partitions of all topics, in request order
@@ -48,8 +49,9 @@ func (op *produceOp) encode() server.Part {
 		}
 		w.EndTopic()
 	}
-	buf.B = w.End(op.r.ThrottleMs(op.r.Header.APIVersion >= produceWaitsSince), hints.Nodes)
-	return server.PooledPart(buf, 0)
+	clientWaits := op.r.Header.APIVersion >= produceWaitsSince
+	buf.B = w.End(op.r.ThrottleMs(clientWaits), hints.Nodes)
+	return server.PooledPart(buf, 0 /* from */)
 }
 
 // leaderHint returns the leader of a partition if that is another broker, and otherwise nil.
@@ -71,13 +73,15 @@ func (res *produceResult) refuse(p *replication.Partition, err error) {
 	if res.message == "" {
 		res.message = err.Error()
 	}
-	// Kafka detects these errors before the append, although they share their codes with the errors listed below.
+	// Kafka detects these errors before the append, so they get no log start offset. They must be picked out by their
+	// cause, because their codes are in the list below.
 	switch {
 	case err == kerr.UnsupportedCompressionType, // the request version is too old for the codec
 		err == kerr.InvalidProducerEpoch, err == kerr.InvalidTxnState, // from verification
 		errors.Is(err, batch.ErrNotOneBatch), errors.Is(err, batch.ErrUnsupportedMagic):
 		return
 	}
+	// Kafka detects the remaining errors with these codes during the append.
 	switch res.err {
 	case kerr.InvalidRecord.Code, kerr.InvalidTimestamp.Code, kerr.UnsupportedCompressionType.Code,
 		kerr.OutOfOrderSequenceNumber.Code, kerr.InvalidProducerEpoch.Code, kerr.InvalidTxnState.Code:

@@ -55,7 +55,7 @@ func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() &&
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
 		changed := op.s.opts.Replicas.Changed()       // taken before the lookup, so that no change is missed
-		op.current.topic, _ = op.findTopic(requested) // the second result is the same on every call, and is in op.current
+		op.current.topic, _ = op.findTopic(requested) // the topic may exist by now, and lookup reads it from op.current
 		t, p, err := op.lookup(index)
 		if err != replica.ErrOpening {
 			return t, p, err
@@ -93,20 +93,22 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 	for {
 		dir := p.Log().Dir()
 		left := time.Until(op.deadline())
-		switch {
-		case hasStoppedLeading(p):
+		if hasStoppedLeading(p) {
 			return true // the next attempt fails with ErrNotLeader
-		case op.shouldShed(dir):
+		}
+		if op.shouldShed(dir) {
 			return false
-		case errors.Is(err, segment.ErrBusy):
-			// The write buffers are full.
+		}
+		// Adjust the time that is left by the kind of wait.
+		if errors.Is(err, segment.ErrBusy) { // the write buffers are full
 			if op.r.Conn.Closed() {
 				return false
 			}
 			// Whatever the request's timeout, this wait ends between minWait and maxMemoryWait after the request's arrival.
-			left = min(max(left, minWait-time.Since(op.r.Arrived)), maxMemoryWait-time.Since(op.r.Arrived))
-		case dir != op.timedOutDir && !dir.Stalled():
-			// The batch gets at least minWait, unless an earlier batch of the request has just timed out in this dir.
+			left = max(left, minWait-time.Since(op.r.Arrived))
+			left = min(left, maxMemoryWait-time.Since(op.r.Arrived))
+		} else if dir != op.timedOutDir && !dir.Stalled() {
+			// The dir works, and no earlier batch of the request has just timed out in it. The batch gets at least minWait.
 			left = max(left, minWait-time.Since(began))
 		}
 		if left <= 0 {
@@ -147,7 +149,9 @@ type ackWaitList struct {
 
 // ackWait is the entry of a produceOp in ackWaits.
 type ackWait struct {
-	list *ackWaitList // nil unless listed; written only by add and remove, which produceOp.pending orders
+	// list is nil unless the op is in a list. Only add and remove write it, and remove runs only after produceOp.pending has
+	// reached zero, so remove may read it without the lock.
+	list *ackWaitList
 
 	// Guarded by the list's lock.
 	firstSeen time.Time // when scan first saw the op, which approximates the start of the wait
@@ -210,7 +214,7 @@ type dueOp struct {
 	waited time.Duration
 }
 
-// waitedEnoughFor reports whether the op has waited for minWait. For a stalled log dir, no such minimum applies.
+// waitedEnoughFor reports whether the op has waited long enough to time out in dir: for minWait, unless dir is stalled.
 func (d dueOp) waitedEnoughFor(dir *segment.Dir) bool { return d.waited >= minWait || dir.Stalled() }
 
 // collect returns the ops that may have to be timed out. It takes a count of pending for each, which the caller must
@@ -225,8 +229,10 @@ func (w *ackWaits) collect(now time.Time) (due []dueOp) {
 			if op.ackWait.firstSeen.IsZero() {
 				op.ackWait.firstSeen = now
 			}
-			if op.mayTimeOut(now) && op.retain() {
-				due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
+			if op.mayTimeOut(now) {
+				if retained := op.retain(); retained {
+					due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
+				}
 			}
 			w.schedule() // the set is not empty, so another scan is needed
 		}

@@ -21,7 +21,9 @@ import (
 // the coordinator is asked, and revokes the guard when a marker may have ended the transaction. An append with a revoked
 // guard fails with segment.ErrUnverified.
 //
-// A slot is the index of a batch in produceOp.results.
+// The slot of a batch is its position among all partitions of the request. It indexes produceOp.results and
+// produceOp.verifications.
+
 const (
 	// abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE.
 	abortableSince = 11
@@ -45,7 +47,7 @@ func transactionalHeader(records []byte) (batch.Batch, bool) {
 	return b, err == nil && b.IsTransactional()
 }
 
-// eachPartition calls f with each partition of the request and its index in results.
+// eachPartition calls f with each partition of the request and its slot.
 func (op *produceOp) eachPartition(f func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition)) {
 	slot := 0
 	for i := range op.req.Topics {
@@ -62,23 +64,31 @@ func (op *produceOp) eachPartition(f func(slot int, requested *wire.ProduceTopic
 func (op *produceOp) checkTransactional() (err error) {
 	var first batch.Batch
 	op.eachPartition(func(_ int, _ *wire.ProduceTopic, in *wire.ProducePartition) {
-		switch b, ok := transactionalHeader(in.Records); {
-		case !ok, err == kerr.TransactionalIDAuthorizationFailed: // not transactional, or the request is denied already
-		case first == nil && !op.mayUseTransactionalID():
-			err = kerr.TransactionalIDAuthorizationFailed
-		case first == nil:
+		b, isTransactional := transactionalHeader(in.Records)
+		alreadyDenied := err == kerr.TransactionalIDAuthorizationFailed
+		if !isTransactional || alreadyDenied {
+			return
+		}
+		if first == nil { // the permission is checked once, at the first transactional batch
+			if !op.mayUseTransactionalID() {
+				err = kerr.TransactionalIDAuthorizationFailed
+				return
+			}
 			first = b
-		case b.ProducerID() != first.ProducerID() || b.ProducerEpoch() != first.ProducerEpoch():
+			return
+		}
+		if b.ProducerID() != first.ProducerID() || b.ProducerEpoch() != first.ProducerEpoch() {
 			err = kerr.InvalidProducerIDMapping
 		}
 	})
 	return err
 }
 
-// appendInTxn appends a transactional batch, after its verification if it needs one. It returns segment.ErrWouldBlock
-// instead of asking the coordinator if the op may not block.
+// appendInTxn appends a transactional batch, after its verification if it needs one. On an event loop, it returns
+// segment.ErrWouldBlock instead of asking the coordinator. The request then continues on another goroutine (BeginProduce).
 func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
-	rules := segment.TxnRules{BumpsEpoch: op.r.Header.APIVersion >= implicitAddSince}
+	usesTransactionV2 := op.r.Header.APIVersion >= implicitAddSince
+	rules := segment.TxnRules{BumpsEpoch: usesTransactionV2}
 	// A guard is lost when a marker is appended, but also when the log moves to another log dir. ErrUnverified therefore does
 	// not prove that the transaction has ended. Only the coordinator can tell, so the loop verifies the batch again.
 	for range maxVerifications {
@@ -91,16 +101,21 @@ func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot i
 			return info, err
 		}
 		if op.verifications != nil {
-			op.verifications[slot] = verification{}
+			op.verifications[slot] = verification{} // forget the answer, so that guardFor asks again
 		}
 	}
 	return info, err
 }
 
+// askedAbout reports whether op.verifications has the coordinator's answer for the batch in slot.
+func (op *produceOp) askedAbout(slot int) bool {
+	return op.verifications != nil && op.verifications[slot].guard != nil
+}
+
 // guardFor returns the guard with which a batch may be appended. It asks the coordinator, unless the transaction is
 // already open in the partition, or the batch was verified together with an earlier one of the request.
 func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int) (*segment.Guard, error) {
-	if op.verifications == nil || op.verifications[slot].guard == nil {
+	if !op.askedAbout(slot) {
 		guard, needed, err := p.Log().BeginVerification(b.ProducerID(), b.ProducerEpoch())
 		switch {
 		case err != nil: // the log knows a later epoch, so the coordinator would refuse the batch too
@@ -121,8 +136,8 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 	}
 	v := op.verifications[slot]
 	err := op.verificationError(v.code, &op.results[slot])
-	// The producer will send b again. A log accepts any sequence from a producer that it does not know, so a later batch
-	// could overtake b. ExpectRetry makes the log refuse such a batch.
+	// After these errors the producer sends b again. A log accepts any sequence from a producer that it does not know, so a
+	// later batch could overtake b. ExpectRetry makes the log refuse such a batch.
 	if kerr.IsRetriable(err) || err == kerr.ConcurrentTransactions {
 		p.Log().ExpectRetry(b)
 	}
@@ -157,15 +172,18 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 	}
 	add(p, guard, firstSlot)
 	op.eachPartition(func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition) {
-		if _, ok := transactionalHeader(in.Records); !ok || slot <= firstSlot || op.verifications[slot].guard != nil {
+		_, isTransactional := transactionalHeader(in.Records)
+		if !isTransactional || slot <= firstSlot || op.askedAbout(slot) {
 			return
 		}
 		// A batch that fails these checks or BeginVerification is left out. It gets its error when its own turn to be
 		// appended comes.
-		if topic, p, err := op.lookupAuthorized(requested, in.Index); err == nil && op.checkWritable(topic) == nil {
-			if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
-				add(p, guard, slot)
-			}
+		topic, p, err := op.lookupAuthorized(requested, in.Index)
+		if err != nil || op.checkWritable(topic) != nil {
+			return
+		}
+		if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
+			add(p, guard, slot)
 		}
 	})
 	// Ask the coordinator, and give its answer for each partition to all slots of that partition.
@@ -203,15 +221,18 @@ func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) 
 func (op *produceOp) verificationError(code int16, res *produceResult) error {
 	err := kerr.ErrorForCode(code)
 	version := op.r.Header.APIVersion
+	// Two errors are passed on only to the versions that handle them.
+	abortableForOldClient := err == kerr.TransactionAbortable && version < abortableSince
+	concurrentForOldClient := err == kerr.ConcurrentTransactions && version < implicitAddSince
+	noAnswer := err == kerr.OperationNotAttempted || err == kerr.NetworkException ||
+		err == kerr.CoordinatorLoadInProgress || err == kerr.CoordinatorNotAvailable || err == kerr.NotCoordinator
 	switch {
 	case err == kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch
-	case err == kerr.InvalidTxnState, err == kerr.TransactionAbortable && version < abortableSince:
+	case err == kerr.InvalidTxnState || abortableForOldClient:
 		res.message = "Partition was not added to the transaction"
 		return kerr.InvalidTxnState
-	case err == kerr.ConcurrentTransactions && version < implicitAddSince, err == kerr.OperationNotAttempted,
-		err == kerr.NetworkException, err == kerr.CoordinatorLoadInProgress, err == kerr.CoordinatorNotAvailable,
-		err == kerr.NotCoordinator:
+	case noAnswer || concurrentForOldClient:
 		// These failures are transient. Every client retries after NOT_ENOUGH_REPLICAS, and none refreshes its metadata first.
 		res.message = fmt.Sprintf("Unable to verify the partition has been added to the transaction. Underlying error: %s",
 			kerr.TypedErrorForCode(code).Message)

@@ -51,7 +51,7 @@ func (c *rejectionCounts) add(code int16, cause error) {
 		return hasCause || slices.ContainsFunc(r.codes, func(e *kerr.Error) bool { return e.Code == code })
 	})
 	if i < 0 {
-		i = len(c) - 1
+		i = len(c) - 1 // "other"
 	}
 	c[i].Add(1)
 }

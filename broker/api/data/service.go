@@ -23,7 +23,7 @@ import (
 type Service struct {
 	opts Options
 
-	// serving is canceled by EndWaits. It ends the waits for other replicas.
+	// serving is canceled by EndWaits. The waits for other replicas and for transaction coordinators end with it.
 	serving    context.Context
 	endServing context.CancelFunc
 
@@ -31,10 +31,11 @@ type Service struct {
 	ackWaits   ackWaits // times out the Produce requests that wait for acknowledgements
 	produced   produceCounters
 
-	// newProducers gives each user a few exceptions when the logs refuse new producers for lack of memory.
+	// newProducers lets each user start a few producers even while the logs refuse new ones for lack of memory.
 	newProducers producerAllowance
 
-	// refusals remembers transient errors of idempotent producers, for the batches that follow in their pipelines.
+	// refusals remembers the transient errors that idempotent producers have got. The batches that a producer had already
+	// sent behind a refused one then get the same error, instead of an error about their sequence.
 	refusals recentRefusals
 
 	fetchBudget      *fair.Semaphore // limits the request bytes of large fetches in progress
@@ -47,7 +48,7 @@ type Service struct {
 	cold          coldReads // the fetches that have left their event loops to wait for the disk
 	fetched       fetchCounters
 	visible       readfilter.Reader // scans partitions that have hidden records
-	copies        CopyBudget        // bounds the batches that are copied for responses, as when some of their records are hidden
+	copies        CopyBudget        // bounds the memory of batches that Fetch must copy, for example to leave out hidden records
 }
 
 // Metadata provides the current cluster image.
@@ -64,7 +65,7 @@ type Options struct {
 	Traffic      *status.Traffic // counts bytes and records by topic
 	LogDirs      int             // number of log dirs, which share the process's file descriptors
 	SessionSlots int             // maximum number of fetch sessions
-	SessionBytes int64           // their memory; 0 means no limit
+	SessionBytes int64           // maximum memory of all fetch sessions; 0 means no limit
 	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
 	// done within a time limit, with a code for each partition.
 	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
@@ -81,8 +82,9 @@ type Options struct {
 	// CopyBudgetBytes limits the unsent batches that Fetch and ShareFetch have copied. The default is 64 MiB.
 	CopyBudgetBytes int64
 	BadRequests     BadRequestLog
-	Now             func() time.Time
-	// ClusterTime returns the time that is stored in batches, and by which records expire.
+	// Now returns the time for this broker's own bookkeeping, such as the age of fetch sessions.
+	Now func() time.Time
+	// ClusterTime returns the time on which the cluster agrees. It is stored in batches, and records expire by it.
 	ClusterTime func() time.Time
 }
 
@@ -116,5 +118,6 @@ func (s *Service) EndWaits() {
 // Serving returns a context that EndWaits cancels.
 func (s *Service) Serving() context.Context { return s.serving }
 
-// Close waits for cold reads to end. All requests must have been answered or dropped with their connections.
+// Close waits for the fetches that read from disk (cold reads) to end. All requests must have been answered or dropped with
+// their connections.
 func (s *Service) Close() { s.cold.running.Wait() }

@@ -15,6 +15,9 @@ import (
 
 // In a fetch session (KIP-227) the broker remembers a consumer's partitions and offsets, so that requests and responses
 // carry only what has changed.
+//
+// The session has an entry for each partition (fetchSet). A fetch reads only the active entries. An entry with nothing to
+// report is idle, and has a trigger that makes it active again when its partition changes.
 
 // partitionKey identifies a partition in a session, by topic name or by topic ID depending on the request version.
 type partitionKey struct {
@@ -35,7 +38,7 @@ type session struct {
 	owner sessionOwner
 	byID  bool // its requests name topics by ID
 
-	// These belong to the fetch in progress, and are guarded by mu while there is none.
+	// Only the fetch in progress uses these. While there is none, mu guards them.
 	epoch      int32 // the epoch the next request must carry
 	nameBytes  int64 // extra memory counted for each partition: 0 or unknownNameBytes
 	partitions fetchSet
@@ -82,7 +85,7 @@ func (c *sessionCache) leave(s *session) {
 		s.busy, s.waiting = false, nil
 		closed := s.closed
 		s.mu.Unlock()
-		// The session was closed while it was in use, so remove could not free its memory then.
+		// If the session was closed while it was in use, remove could not free its memory then.
 		if closed {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -132,8 +135,11 @@ func newSessionCache(slots int, maxBytes int64) *sessionCache {
 func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.usedSlots.Take(owner.user, 1, c.slots) != fair.Granted {
-		if !c.evictIdle(now) {
+	for {
+		if c.usedSlots.Take(owner.user, 1, c.slots) == fair.Granted {
+			break
+		}
+		if evicted := c.evictIdle(now); !evicted {
 			return nil
 		}
 	}
@@ -190,15 +196,19 @@ func (c *sessionCache) close(owner sessionOwner, id int32) {
 func (c *sessionCache) resize(s *session, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for n > s.counted && c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) != fair.Granted {
-		if !c.evictIdle(s.lastUsed) { // the current request has set lastUsed, so it serves as the time now
+	for n > s.counted {
+		if c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) == fair.Granted {
+			break
+		}
+		now := s.lastUsed // the current request has just set it
+		if evicted := c.evictIdle(now); !evicted {
 			c.remove(s)
 			// No incremental fetch has this epoch, so the fetches that wait for the session fail instead of adding to it.
 			s.epoch = finalEpoch
 			return false
 		}
 	}
-	s.counted = max(s.counted, n) // its map and lists do not shrink
+	s.counted = max(s.counted, n) // never lowered, because the session's map and lists do not shrink
 	return true
 }
 

@@ -22,20 +22,20 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 		reply(resp)
 	}
 	// With this tagged field, which only nodes can send, the request has another meaning: the leader of a partition asks
-	// for share state to be created, for a queue's group or because the state was lost.
+	// for share state to be created. It does so for the group of a queue, or because the state was lost.
 	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 {
 		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}
 	im := s.opts.Image()
-	// targets has the requested start offsets in the queues that name this group in retention.consumed.groups.
+	// A topic that names this group in retention.consumed.groups deletes the records below the group's start offset.
+	// targets has the requested start offsets in such topics.
 	targets := keptTargets(im, req)
 	if len(targets) == 0 {
 		s.alterShareGroup(c, req, resp, answer)
 		return
 	}
-	// Such a queue deletes the records below the group's start offset, so checkNoSkip refuses an offset that would skip
-	// unfinished records. The check blocks, so it gets its own goroutine.
+	// checkNoSkip refuses a target that would skip unfinished records. The check blocks, so it gets its own goroutine.
 	go func() {
 		if r := s.checkNoSkip(im, targets); r != nil {
 			answer(r)
@@ -74,10 +74,11 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 	g.mark(groupPart | assignmentPart) // the group may be new, and then its own records must be written too
 	if len(g.stored) > 0 {             // some partition already has state
 		// The group epoch becomes the state epoch of the new state. Raising it fences a partition leader that still has
-		// the old state. The group has no members, so the assignment epoch follows at once. Its time of 0 means that the
-		// next assignment need not wait for the assignment interval.
+		// the old state.
 		g.raiseEpoch()
-		g.setAssignmentEpoch(0)
+		// The group has no members, so the assignment epoch follows at once. With an assignment time of 0, the next
+		// assignment need not wait for the assignment interval.
+		g.setAssignmentEpoch(0 /* atMs */)
 	}
 	g.setState(topics, func(err *kerr.Error) {
 		if err == nil {
@@ -101,7 +102,9 @@ type alteredSharePartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 // planAlteration adds an entry for each requested partition to resp, and sets the error of those that it refuses. For the
 // others, it returns the calls to make to the share coordinators, by topic. results maps each of their entries in resp to
 // its call.
-func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) (topics []*topicCalls, results map[*alteredSharePartition]*stateCall) {
+func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) (
+	topics []*topicCalls, results map[*alteredSharePartition]*stateCall,
+) {
 	im := g.image()
 	// g.stored is written as a single record. room is the number of bytes that further topics may add to that record.
 	room := g.stored.room(im)
@@ -110,15 +113,16 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 	for _, asked := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, Partitions: make([]alteredSharePartition, len(asked.Partitions))}
 		t := &topicCalls{topic: im.Topic(asked.Topic)}
+		fits := false
 		if t.topic != nil {
 			out.TopicID = t.topic.ID
+			fits = g.stored.reserve(t.topic, &room)
 		}
-		fits := t.topic != nil && g.stored.reserve(t.topic, &room)
 		for i, p := range asked.Partitions {
 			entry := &out.Partitions[i]
 			entry.Partition = p.Partition
 			switch {
-			case t.topic.Partition(p.Partition) == nil:
+			case t.topic.Partition(p.Partition) == nil: // also if t.topic is nil
 				entry.ErrorCode, entry.ErrorMessage = kerr.UnknownTopicOrPartition.Code, &kerr.UnknownTopicOrPartition.Description
 			case !fits:
 				entry.ErrorCode, entry.ErrorMessage = kerr.PolicyViolation.Code, &kerr.PolicyViolation.Description

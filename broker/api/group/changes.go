@@ -16,14 +16,14 @@ import (
 // always holds a state that the group was in, and nothing has to be undone. A record that changes many times during a
 // write is encoded and written once.
 type changes struct {
-	records []coordinator.Record
-	// encode returns the marked records, which are written after those in the field records. It is nil if none is marked.
+	records []coordinator.Record // the finished records, oldest first
+	// encode returns the marked records, which are written after the finished ones. It is nil if none is marked.
 	encode func() []coordinator.Record
 	// waiters holds the callbacks of whenWritten, oldest first.
 	waiters []func(*kerr.Error)
 	covered int  // how many of the oldest waiters need only the write in flight
 	writing bool // a write is in flight
-	failed  bool // the last write failed, and its records are at the front of the field records
+	failed  bool // the last write failed, and its records are back at the front of the finished ones
 }
 
 // maxRecordBytes bounds the key and value of one record, which must fit into a batch. The 100 bytes are left for the
@@ -74,7 +74,7 @@ func (g *group) appendAfterChanges(records []coordinator.Record, done func(*kerr
 	})
 }
 
-// flush starts to write the changes, unless a write is in flight. In that case, written calls flush again if the write succeeds.
+// flush starts to write the changes. If a write is in flight, they wait: g.written calls flush again if that write succeeds.
 func (g *group) flush() {
 	c := &g.changes
 	if c.writing || g.dead || !c.pending() {
@@ -90,20 +90,23 @@ func (g *group) flush() {
 	if c.encode == nil {
 		c.covered = len(c.waiters)
 	}
-	records := slices.DeleteFunc(c.records, g.isTooLarge)
+	records := g.dropTooLarge(c.records)
 	c.records = nil
 	c.writing = true
 	g.sh.Append(records, func(err *kerr.Error) { g.written(records, err) })
 }
 
-// isTooLarge reports whether a record is too large for any write, and logs it if so. flush drops such a record. The next
-// coordinator computes its content again.
-func (g *group) isTooLarge(r coordinator.Record) bool {
-	size := len(r.Key) + len(r.Value)
-	if size > maxRecordBytes {
+// dropTooLarge removes and logs the records that are too large for any write. The next coordinator computes their content
+// again.
+func (g *group) dropTooLarge(records []coordinator.Record) []coordinator.Record {
+	return slices.DeleteFunc(records, func(r coordinator.Record) bool {
+		size := len(r.Key) + len(r.Value)
+		if size <= maxRecordBytes {
+			return false
+		}
 		g.sh.svc.log.Warn("skipping a group record that is too large", "group", coordinator.TruncateForLog(g.id), "bytes", size)
-	}
-	return size > maxRecordBytes
+		return true
+	})
 }
 
 // written is called under the lock when the write of records has ended. After a success, it calls the waiters that the
@@ -129,7 +132,7 @@ func (g *group) written(records []coordinator.Record, err *kerr.Error) {
 	}
 	c.writing = false
 	if len(c.waiters) == 0 {
-		c.waiters = nil
+		c.waiters = nil // frees the array
 	}
 	if !c.failed {
 		g.flush()

@@ -27,7 +27,7 @@ type classicGroup struct {
 	protocolType string  // "" if the group has never had a member
 	protocol     string  // "" while none is chosen
 	leader       string  // member id, "" if none
-	sharing      sharing // whether the generation has standbys, as an exclusive group does
+	sharing      sharing // whether all members of the generation get partitions, or some are standbys (exclusiveclassic.go)
 
 	members map[string]*member
 	static  map[string]string // group.instance.id -> member id
@@ -50,9 +50,9 @@ type classicGroup struct {
 	syncTimer coordinator.Timer
 	// generationPending is set until the current generation is on disk. No member may learn of it before then.
 	generationPending bool
-	// writingGeneration is set while a generation is being written, even if a new rebalance has abandoned that generation.
-	// Until the write ends, the join phase goes on even if all members have joined. Members that join meanwhile thus share
-	// the next generation, instead of each causing a write of the whole group.
+	// writingGeneration is set while any generation is being written. Unlike generationPending, it also covers a generation
+	// that a new rebalance has abandoned. Until the write ends, the join phase goes on even if all members have joined.
+	// Members that join meanwhile thus share the next generation, instead of each causing a write of the whole group.
 	writingGeneration bool
 	// writingAssignment is set while the leader's assignment is being written.
 	writingAssignment bool
@@ -113,7 +113,9 @@ func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
 		return err
 	}
 	switch {
-	case req.Generation != g.generation, g.members[req.MemberID].standby: // a standby of an exclusive group owns no partition
+	case req.Generation != g.generation:
+		return kerr.IllegalGeneration
+	case g.members[req.MemberID].standby: // a standby of an exclusive group owns no partition
 		return kerr.IllegalGeneration
 	case transactional: // accepted in any state of the group
 		return nil
@@ -134,9 +136,9 @@ func (g *classicGroup) checkOffsetDelete() *kerr.Error {
 	return nil
 }
 
-// retention reports whether the offsets of topics that no member subscribes to can expire now. That requires a group that
-// is empty, or stable with known subscriptions. Retention counts from fromMs or from the commit, whichever is later, so
-// -1 means from the commit.
+// retention reports whether offsets can expire now. Only those of topics to which no member subscribes ever do, so the group
+// must be empty, or stable with known subscriptions. The retention time of an offset counts from fromMs or from its commit,
+// whichever is later. fromMs is -1 if only the commit counts.
 func (g *classicGroup) retention() (fromMs int64, expires bool) {
 	switch {
 	case g.protocolType == "": // the group has never had a member
@@ -200,7 +202,7 @@ func (g *classicGroup) remove(m *member) {
 		delete(g.static, *m.instance)
 	}
 	if g.leader == m.id {
-		g.leader = "" // the next generation elects one; doing it now would be repeated for each leader that leaves
+		g.leader = "" // the next generation elects one, so that many leaving members cause only one election
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // install sets a new group to the state in a metadata record, while its partition is being loaded. It starts no timers. A
 // group with members becomes Stable even if the record was written during a rebalance. Such a record has a null leader,
-// by which start recognizes it.
+// and the method start then begins the rebalance again.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
 	g.generation = v.Generation
@@ -25,7 +25,7 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 		if v.Version == 0 || m.rebalanceMs < 0 { // the record has no rebalance timeout
 			m.rebalanceMs = m.sessionMs
 		}
-		g.restoreStandby(m) // a standby of an exclusive group is stored with a special assignment
+		g.restoreStandby(m) // recognizes a standby of an exclusive group (exclusive.go) by its special assignment
 		g.assignmentRoom += int64(len(m.assignment))
 		g.add(m)
 	}
@@ -41,8 +41,8 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 // heartbeats while the partition had no coordinator. An interrupted rebalance starts again.
 func (g *classicGroup) resume() { g.start("the coordinator was loaded during a rebalance") }
 
-// start starts the timers of a group that was loaded or converted. It begins a rebalance, with the given reason, if one
-// was interrupted or the group has more members than group.max.size allows.
+// start starts the timers of a group that was loaded, or converted from another protocol. It begins a rebalance, with the
+// given reason, if one was interrupted or the group has more members than group.max.size allows.
 func (g *classicGroup) start(reason string) {
 	if g.state != Stable { // the group is empty
 		return
@@ -51,7 +51,7 @@ func (g *classicGroup) start(reason string) {
 	for _, m := range g.members {
 		g.resetSession(m)
 	}
-	interrupted := g.leader == ""
+	interrupted := g.leader == "" // see install
 	if interrupted {
 		g.leader = g.membersInJoinOrder()[0].id
 	}

@@ -45,9 +45,9 @@ func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 	sh.Disarm(&q.timer)
 }
 
-// endCommit ends c with err, which is nil for a success. It does nothing if c was already answered, for example after a
-// timeout. Once the shard's lock is released, it sends the reply and then runs c.afterReply, through which OffsetFetch
-// requests wait for earlier commits.
+// endCommit takes c off the queue and answers it with err, which is nil for a success. It does nothing if c was already
+// answered, for example after a timeout. Once the shard's lock is released, it sends the reply and then runs c.afterReply.
+// Those functions release the OffsetFetch requests that wait for c.
 func (sh *shard) endCommit(c *commit, err *kerr.Error) {
 	if c.answered {
 		return

@@ -19,13 +19,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// isClassic reports whether m uses the classic protocol. Only a JoinGroup gives a member a list of protocols.
 func (m *consumerMember) isClassic() bool { return len(m.protocols) > 0 }
 
 // classicSubscription is the metadata with which a consumer joins a classic group.
 type classicSubscription struct {
 	subscription
 	rack    *string
-	claimed claim
+	claimed claim // the partitions that the member says it consumes
 }
 
 // decodeClassicSubscription decodes the metadata of the preferred protocol. All protocols name the same topics.
@@ -45,8 +46,7 @@ func decodeClassicSubscription(im *meta.Image, protocols []protocol) (s classicS
 	return s, true
 }
 
-// with returns c with the given partitions of a topic added, if the topic exists. A claim lists the partitions that a
-// member says it consumes.
+// with returns c with the given partitions of a topic added, if the topic exists.
 func (c claim) with(im *meta.Image, topic string, partitions []int32) claim {
 	if t := im.Topic(topic); t != nil {
 		return append(c, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.ID, Partitions: partitions})
@@ -75,7 +75,9 @@ func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequ
 		return kerr.InconsistentGroupProtocol
 	case isNew && len(g.members) >= int(maxSize):
 		return kerr.GroupMaxSizeReached
-	case req.ProtocolType != consumerProtocol, g.classicMembers > 0 && !slices.ContainsFunc(req.Protocols, shared):
+	case req.ProtocolType != consumerProtocol:
+		return kerr.InconsistentGroupProtocol
+	case g.classicMembers > 0 && !slices.ContainsFunc(req.Protocols, shared): // no protocol in common with the others
 		return kerr.InconsistentGroupProtocol
 	}
 	return nil
@@ -89,9 +91,9 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, noMemberID, err)
 		return
 	}
-	// Translate the request into a heartbeat. A malformed subscription leaves s empty, and is refused only after the
-	// client has got its member ID. The session timeout is at least 1 ms, because 0 marks a member that is not classic.
+	// A malformed subscription leaves s empty. It is refused further down, once the client has got its member ID.
 	s, wellFormed := decodeClassicSubscription(im, cloneProtocols(req.Protocols))
+	// Translate the request into a heartbeat. classicSession is at least 1 ms, because 0 marks a member that is not classic.
 	h := &heartbeat{client: j.client, group: g.id, memberID: req.MemberID, instance: req.InstanceID, rack: s.rack,
 		rebalanceMs: rebalanceTimeout(req), classicSession: ms(max(req.SessionTimeoutMillis, 1))}
 	if req.MemberID == "" {
@@ -134,8 +136,10 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	if r := cmp.Or(h.validate(), s.checkSize()); r != nil {
 		return nil, r.err
 	}
-	mustExist := h.instance != nil || g.members[h.memberID] != nil // a dynamic member with an unknown ID joins as a new one
-	if hasID && mustExist {
+	// A request with a member ID is a rejoin, unless it comes from a dynamic member whose ID the group does not know. Any
+	// other request leaves h.epoch at joinEpoch, and is treated like a heartbeat that joins.
+	rejoins := hasID && (h.instance != nil || g.members[h.memberID] != nil)
+	if rejoins {
 		m, err := g.findClassic(h.memberID, h.instance)
 		if err != nil {
 			return nil, err
@@ -156,8 +160,9 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	topicsChanged := g.subscribe(m, s.subscription)
 	g.refresh()
 	g.reconcile(m, s.claimed, topicsChanged)
+	// Restart the rebalance timeout, within which the member must send its SyncGroup.
 	g.sh.Disarm(m.rebalance)
-	g.armRebalance(m) // restart the rebalance timeout, within which the member must send its SyncGroup
+	g.armRebalance(m)
 	// A static member may have rejoined with the classic protocol, in place of the last member that used the consumer
 	// protocol. The group then becomes a classic one, which rebalances unless all members have reached their targets.
 	if !wasClassic && g.mayDowngrade() {
@@ -187,11 +192,14 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSy
 		return err
 	case req.Generation != m.epoch:
 		return kerr.IllegalGeneration
-	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol, req.Protocol != nil && *req.Protocol != m.protocols[0].name:
+	case req.ProtocolType != nil && *req.ProtocolType != consumerProtocol:
+		return kerr.InconsistentGroupProtocol
+	case req.Protocol != nil && *req.Protocol != m.protocols[0].name:
 		return kerr.InconsistentGroupProtocol
 	case m.epoch < g.assignmentEpoch && m.state != memberUnrevoked:
 		// There is a newer target assignment, so the member must join again. A member that has to give up partitions
-		// is exempt: it keeps its old epoch until it has done so, and learns from this response what it may keep.
+		// (memberUnrevoked) is exempt: it keeps its old epoch until it has done so, and learns from this response what it
+		// may keep.
 		g.armRebalance(m)
 		return kerr.RebalanceInProgress
 	}
@@ -257,8 +265,10 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 // leaveClassic removes a member of either protocol, because LeaveGroup is also the request of administrators.
 func (g *consumerGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
 	// An administrator names a static member by its instance ID alone.
-	if m := g.static[orEmpty(instance)]; m != nil && instance != nil && memberID == "" {
-		memberID = m.id
+	if memberID == "" && instance != nil {
+		if m := g.static[*instance]; m != nil {
+			memberID = m.id
+		}
 	}
 	m, r := g.find(memberID, instance)
 	if r != nil {

@@ -48,12 +48,12 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	next.size()                    // called for its side effect: it sets next.assignmentBytes
 
 	// Nothing can fail from here on. Replace the membership, and mark all records of the new one to be written. The
-	// members' current partitions become the target assignment of the group epoch. The time of that assignment is 0, so
-	// that the next one need not wait for the assignment interval.
+	// members' current partitions become the target assignment of the group epoch.
 	g.convert(next)
 	next.metadataHash = g.sh.topicHashes.sum(im, next.topics)
 	next.mark(groupPart)
-	next.setAssignmentEpoch(0)
+	const assignedAtMs = 0 // so that the next assignment need not wait for the assignment interval
+	next.setAssignmentEpoch(assignedAtMs)
 	for _, m := range next.members {
 		next.markMember(m, memberPart|targetPart|currentPart)
 	}
@@ -93,7 +93,8 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	m := g.add(old.id)
 	m.rack = s.rack
 	m.clientID, m.clientHost = old.clientID, old.clientHost
-	m.rebalanceMs, m.classicSession = old.rebalanceMs, ms(max(old.sessionMs, 1)) // 0 would mean that it is not classic
+	m.rebalanceMs = old.rebalanceMs
+	m.classicSession = ms(max(old.sessionMs, 1)) // 0 would mean that the member does not use the classic protocol
 	m.epoch, m.previousEpoch = generation, generation
 	g.setInstance(m, old.instance)
 	g.setSubscription(m, s.subscription)
@@ -133,7 +134,7 @@ func (g *consumerGroup) downgrade(rebalance bool) {
 		})
 	}
 	for _, m := range next.members {
-		next.assignmentRoom += int64(len(m.assignment))
+		next.assignmentRoom += int64(len(m.assignment)) // the memory that stays charged for assignments
 	}
 	next.protocol = next.selectProtocol()
 	if rebalance {

@@ -11,7 +11,7 @@ import (
 )
 
 // ConsumerGroupDescribe handles the ConsumerGroupDescribe request (key 69, versions 0-1). A group of another type is
-// not found, and an admin client then tries DescribeGroups.
+// reported as not found, and an admin client then tries DescribeGroups.
 func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.ConsumerGroupDescribeResponseGroup {
@@ -60,8 +60,8 @@ func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResp
 	return x
 }
 
-// describeAssignment returns a in the form of the response, which also has the names of the topics. It leaves out topics
-// that were deleted.
+// describeAssignment converts an assignment to the form of the response, which also has the names of the topics. It leaves
+// out topics that were deleted.
 func describeAssignment(im *meta.Image, a assign.Assignment) (out kmsg.Assignment) {
 	for _, id := range topicIDs(a) {
 		if t := im.TopicByID(id); t != nil {

@@ -15,9 +15,9 @@ import (
 // consumerGroup is the membership of a group that uses the consumer protocol (KIP-848). During a migration it also has
 // members that use the classic protocol (consumerclassic.go).
 //
-// This file keeps track of the members' subscriptions and computes the target assignment from them. The methods limits,
-// newMember, removed and computeTarget belong to heartbeatRules, through which the embedded heartbeatGroup calls the
-// protocol. consumerreconcile.go moves each member to its target.
+// This file keeps track of the members' subscriptions and computes the target assignment from them. consumerreconcile.go
+// moves each member to its target. The embedded heartbeatGroup has what consumer, share and streams groups have in common.
+// It calls limits, newMember, removed and computeTarget through the interface heartbeatRules.
 type consumerGroup struct {
 	heartbeatGroup[*consumerMember]
 
@@ -98,13 +98,14 @@ func (g *consumerGroup) setSubscription(m *consumerMember, s subscription) {
 // the change can affect the target assignment, the next refresh raises the group epoch.
 func (g *consumerGroup) subscribe(m *consumerMember, s subscription) (topicsChanged bool) {
 	namesChanged, regexChanged := !slices.Equal(s.topics, m.topics), s.regex != m.regex
-	if !namesChanged && !regexChanged && !differs(s.assignor, m.assignor) && slices.EqualFunc(s.protocols, m.protocols, protocol.equal) {
+	sameAssignor := !differs(s.assignor, m.assignor) // also true if s names no assignor
+	if !namesChanged && !regexChanged && sameAssignor && slices.EqualFunc(s.protocols, m.protocols, protocol.equal) {
 		return false
 	}
 	im := g.image()
 	oldAssignor := g.assignorName(im)
 	g.setSubscription(m, s)
-	g.markMember(m, memberPart)
+	g.markMember(m, memberPart) // the member's record must be written
 	// A regular expression is resolved once it has been matched against the topics, which happens in the background. An
 	// expression that is not resolved yet raises the epoch later, in applyMatches.
 	matchesChanged := regexChanged && (s.regex == "" || g.regexes.byText[s.regex].resolved)
@@ -133,14 +134,14 @@ func (g *consumerGroup) assignorName(im *meta.Image) string {
 
 // computeTarget runs the group's assignor, and sets the target of each member.
 func (g *consumerGroup) computeTarget(im *meta.Image) {
-	// Describe the members to the assignor; specs[i] stands for members[i]. The standbys of an exclusive group are left
-	// out, and get an empty target.
+	// Describe the members to the assignor; specs[i] stands for members[i]. In an exclusive group only the oldest member
+	// consumes. The others are standbys, which are left out and get an empty target.
 	members := make([]*consumerMember, 0, len(g.members))
 	specs := make([]assign.Member, 0, len(g.members))
 	var previous *consumerMember
 	var ids []assign.TopicID
 	anyHasRack := false
-	isStandby := g.chooseActive() // in an exclusive group, the oldest member is active and all others are standbys
+	isStandby := g.chooseActive()
 	for _, m := range g.members {
 		if isStandby(m) {
 			g.setTarget(m, nil)
@@ -156,7 +157,7 @@ func (g *consumerGroup) computeTarget(im *meta.Image) {
 		specs = append(specs, assign.Member{ID: m.id, InstanceID: orEmpty(m.instance), Rack: orEmpty(m.rack), Topics: ids, Current: m.target})
 	}
 
-	// Describe the subscribed topics. A view has no partitions of its own, so im.Source returns the topic that it shows.
+	// Describe the subscribed topics. im.Source(t) is t itself, unless t is a view, which has the partitions of another topic.
 	var topics []assign.Topic
 	for name := range g.topics {
 		if t := im.Topic(name); t != nil {
@@ -209,12 +210,17 @@ func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 		}
 		return m.revoking.since(id)
 	})
+	if err != nil {
+		return err
+	}
 	// In an exclusive group, a former active member that has rejoined as a standby has a valid epoch and no partitions. It
 	// must not overwrite the offsets of its successor, so a member without partitions is refused as if its epoch were old.
-	switch m := g.members[c.req.MemberID]; {
-	case err != nil || m == nil || len(m.assigned)+len(m.revoking) > 0 || !g.hasStandbys():
-		return err // the rule above does not apply, and err may be nil
-	case m.isClassic() || c.producer != nil:
+	m := g.members[c.req.MemberID]
+	isStandby := m != nil && len(m.assigned)+len(m.revoking) == 0 && g.hasStandbys()
+	if !isStandby {
+		return nil
+	}
+	if m.isClassic() || c.producer != nil { // c.producer is set in a transaction
 		return kerr.IllegalGeneration
 	}
 	return kerr.StaleMemberEpoch

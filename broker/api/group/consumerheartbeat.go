@@ -36,8 +36,9 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 	// serveHeartbeat runs the function under the shard's lock, and calls done when the group's changes are written.
 	serveHeartbeat(s, ConsumerType, h, func(g *consumerGroup) *refusal {
 		resp.MemberID, resp.MemberEpoch = &h.memberID, h.epoch
-		if h.epoch < 0 { // the member leaves, for good or for the restart of a static member
-			return g.leave(h, g.suspend) // suspend is called only for a restart
+		if h.epoch < 0 {
+			// The member leaves. If it is a static member that leaves for a restart, leave suspends it and keeps it.
+			return g.leave(h, g.suspend)
 		}
 		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
 		return g.heartbeat(h, req, resp)
@@ -64,8 +65,8 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 	case h.epoch < 0: // the subscription of a member that leaves is not used
 		return nil
 	}
-	// The topic names must fit into the member's record. The 0 says that no classic protocol metadata shares the record.
-	if r := checkSubscription(req.SubscribedTopicNames, 0); r != nil {
+	// The topic names must fit into the member's record.
+	if r := checkSubscription(req.SubscribedTopicNames, 0 /* otherBytes */); r != nil {
 		return r
 	}
 	return checkRegex(orEmpty(req.SubscribedTopicRegex))
@@ -73,25 +74,27 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 
 // heartbeat handles a heartbeat of a member that joins or stays. A null field of the request means "unchanged".
 func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal {
-	claimed := claim(req.Topics) // the partitions that the member says it consumes
+	claimed := claim(req.Topics) // the partitions that the member says it consumes; nil if the field is null
 
 	// Reserve the memory by which the subscription grows, before anything changes.
-	r := g.reserve(h, req.SubscribedTopicNames, func(m *consumerMember) int64 {
+	growth := func(m *consumerMember) int64 {
 		if req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil {
 			return 0
 		}
 		return g.subscriptionBytes(m.subscription.updatedBy(req)) - g.subscriptionBytes(m.subscription)
-	})
-	if r != nil {
+	}
+	if r := g.reserve(h, req.SubscribedTopicNames, growth); r != nil {
 		return r
 	}
 
 	// Find or add the member. A member that has missed a response may send its previous epoch, but only if it lists its
 	// partitions and all of them are still assigned to it.
-	m, r := g.admit(h, func(m *consumerMember) bool {
+	ownsOnlyAssigned := func(m *consumerMember) bool {
 		unassigned := func(id election.PartitionID) bool { return !m.assigned.has(id) }
-		return !claimed.mayInclude(unassigned)
-	})
+		mayOwnOthers := claimed.mayInclude(unassigned) // also true if claimed is nil
+		return !mayOwnOthers
+	}
+	m, r := g.admit(h, ownsOnlyAssigned)
 	if r != nil {
 		return r
 	}
@@ -100,7 +103,7 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	topicsChanged := g.subscribe(m, m.subscription.updatedBy(req))
 	g.refreshRegexes(h.client)
 	g.refresh()
-	changed := g.reconcile(m, claimed, topicsChanged)
+	assignmentChanged := g.reconcile(m, claimed, topicsChanged)
 
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
@@ -108,7 +111,7 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	// an error or a timeout, when it may have missed an assignment.
 	hasSubscription := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 	hasAllFields := h.rebalanceMs >= 0 && claimed != nil && hasSubscription
-	if changed || hasAllFields {
+	if assignmentChanged || hasAllFields {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for _, ofTopic := range m.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics,

@@ -13,8 +13,8 @@ import (
 // KIP-848). The rule is that a partition goes to its next member only after the previous member has stopped consuming it.
 // The coordinator learns that from the previous member's heartbeats, which list the partitions that it still consumes.
 
-// holding is a partition with the epoch in which its member got it. The member's commits for the partition may have any
-// epoch from that one to its current one (see checkMemberCommit).
+// holding is a partition, with the member epoch in which its member got it. The member's commits for the partition may have
+// any epoch from that one to its current one (see checkMemberCommit).
 type holding struct {
 	election.PartitionID
 	epoch int32
@@ -90,6 +90,9 @@ type claim []kmsg.ConsumerGroupHeartbeatRequestTopic
 // mayInclude reports whether the member may be consuming a partition for which match is true. A nil claim rules nothing
 // out, so the result is then true.
 func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
+	if c == nil {
+		return true
+	}
 	for _, t := range c {
 		for _, p := range t.Partitions {
 			if match(election.PartitionID{Topic: t.TopicID, Index: p}) {
@@ -97,11 +100,11 @@ func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
 			}
 		}
 	}
-	return c == nil
+	return false
 }
 
-// hold replaces the assigned and the revoking partitions of a member. It updates g.owners, which counts the members that
-// hold each partition in either way.
+// hold replaces the partitions that a member holds: those assigned to it, and those that it has been told to give up
+// (revoking). It updates g.owners, which counts for each partition the members that hold it in either way.
 func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	for _, hs := range [...]holdings{assigned, revoking} {
 		for _, h := range hs {
@@ -110,7 +113,8 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	}
 	for _, hs := range [...]holdings{m.assigned, m.revoking} {
 		for _, h := range hs {
-			if g.owners[h.PartitionID]--; g.owners[h.PartitionID] == 0 {
+			g.owners[h.PartitionID]--
+			if g.owners[h.PartitionID] == 0 {
 				delete(g.owners, h.PartitionID)
 			}
 		}
@@ -121,18 +125,20 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 // reconcile moves a member one step towards its target, and reports whether its assignment has changed. topicsChanged says
 // that the member has just changed its subscription.
 //
-// A member first gives up the partitions that its target lacks. Its epoch rises once it no longer claims them. It then gets
-// each partition of its target as soon as no other member holds that partition.
+// A member first gives up the partitions that its target lacks (state memberUnrevoked). Its epoch rises once it no longer
+// claims them. It then gets each partition of its target as soon as no other member holds that partition (memberUnreleased),
+// until it has them all (memberStable).
 func (g *consumerGroup) reconcile(m *consumerMember, claimed claim, topicsChanged bool) (changed bool) {
 	before := m.assigned
 	stillRevoking := m.state == memberUnrevoked && claimed.mayInclude(m.revoking.has)
 	reconciled := m.state == memberStable && m.epoch == g.assignmentEpoch
+	canStep := !stillRevoking && !reconciled
 	switch {
-	case !stillRevoking && !reconciled:
+	case canStep:
 		g.approachTarget(m, claimed)
 	case topicsChanged:
-		// The target for the new subscription may not be computed until the assignment interval has passed. The member does
-		// not keep the partitions of its former topics for that long.
+		// The target for the new subscription may be computed only after the assignment interval. Take the partitions of
+		// the member's former topics away now, instead of waiting for that target.
 		g.revokeUnsubscribed(m, claimed)
 	default:
 		return false
@@ -161,7 +167,8 @@ func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	if waiting {
 		state = memberUnreleased
 	}
-	if len(lost) > 0 || len(free) > 0 || state != m.state || m.epoch != g.assignmentEpoch {
+	partitionsChange := len(lost) > 0 || len(free) > 0
+	if partitionsChange || state != m.state || m.epoch != g.assignmentEpoch {
 		g.hold(m, append(kept, free...).sorted(), nil)
 		g.advance(m, g.assignmentEpoch, state)
 	}

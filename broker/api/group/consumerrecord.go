@@ -1,8 +1,11 @@
 package group
 
-// This file encodes the values of Kafka's ConsumerGroupMetadata, ConsumerGroupMemberMetadata,
-// ConsumerGroupTargetAssignmentMember and ConsumerGroupCurrentMemberAssignment records. They are, in that order, the
-// groupPart, memberPart, targetPart and currentPart of a consumer group. The fields follow the order of Kafka's schemas.
+// This file encodes the values of a consumer group's records. The fields follow the order of Kafka's schemas:
+//
+//	groupPart    ConsumerGroupMetadata
+//	memberPart   ConsumerGroupMemberMetadata
+//	targetPart   ConsumerGroupTargetAssignmentMember
+//	currentPart  ConsumerGroupCurrentMemberAssignment
 //
 // Every struct in a value ends with its tagged fields. noTags stands for none, and the helpers appendTag, appendInt64Tag
 // and readTag handle the tagged field 0 (recordvalue.go).
@@ -27,8 +30,12 @@ func (g *consumerGroup) encode(b []byte, part recordPart, m *consumerMember) []b
 		return append(appendAssignment(b, m.target), noTags)
 	}
 	// The remaining part is the currentPart.
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch), int8(m.state))
-	return append(appendHoldings(appendHoldings(b, m.assigned), m.revoking), noTags)
+	b = kbin.AppendInt32(b, m.epoch)
+	b = kbin.AppendInt32(b, m.previousEpoch)
+	b = kbin.AppendInt8(b, int8(m.state))
+	b = appendHoldings(b, m.assigned)
+	b = appendHoldings(b, m.revoking)
+	return append(b, noTags)
 }
 
 // decode applies the value of one record during a load. r is nil for the tombstone of a targetPart or a currentPart.
@@ -48,7 +55,9 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 	default: // the currentPart, which ends with the assigned and the revoking partitions
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8())
-		g.hold(m, readHoldings(r, m.epoch) /* assigned */, readHoldings(r, m.epoch) /* revoking */)
+		assigned := readHoldings(r, m.epoch)
+		revoking := readHoldings(r, m.epoch)
+		g.hold(m, assigned, revoking)
 	}
 }
 
@@ -60,9 +69,11 @@ func (g *consumerGroup) replay(k recordKey, value []byte) error {
 	return g.heartbeatGroup.replay(k, value)
 }
 
-// appendMetadata appends the value of the memberPart. Its tagged field 0 is a nullable struct with the session timeout and
-// the protocols of a classic member. The first byte of that field is 0 for null, and otherwise 1. Another tagged field has
-// the member's rank in an exclusive group, which is its place in the order of joining.
+// appendMetadata appends the value of the memberPart. It has up to two tagged fields:
+//
+//   - Field 0 is a nullable struct with the session timeout and the protocols of a member that uses the classic protocol.
+//     Its first byte is 0 for null, and otherwise 1.
+//   - Field rankTag has the member's rank in an exclusive group, which is its place in the order of joining.
 func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(b, m.instance)
 	b = kbin.AppendCompactNullableString(b, m.rack)
@@ -78,7 +89,9 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 	}
 	classic := kbin.AppendInt32([]byte{1}, int32(m.classicSession.Milliseconds()))
 	classic = appendArray(classic, m.protocols, func(b []byte, p protocol) []byte {
-		return append(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.name), p.metadata), noTags)
+		b = kbin.AppendCompactString(b, p.name)
+		b = kbin.AppendCompactBytes(b, p.metadata)
+		return append(b, noTags)
 	})
 	return appendMemberTags(b, append(classic, noTags), m.rank)
 }
@@ -111,9 +124,12 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 // appendHoldings appends an array with one struct for each topic: the topic ID, the partitions and, in the tagged field 0,
 // the epoch in which the member got each partition.
 func appendHoldings(b []byte, hs holdings) []byte {
-	return appendArray(b, hs.byTopic(), func(b []byte, run holdings) []byte {
-		b = appendArray(kbin.AppendUuid(b, run[0].Topic), run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.Index) })
-		return appendTag(b, appendArray(nil, run, func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.epoch) }))
+	appendIndex := func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.Index) }
+	appendEpoch := func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.epoch) }
+	return appendArray(b, hs.byTopic(), func(b []byte, ofTopic holdings) []byte {
+		b = kbin.AppendUuid(b, ofTopic[0].Topic)
+		b = appendArray(b, ofTopic, appendIndex)
+		return appendTag(b, appendArray(nil, ofTopic, appendEpoch))
 	})
 }
 

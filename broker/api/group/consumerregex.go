@@ -24,11 +24,11 @@ import (
 type regexes struct {
 	byText    map[string]*regex
 	resolving bool // the goroutine is running
-	// resolvedAt is when the last resolution began, on the clock of the timers. topicChanges is how many creations and
-	// deletions of topics the service had counted at that time.
-	resolvedAt   time.Duration
-	topicChanges uint64
-	upToDate     bool // a resolution has begun since the load and since the last new expression
+
+	// These fields decide when the next resolution is due; see refreshRegexes.
+	resolvedAt   time.Duration // when the last resolution began, on the clock of the service's timers
+	topicChanges uint64        // the service's count of created and deleted topics at that time
+	upToDate     bool          // false after a load, a new expression or a failed resolution, until a resolution begins
 }
 
 // regex is the state of one regular expression.
@@ -88,7 +88,7 @@ func (g *consumerGroup) countRegex(text string, n int) {
 	if r.resolved {
 		g.write(g.record(regexPart, text, nil)) // the tombstone
 	}
-	g.watch(r.topics, -1)
+	g.watch(r.topics, -1) // stop watching them
 	delete(g.regexes.byText, text)
 }
 
@@ -124,7 +124,8 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	age := now - rs.resolvedAt
 	intervalPassed := age >= im.Config.Groups.RegexRefreshInterval
 	dueForTopics := changes != rs.topicChanges && age >= minResolveInterval
-	if rs.upToDate && !intervalPassed && !dueForTopics {
+	due := !rs.upToDate || intervalPassed || dueForTopics
+	if !due {
 		return
 	}
 
@@ -159,7 +160,8 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
-	defer context.AfterFunc(s.open, cancel)() // s.open ends when the service is closed, which then cancels ctx too
+	stop := context.AfterFunc(s.open, cancel) // s.open ends when the service is closed, which then cancels ctx too
+	defer stop()
 	for text := range matches {
 		names, err := matchTopics(ctx, c.User(), im, text)
 		switch {
@@ -171,7 +173,8 @@ func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][
 		case err != nil: // checkRegex refuses an invalid expression, so this one was loaded from a record that Kafka wrote
 			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
 		}
-		matches[text] = slices.DeleteFunc(names, func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) })
+		forbidden := func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) }
+		matches[text] = slices.DeleteFunc(names, forbidden)
 	}
 	return nil
 }
@@ -204,12 +207,15 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 		if r.resolved && slices.Equal(r.topics, topics) {
 			continue
 		}
-		if !g.growAsOwner(matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)) {
-			continue // the group's owner has no memory left for the topics; the next resolution tries again
+		// The topics count against the memory limit of the user who owns the group.
+		growth := matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)
+		if !g.growAsOwner(growth) {
+			continue // no memory is left; the next resolution tries again
 		}
-		// A first resolution that matches nothing needs no new target assignment, except as hasTargetForRegex describes.
-		if len(topics) > 0 || r.resolved || g.hasTargetForRegex(text) {
-			g.invalidate()
+		// The group needs a new target assignment, unless this is the first resolution, it matches nothing, and no member
+		// has a target from its previous expression.
+		if r.resolved || len(topics) > 0 || g.hasTargetForRegex(text) {
+			g.invalidate() // refreshEpoch below then raises the epoch
 		}
 		g.setMatches(r, topics)
 		// The record has the topics, the version of the image, and the time of the resolution.

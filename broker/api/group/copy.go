@@ -68,8 +68,11 @@ type CopiedPosition struct {
 // OffsetCommit lacks are in copyTag: those of the Copy on the request, and those of a CopiedPosition on its partition.
 func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: c.Group, Generation: -1}
-	header := kbin.AppendBool(kbin.AppendInt8(kbin.AppendCompactString(nil, c.Copier), int8(c.Action)), c.Share)
-	req.UnknownTags.Set(copyTag, kbin.AppendInt64(header, c.ReadMs))
+	field := kbin.AppendCompactString(nil, c.Copier)
+	field = kbin.AppendInt8(field, int8(c.Action))
+	field = kbin.AppendBool(field, c.Share)
+	field = kbin.AppendInt64(field, c.ReadMs)
+	req.UnknownTags.Set(copyTag, field)
 	for i, p := range c.Positions {
 		if i == 0 || p.Topic != c.Positions[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{TopicID: p.Topic})
@@ -78,7 +81,10 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 		// has a higher epoch than the local partition receives no records.
 		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
 		if p.Capped || p.SinceMs != 0 { // otherwise the field is left out, and its values read as zeros
-			out.UnknownTags.Set(copyTag, kbin.AppendInt32(kbin.AppendInt64(kbin.AppendBool(nil, p.Capped), p.SinceMs), p.CutEpoch))
+			field := kbin.AppendBool(nil, p.Capped)
+			field = kbin.AppendInt64(field, p.SinceMs)
+			field = kbin.AppendInt32(field, p.CutEpoch)
+			out.UnknownTags.Set(copyTag, field)
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, out)
@@ -94,9 +100,9 @@ func decodeCopy(field []byte) (c Copy, ok bool) {
 	c.Action = CopyAction(r.Int8())
 	c.Share = r.Bool()
 	c.ReadMs = r.Int64()
-	deletesOffset := c.Action == DeletePosition && !c.Share // a share group has no committed offsets
-	known := c.Action == SetPosition || c.Action == RewindPosition || deletesOffset
-	return c, r.Ok() && c.Copier != "" && known
+	validDelete := c.Action == DeletePosition && !c.Share // a share group has no committed offsets to delete
+	validAction := c.Action == SetPosition || c.Action == RewindPosition || validDelete
+	return c, r.Ok() && c.Copier != "" && validAction
 }
 
 // copiedPosition returns what the request of a Copy says about one of its offsets.
@@ -156,7 +162,8 @@ func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 	}
 	// A lower offset means that the group was reset on the source, and the local position follows. A capped offset is no
 	// evidence of a reset, because the source's position is higher.
-	return c.Offset >= p.Offset || !c.Capped
+	lowerOnlyByCap := c.Offset < p.Offset && c.Capped
+	return !lowerOnlyByCap
 }
 
 // IsBeyond reports whether a committed offset refers to records that a failback has removed. cut comes from a Copy

@@ -14,9 +14,9 @@ import (
 //
 //   - In normal operation, the mirror must not disturb local consumers. It sets and deletes positions only while the group
 //     has no members, and does not lower an offset that was committed locally.
-//   - A failback has truncated the local log, so older offsets may refer to records that are gone. RewindPosition moves such
-//     offsets back to the point of truncation, even if the group has members. SetPosition may lower any offset that was
-//     stored before the failback.
+//   - A failback turns a local topic into a mirrored one again, and truncates its log. Older offsets may then refer to records
+//     that are gone. The action RewindPosition moves such offsets back to the point of truncation, even if the group has
+//     members. The action SetPosition may lower any offset that was stored before the failback.
 
 // serveCopy serves an OffsetCommit that Copy.Request has built. field is the value of its copyTag, which has the mirror's
 // name and the action. Each mirror counts as one user in the coordinator's limits, so the groups of its source cannot take
@@ -30,23 +30,34 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 	defer sh.Unlock()
 
+	if !wellFormed {
+		sh.endCommit(c, kerr.InvalidRequest)
+		return
+	}
+
 	// Reduce c.offsets to the partitions that are to change, and create the group if they need one.
 	g := sh.groups[req.Group] // may be nil, which checkCopy and selectCopied allow
-	err := kerr.InvalidRequest
-	if wellFormed {
-		err = sh.checkCopy(g, c)
+	if err := sh.checkCopy(g, c); err != nil {
+		sh.endCommit(c, err)
+		return
 	}
-	if err == nil && !cp.Share { // for a share group, copyStarts selects the partitions
+	if !cp.Share { // for a share group, copyStarts selects the partitions
 		g.selectCopied(c)
 	}
-	if err == nil && g == nil && len(c.offsets) > 0 {
-		g, err = sh.admitCopied(c)
+	if len(c.offsets) == 0 {
+		sh.endCommit(c, nil)
+		return
+	}
+	if g == nil {
+		var err *kerr.Error
+		if g, err = sh.admitCopied(c); err != nil {
+			sh.endCommit(c, err)
+			return
+		}
 	}
 
 	// Apply the change. Each case leads to the reply.
 	switch {
-	case err != nil || len(c.offsets) == 0:
-		sh.endCommit(c, err)
 	case cp.Share:
 		g.membership.(*shareGroup).copyStarts(c)
 	case cp.Action == DeletePosition:
@@ -79,7 +90,7 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	case g == nil: // admitCopied creates the group
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
-	case cp.Share != (g.membership.kind() == ShareType):
+	case cp.Share != (g.membership.kind() == ShareType): // only one of the two groups is a share group
 		return kerr.InconsistentGroupProtocol
 	case cp.Action != RewindPosition && !g.isUnused(): // the group has members, or clients that are about to join
 		return kerr.NonEmptyGroup
@@ -110,7 +121,7 @@ func (g *group) selectCopied(c *commit) {
 	cp, kept := c.copy, c.offsets[:0]
 	for _, o := range c.offsets {
 		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
-		local := stored.position(o.partition) // all zeros but the partition, unless exists
+		local := stored.position(o.partition) // if no offset exists, only its Partition is set
 		wanted := c.copiedPosition(o)
 		o.copied, o.commitMs = true, cp.ReadMs // stored with the offset, if it is kept
 		switch {

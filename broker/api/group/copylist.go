@@ -76,10 +76,17 @@ func (l *Listing) Advance(resp kmsg.Response) (groups []ListedGroup, _ error) {
 }
 
 func (g ListedGroup) appendTo(b []byte) []byte {
-	b = kbin.AppendBool(kbin.AppendBool(kbin.AppendCompactString(b, g.Group), g.Share), g.HasMembers)
+	b = kbin.AppendCompactString(b, g.Group)
+	b = kbin.AppendBool(b, g.Share)
+	b = kbin.AppendBool(b, g.HasMembers)
 	return appendArray(b, g.Positions, func(b []byte, p StoredPosition) []byte {
-		b = kbin.AppendInt32(kbin.AppendInt64(kbin.AppendInt32(kbin.AppendUuid(b, p.Topic), p.Partition), p.Offset), p.LeaderEpoch)
-		return kbin.AppendInt64(kbin.AppendBool(kbin.AppendInt64(b, int64(p.MetadataHash)), p.Copied), p.StoredMs)
+		b = kbin.AppendUuid(b, p.Topic)
+		b = kbin.AppendInt32(b, p.Partition)
+		b = kbin.AppendInt64(b, p.Offset)
+		b = kbin.AppendInt32(b, p.LeaderEpoch)
+		b = kbin.AppendInt64(b, int64(p.MetadataHash))
+		b = kbin.AppendBool(b, p.Copied)
+		return kbin.AppendInt64(b, p.StoredMs)
 	})
 }
 
@@ -96,13 +103,18 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 	var code int16
 	shards := s.Machines() // by partition of the offsets topic
 	covered := 0
-	for ; covered < len(l.Partitions) && code == 0 && len(groups) < maxListingBytes; covered++ {
+	for _, partition := range l.Partitions {
+		covered++
 		err := kerr.NotCoordinator // the answer if there is no such partition
-		if i := int(l.Partitions[covered]); i >= 0 && i < len(shards) {
+		if i := int(partition); i >= 0 && i < len(shards) {
 			groups, err = shards[i].appendListed(groups, l)
 		}
 		if err != nil {
 			groups, code = nil, err.Code
+			break
+		}
+		if len(groups) >= maxListingBytes {
+			break // the mirror asks again for the remaining partitions
 		}
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -118,13 +130,13 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 	if err := sh.Ready(); err != nil {
 		return nil, err
 	}
-	anyTopic := func(*meta.Topic) bool { return true }
-	for _, id := range l.Groups {
-		if g := sh.groups[id]; g != nil {
-			b = g.listed(anyTopic).appendTo(b)
-		}
-	}
 	if len(l.Groups) > 0 {
+		anyTopic := func(*meta.Topic) bool { return true }
+		for _, id := range l.Groups {
+			if g := sh.groups[id]; g != nil {
+				b = g.listed(anyTopic).appendTo(b)
+			}
+		}
 		return b, nil
 	}
 	mirrored := func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Copier }

@@ -21,8 +21,10 @@ import (
 //
 //   - A start offset that is still where the mirror has set it follows the source in both directions.
 //   - A start offset that was set or moved locally only moves forward, so that the progress of local consumers is not undone.
-//   - State from before a failback is always replaced. A failback turns a local topic into a mirrored one again, and truncates
-//     its log at an offset called the cut. A rewind (RewindPosition) then moves the start offset back to the cut or below.
+//   - State from before a failback is always replaced.
+//
+// A failback turns a local topic into a mirrored one again, and truncates its log at an offset called the cut. A Copy with
+// the action RewindPosition, a rewind, then moves the start offset back to the cut or below.
 
 // startMark records how the start offset of a share partition in a mirrored topic was last set. If the present start offset differs
 // from the mark, local consumers have moved it. The zero value stands for state from before the topic was mirrored.
@@ -53,10 +55,15 @@ func (t *storedTopic) appendMarks(b []byte) []byte {
 	}
 	field := appendArray(nil, slices.Sorted(maps.Keys(t.marks)), func(b []byte, partition int32) []byte {
 		m := t.marks[partition]
-		return kbin.AppendInt64(kbin.AppendInt64(kbin.AppendBool(kbin.AppendInt32(b, partition), m.copied), m.offset), m.storedMs)
+		b = kbin.AppendInt32(b, partition)
+		b = kbin.AppendBool(b, m.copied)
+		b = kbin.AppendInt64(b, m.offset)
+		return kbin.AppendInt64(b, m.storedMs)
 	})
-	// The number of tagged fields, which is 1, is followed by the tag, the length and the value.
-	return append(kbin.AppendUvarint(kbin.AppendUvarint(append(b, 1), copyTag), uint32(len(field))), field...)
+	b = append(b, 1) // the number of tagged fields
+	b = kbin.AppendUvarint(b, copyTag)
+	b = kbin.AppendUvarint(b, uint32(len(field)))
+	return append(b, field...)
 }
 
 // readMarks reads the tagged fields that appendMarks has written.
@@ -117,8 +124,10 @@ func (g *shareGroup) copyStarts(c *commit) {
 			switch {
 			case g.dead:
 				end(kerr.NotCoordinator)
-			case err != nil || c.answered: // c is already answered if it has timed out
+			case err != nil:
 				end(err)
+			case c.answered: // c has timed out, so only the operation remains to be ended
+				end(nil)
 			default:
 				g.applyStarts(c, starts, end)
 			}
@@ -141,11 +150,14 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	// finish sets the mark of each change that has succeeded, reports the calls that have failed, and writes the marks.
 	finish := func(err *kerr.Error) {
 		for _, change := range changes {
-			switch t := g.stored[change.topicID]; {
-			case err != nil || t == nil: // the whole operation has failed, or the topic was deleted meanwhile
-			case change.call == nil || change.call.err == nil:
+			t := g.stored[change.topicID]
+			if err != nil || t == nil {
+				continue // the whole operation has failed, or the topic was deleted meanwhile
+			}
+			callFailed := change.call != nil && change.call.err != nil
+			if !callFailed {
 				t.setMark(change.partition, change.mark)
-			case !c.answered:
+			} else if !c.answered {
 				c.setError(change.commitOffset, change.call.err)
 			}
 		}
@@ -159,7 +171,8 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	// The new state gets the group epoch as its state epoch. Raising the epoch fences a partition leader that still has the
 	// old state.
 	g.raiseEpoch()
-	// Only a rewind can find members. Without them, the assignment epoch follows the group epoch at once.
+	// A group without members needs no new assignment, so its assignment epoch follows the group epoch at once. The group can
+	// have members only in a rewind.
 	if len(g.members) == 0 {
 		g.setAssignmentEpoch(0 /* atMs */)
 	}
@@ -169,8 +182,8 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 		g.stored.begin(t.topic, t.succeeded())
 	}
 	g.callInitialize(topics, g.epoch, func(err *kerr.Error) {
-		for _, t := range topics {
-			if err == nil {
+		if err == nil {
+			for _, t := range topics {
 				g.stored.complete(t.topic.ID, t.succeeded())
 			}
 		}
@@ -188,17 +201,16 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 		topic := im.TopicByID(o.topicID)
 		start, hasState := starts[sharestate.Key{Group: g.id, TopicID: o.topicID, Partition: o.partition}]
 		mark, resets, err := g.judgeStart(c.copy, c.copiedPosition(o), start, hasState)
-		// The first partition of a topic that needs a call adds an entry to topics. For that, the topic's state must fit
-		// into the mirror's share of the memory and into the group's record.
-		sameTopic := len(topics) > 0 && topics[len(topics)-1].topic == topic
+		hasEntry := len(topics) > 0 && topics[len(topics)-1].topic == topic
 		switch {
 		case topic == nil:
 			err = kerr.UnknownTopicID
-		case !resets || sameTopic: // no call is needed, or the topic already has its entry
-		case g.grow(c.user, g.newStatesBytes(topic), 0 /* expectedBytes */) != nil || !g.stored.reserve(topic, &room):
-			err = kerr.GroupMaxSizeReached
-		default:
-			topics = append(topics, &topicCalls{topic: topic})
+		case resets && !hasEntry: // the first partition of the topic that needs a call
+			if g.reserveCopiedTopic(c, topic, &room) {
+				topics = append(topics, &topicCalls{topic: topic})
+			} else {
+				err = kerr.GroupMaxSizeReached
+			}
 		}
 		// Record the outcome for the partition.
 		switch {
@@ -215,11 +227,23 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 	return topics, changes
 }
 
+// reserveCopiedTopic makes room for the share state of a topic, and reports whether it fits. The state is charged to the
+// mirror's share of the memory, and to *room, the bytes left in the group's record.
+func (g *shareGroup) reserveCopiedTopic(c *commit, topic *meta.Topic, room *int) bool {
+	if r := g.grow(c.user, g.newStatesBytes(topic), 0 /* expectedBytes */); r != nil {
+		return false
+	}
+	return g.stored.reserve(topic, room)
+}
+
 // judgeStart decides what cp does to one share partition. wanted is the position in the request. start is the present start
 // offset, and is valid only if hasState is true.
 //
-// next is the partition's next mark, or the zero value if it keeps its mark. resets means that its state is replaced by one
-// that begins at next.offset.
+// There are four outcomes:
+//   - resets is true: the state is replaced by one that begins at next.offset, and next becomes the mark.
+//   - resets is false, and next.copied is true: the state stays, and next becomes the mark.
+//   - All results are zero: nothing changes.
+//   - err is not nil: the partition is refused.
 func (g *shareGroup) judgeStart(cp *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
 	next = startMark{copied: true, offset: wanted.Offset, storedMs: cp.ReadMs}
 	if !hasState && cp.Action == SetPosition {
@@ -229,17 +253,18 @@ func (g *shareGroup) judgeStart(cp *Copy, wanted CopiedPosition, start int64, ha
 	if t := g.stored[wanted.Topic]; t != nil {
 		local = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
 	}
-	beforeFailback := local.StoredMs < wanted.SinceMs
+	beforeFailback := local.StoredMs < wanted.SinceMs // SinceMs is the time of the failback, or 0
 	fromLaterRead := local.isNewerThan(cp.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
 	switch {
 	case cp.Action == RewindPosition && hasState && beforeFailback:
 		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
 		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
-	case cp.Action == RewindPosition, fromLaterRead && local.Equals(wanted), local.Copied && !local.YieldsTo(wanted):
-		// Nothing changes in three cases:
-		//   - A rewind finds no state from before the failback.
-		//   - A later read of the source has stored the same offset.
-		//   - The wanted offset is below the mirror's mark only because the mirror has capped it at the end of the local log.
+	case cp.Action == RewindPosition: // there is no state from before the failback
+		return startMark{}, false, nil
+	case fromLaterRead && local.Equals(wanted): // a later read of the source has stored the same offset
+		return startMark{}, false, nil
+	case local.Copied && !local.YieldsTo(wanted):
+		// The wanted offset is below the mirror's mark only because the mirror has capped it at the end of the local log.
 		return startMark{}, false, nil
 	case fromLaterRead: // the request is out of date, and differs from what is stored
 		return startMark{}, false, kerr.UnstableOffsetCommit

@@ -42,15 +42,16 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		return
 	}
 	defer sh.Unlock()
-	if err = s.checkDeletion(g); err == nil && !g.isEmpty() {
+	err = s.checkDeletion(g)
+	if err == nil && !g.isEmpty() {
 		err = kerr.NonEmptyGroup
 	}
 	if err != nil {
 		sh.AfterUnlock(func() { done(err) })
 		return
 	}
-	// A share group must delete its state at the share coordinators first. administer runs that after the group's other
-	// operations on the state, and calls the second function without the lock.
+	// A share group must also delete its state at the share coordinators. administer calls deleteWithState once no other
+	// operation on that state is running. It then passes the result to the callback, without the lock.
 	if share, ok := g.membership.(*shareGroup); ok {
 		share.administer(share.deleteWithState, func(r *refusal) {
 			if r != nil {
@@ -71,8 +72,8 @@ func (s *Service) checkDeletion(g *group) *kerr.Error {
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
 	case s.isRedriveOfQueue(g.id):
-		// The group's offsets record which dead letters of an existing queue have been sent back or discarded. Deleting the
-		// offsets would bring those dead letters back.
+		// The group belongs to an existing queue. Its offsets record which of the queue's dead letters have been discarded
+		// or sent back to the queue ("redriven"). Deleting the offsets would bring those dead letters back.
 		return kerr.PolicyViolation
 	}
 	return nil

@@ -16,22 +16,21 @@ func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShare
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
-	// The first function runs under the lock, as the group's only operation on its share state. The second one gets the
-	// result. The argument false says that a missing group is not created.
-	administerShareGroup(s, c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
-		g.deleteShareOffsets(unique(names), resp, end)
-	}, func(r *refusal) {
+	// deleteOffsets runs under the shard's lock, when no other operation on the group's share state is running.
+	deleteOffsets := func(g *shareGroup, end func(*kerr.Error)) { g.deleteShareOffsets(unique(names), resp, end) }
+	respond := func(r *refusal) {
 		if r != nil {
 			resp.ErrorCode, resp.ErrorMessage = r.err.Code, r.message
 			resp.Topics = nil
 		}
 		reply(resp)
-	})
+	}
+	administerShareGroup(s, c.User(), req.GroupID, false /* create */, deleteOffsets, respond)
 }
 
 // deleteShareOffsets has the share coordinators delete the state of the topics, and adds an entry for each topic to resp.
-// It calls end once g.stored, the group's list of topics with state, is written, or with the error that fails the whole
-// request.
+// g.stored lists the topics in which the group has state. deleteShareOffsets calls end once that list is written without the
+// deleted topics, or with the error that fails the whole request.
 func (g *shareGroup) deleteShareOffsets(names []string, resp *kmsg.DeleteShareGroupOffsetsResponse, end func(*kerr.Error)) {
 	im := g.image()
 	noState := "There is no offset information to delete."
@@ -45,16 +44,16 @@ func (g *shareGroup) deleteShareOffsets(names []string, resp *kmsg.DeleteShareGr
 			})
 		}
 	}
-	g.deleteState(topics, func(calls []*topicCalls, err *kerr.Error) {
-		for _, t := range calls {
+	g.deleteState(topics, func(results []*topicCalls, requestErr *kerr.Error) {
+		for _, t := range results {
 			out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.topic.Name, TopicID: t.topic.ID}
-			if failure := t.err(); failure != nil {
-				out.ErrorCode, out.ErrorMessage = failure.Code, &failure.Description
-			} else if err == nil {
+			if topicErr := t.err(); topicErr != nil {
+				out.ErrorCode, out.ErrorMessage = topicErr.Code, &topicErr.Description
+			} else if requestErr == nil {
 				g.logInfo("deleted share group offsets", "topic", t.topic.Name)
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		g.endWhenStored(err, end)
+		g.endWhenStored(requestErr, end)
 	})
 }

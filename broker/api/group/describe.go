@@ -69,10 +69,12 @@ func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsRespon
 		}
 		return out
 	}
-	out.State = Empty.String() // the state of a group that has only offsets, whose kind is ClassicType too
-	if classic, ok := g.membership.(*classicGroup); ok {
-		classic.describe(&out)
+	classic, ok := g.membership.(*classicGroup)
+	if !ok {
+		out.State = Empty.String() // the group has only offsets; such a group has the kind ClassicType too
+		return out
 	}
+	classic.describe(&out)
 	return out
 }
 

@@ -35,7 +35,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	type slot struct {
 		out           *describedSharePartition
 		index         int32
-		onlyConfirmed bool // the sender is a mirror, which must not get a position that may be too high (awaitsMoveBack)
+		onlyConfirmed bool // the sender wants an error instead of a position that may be too high (awaitsMoveBack)
 	}
 	var slots []slot
 	mayDescribe := wire.LimitRepeats[string]()
@@ -56,7 +56,7 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 			reply(resp) // the response is too large, and the dispatcher replaces it with a refusal
 			return
 		}
-		onlyConfirmed := wire.TaggedField(&asked.UnknownTags, confirmedTag) != nil
+		onlyConfirmed := wire.TaggedField(&asked.UnknownTags, confirmedTag) != nil // set by mirrors (AskForConfirmedOffsets)
 		for _, t := range out.Topics {
 			topic := s.opts.Image().TopicByID(t.TopicID)
 			for i, p := range t.Partitions {
@@ -93,13 +93,19 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 }
 
 // awaitsMoveBack reports whether p is a position in a queue that dates from before the partition's latest unclean election.
-// That election may have truncated the log, so p may lie above new records that the group has not read. The partition's
+// A queue is a topic that deletes the records that the group has finished.
+//
+// The election may have truncated the log, so p may lie above new records that the group has not read. The partition's
 // leader has yet to move the group back. A mirror that copied p could make its own queue delete those records.
 func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
 	t := im.TopicByID(k.TopicID)
-	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0 if there was none. In that case
-	// the max keeps the result false even for a position whose leader epoch is unknown (-1).
-	return t.KeepsFor(k.Group) && p.StartOffset > 0 && max(p.LeaderEpoch, 0) < t.Partitions[k.Partition].UncleanEpoch
+	isQueue := t.KeepsFor(k.Group)
+	if !isQueue || p.StartOffset <= 0 {
+		return false
+	}
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0 if there was none.
+	epoch := max(p.LeaderEpoch, 0) // an unknown epoch (-1) counts as the first
+	return epoch < t.Partitions[k.Partition].UncleanEpoch
 }
 
 // shareTopicsToDescribe returns the entries of a group's response, without their positions.

@@ -66,7 +66,8 @@
 // A queue, like any topic that names groups in retention.consumed.groups, deletes the records that those groups have
 // consumed. The comments call such a group a named group. The leader of each partition asks the coordinators which named
 // groups have changed their position (moves.go), and moves a group past records that nobody can receive (queueleader.go).
-// For both, the leader sends Kafka's requests with an extra tagged field. The field is ignored unless the sender is a node.
+// For both, the leader sends Kafka's requests with an extra tagged field. The field is ignored unless the sender is a node of
+// the cluster.
 //
 // A position that is too high would delete unread records, so the coordinator checks the commits of named groups
 // (queueguard.go, logend.go, truncation.go).
@@ -78,8 +79,8 @@
 //
 // The mirror lists the local positions in its topics with a [Listing], and changes them with a [Copy]. Both are Kafka's
 // requests with an extra tagged field. The coordinator decides whether the source's position replaces the stored one, and
-// therefore remembers which positions came from the mirror: a committed offset has a tagged field, and a share group stores
-// the start offsets that were copied (copyshare.go).
+// therefore remembers which positions came from the mirror. A committed offset has a tagged field for that, and a share
+// group stores the start offsets that were copied (copyshare.go).
 //
 // # Exclusive groups
 //
@@ -98,8 +99,8 @@
 //
 // The coordinator limits the number of groups and their memory, and each user gets a share of both limits (memory.go,
 // size.go). A group is charged to its owner, the user who last made it grow. A record of Millrace's own names the owner
-// (owner.go), so the shares hold after a failover. These limits never refuse a request that adds nothing. A load keeps every
-// group, even beyond the limits.
+// (owner.go), so the shares hold after a failover. These limits never refuse a request that adds nothing. Loading a shard
+// keeps every group, even beyond the limits.
 //
 // # Invariants
 //

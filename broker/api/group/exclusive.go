@@ -20,9 +20,9 @@ func (g *group) standbyPromoted(member string) {
 	g.sh.svc.log.Info("standby became the exclusive consumer", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(member))
 }
 
-// exclusiveHash is added to the metadata hash of an exclusive group. The hash is stored, and the group epoch rises whenever
-// a heartbeat computes a different one (refreshEpoch). A change of the config therefore causes a new assignment, even if it
-// happens during a failover.
+// exclusiveHash makes a change of the config exclusive cause a new assignment. It is added to the group's metadata hash
+// while the config is set, and the group epoch rises whenever that hash changes (refreshEpoch). The hash is stored, so this
+// works even if the config changes during a failover.
 const exclusiveHash = 1
 
 // seniority is the position of a member in the order of joining.
@@ -37,7 +37,8 @@ type seniority struct {
 // compare orders the older member first.
 func (s seniority) compare(t seniority) int {
 	if (s.rank == 0) != (t.rank == 0) {
-		return cmp.Compare(t.rank, s.rank) // a member with a rank is older than one without
+		// Only one of the two has a rank, and it is the older one. The other's rank is 0, so the higher value comes first.
+		return cmp.Compare(t.rank, s.rank)
 	}
 	return cmp.Or(cmp.Compare(s.rank, t.rank), cmp.Compare(s.seq, t.seq))
 }

@@ -1,7 +1,8 @@
 package group
 
-// This file makes a classic group exclusive. The leader is shown only the oldest member, so any assignor gives that
-// member every partition. The coordinator gives the others an empty assignment.
+// This file implements the group config "exclusive" for classic groups. In an exclusive group only the oldest member
+// consumes, and the others are standbys. The group's leader is shown only the oldest member, so any assignor gives that
+// member every partition. The coordinator gives the standbys an empty assignment.
 
 import (
 	"bytes"
@@ -14,13 +15,13 @@ import (
 type sharing int8
 
 const (
-	// sharedByAll is the normal case, and that of a single member.
+	// sharedByAll means that there are no standbys: the group is not exclusive, or has a single member.
 	sharedByAll sharing = iota
-	// heldByNone is an intermediate generation on the way to heldByOldest. A cooperative consumer keeps its partitions when
-	// it rejoins. If that consumer is to become a standby, the oldest member must not get its partitions yet. Every member
-	// therefore gets an empty assignment, and may still commit. Another rebalance follows.
+	// heldByNone means that every member has an empty assignment, but may still commit. It is an intermediate generation, and
+	// another rebalance follows. It is needed because a cooperative consumer keeps its partitions when it rejoins. If that
+	// consumer is to become a standby, it must give them up before the oldest member gets them.
 	heldByNone
-	// heldByOldest makes all other members standbys.
+	// heldByOldest means that the oldest member has all partitions, and all other members are standbys.
 	heldByOldest
 )
 
@@ -39,7 +40,7 @@ func (g *classicGroup) needsStandbys() bool {
 // chooseSharing decides how the members of a new generation share the partitions.
 func (g *classicGroup) chooseSharing() {
 	members := g.membersInJoinOrder()
-	if members[0].standby && g.isExclusive() {
+	if members[0].standby && g.isExclusive() { // the oldest member was a standby in the previous generation
 		g.standbyPromoted(members[0].id)
 	}
 	g.sharing = sharedByAll
@@ -59,9 +60,12 @@ func (g *classicGroup) chooseSharing() {
 // mayStillConsume reports whether m has rejoined while it owns partitions that this group gave it. The owned partitions are
 // in the member's metadata for the given protocol.
 func (m *member) mayStillConsume(protocol string) bool {
-	var v kmsg.ConsumerMemberMetadata
 	// The group has given nothing to a new member or to a standby. A member without a waiting JoinGroup has not rejoined.
-	if m.isNew || m.standby || m.join == nil || v.ReadFrom(m.metadata(protocol)) != nil {
+	if m.isNew || m.standby || m.join == nil {
+		return false
+	}
+	var v kmsg.ConsumerMemberMetadata
+	if err := v.ReadFrom(m.metadata(protocol)); err != nil {
 		return false
 	}
 	return slices.ContainsFunc(v.OwnedPartitions, func(t kmsg.ConsumerMemberMetadataOwnedPartition) bool { return len(t.Partitions) > 0 })
@@ -97,11 +101,14 @@ func (g *classicGroup) restoreStandby(m *member) {
 
 // followExclusiveConfig starts a rebalance if the generation does not fit the group's config. Each heartbeat calls it.
 func (g *classicGroup) followExclusiveConfig() {
+	if g.state != Stable || len(g.unsynced) > 0 {
+		return // a later heartbeat checks again, when every member has fetched its assignment with SyncGroup
+	}
+	hasStandbys := g.sharing == heldByOldest
 	switch {
-	case g.state != Stable || len(g.unsynced) > 0: // wait until every member has fetched its assignment with SyncGroup
 	case g.sharing == heldByNone:
 		g.prepareRebalance("the members have given up their partitions for the exclusive consumer")
-	case g.needsStandbys() != (g.sharing == heldByOldest):
+	case g.needsStandbys() != hasStandbys:
 		g.prepareRebalance("the group config exclusive has changed")
 	}
 }

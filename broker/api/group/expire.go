@@ -13,7 +13,10 @@ import (
 // runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms, until the service is closed.
 func (s *Service) runExpiry() {
 	interval := time.Duration(s.opts.Config.RetentionCheckMs) * time.Millisecond
-	for interval > 0 && wait.Sleep(s.open.Done(), interval) {
+	if interval <= 0 {
+		return
+	}
+	for wait.Sleep(s.open.Done(), interval) {
 		s.expireOffsets()
 	}
 }
@@ -30,7 +33,8 @@ func (s *Service) expireOffsets() {
 }
 
 // expire deletes the group's expired offsets, and the group too if it is empty and no offsets remain. It skips a group
-// with a commit in flight, because the tombstone would follow that commit in the log and delete it.
+// with a commit in flight, because the tombstone would follow that commit in the log and delete it. The next check
+// visits the group again.
 func (g *group) expire() {
 	if len(g.writing) > 0 || g.deleting {
 		return
@@ -71,19 +75,20 @@ func (g *group) expire() {
 // A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	retentionMs := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
-	// fromMs is when the group became empty, or -1 if retention counts from each commit.
-	fromMs, expires := g.membership.retention()
+	// emptySinceMs is when the group became empty, or -1 if retention counts from each commit.
+	emptySinceMs, expires := g.membership.retention()
 	if !expires {
 		return nil, false
 	}
 	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
+		// isNamedBy reports whether the topic has the group in retention.consumed.groups.
 		if g.membership.subscribes(topic) || g.isNamedBy(topic) || naming.IsRedriveGroup(g.id) {
 			all = false
 			continue
 		}
 		for p, o := range partitions {
-			old := nowMs-max(fromMs, o.commitMs) >= retentionMs
+			old := nowMs-max(emptySinceMs, o.commitMs) >= retentionMs
 			if o.expireMs >= 0 { // the commit had its own retention time
 				old = nowMs >= o.expireMs
 			}
@@ -103,5 +108,6 @@ func (sh *shard) isKeptForMirror(topic string, o *offset) bool {
 		return false
 	}
 	im := sh.svc.opts.Image()
-	return isCopy(im.Source(im.Topic(topic))) // for a view, Source returns the topic that stores its records
+	stored := im.Source(im.Topic(topic)) // the topic itself, unless it is a view that shows the records of another
+	return isCopy(stored)
 }

@@ -20,10 +20,10 @@ type group struct {
 	// writing holds the offset commits that are being written.
 	writing      []*commit
 	latestCommit *commit  // the latest of those commits, or nil
-	idleWaiters  []func() // run when writing becomes empty
-	// writingMarked counts, by partition, the offsets in writing that have NoLogEpoch. That value marks an offset as beyond
-	// the end of a queue's log. A later commit for the partition must inherit the mark, even while the marked offset is still
-	// being written (truncation.go). The map is usually nil.
+	idleWaiters  []func() // called when writing becomes empty, or the shard drops the group
+	// An offset that is beyond the end of a queue's log is marked with NoLogEpoch (truncation.go). A later commit for the
+	// partition must inherit the mark, even while the marked offset is still being written. writingMarked therefore counts
+	// the marked offsets of the commits in writing, by partition. The map is usually nil.
 	writingMarked map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
@@ -49,6 +49,7 @@ func (sh *shard) ensureGroup(id string) *group {
 // image returns the current metadata of the cluster.
 func (g *group) image() *meta.Image { return g.sh.svc.opts.Image() }
 
+// isEmpty reports whether the group has no members. Unlike isUnused, it ignores pending members.
 func (g *group) isEmpty() bool { return g.membership.summary().state == Empty }
 
 // isUnused reports whether the group has no members, and no pending members: clients that were given a member ID and have
@@ -73,7 +74,11 @@ func (g *group) convert(next membership) {
 // removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
 // clients that never joined with the member ID they were given, and by failed commits.
 func (g *group) removeIfUnused() {
-	if !g.persisted && len(g.offsets) == 0 && len(g.writing) == 0 && !g.deleting && !g.dead && g.isUnused() {
+	hasStoredState := g.persisted || len(g.offsets) > 0 || len(g.writing) > 0
+	if hasStoredState || g.deleting || g.dead {
+		return
+	}
+	if g.isUnused() {
 		g.discard()
 	}
 }

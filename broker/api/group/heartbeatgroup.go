@@ -23,10 +23,12 @@ type heartbeatGroup[M protocolMember] struct {
 	rules     heartbeatRules[M]
 	groupType Type
 
-	members    map[string]M
-	static     map[string]M // by instance ID; nil until there is one
-	lastSeq    int64        // the number of the newest member in the order of joining (seniority.seq)
-	activeRank int64        // seniority.rank of the active member of an exclusive group, or else 0
+	members map[string]M
+	static  map[string]M // by instance ID; nil until there is one
+
+	// In an exclusive group, only the oldest member is active, and the others are standbys (exclusive.go).
+	lastSeq    int64 // the number of the newest member in the order of joining (seniority.seq)
+	activeRank int64 // seniority.rank of the active member; 0 unless the group is exclusive
 
 	// epoch is the group epoch, and assignmentEpoch is the group epoch for which the target assignment was computed.
 	// Invariant: member epoch <= assignmentEpoch <= epoch.
@@ -72,8 +74,7 @@ type heartbeatRules[M protocolMember] interface {
 // initialEpoch is the group epoch and assignment epoch of a new group. It is above 0, with which members join.
 const initialEpoch = 1
 
-// notHashed is a value of hashedAt that makes the next refresh compute the hash. No image has this version; the lowest is
-// -1.
+// notHashed is a value of hashedAt that makes the next refresh compute the hash. The versions of images begin at -1.
 const notHashed = -2
 
 func (g *heartbeatGroup[M]) init(base *group, t Type, rules heartbeatRules[M]) {
@@ -98,7 +99,7 @@ func (g *heartbeatGroup[M]) logInfo(message string, args ...any) {
 	g.sh.svc.log.Info(message, append([]any{"group", coordinator.TruncateForLog(g.id), "type", g.groupType.String()}, args...)...)
 }
 
-// watch adds n to the subscriptions of each topic. A change of a watched topic raises the group epoch.
+// watch adds n, which may be negative, to the subscriptions of each topic. A change of a watched topic raises the group epoch.
 func (g *heartbeatGroup[M]) watch(topics []string, n int) {
 	for _, name := range topics {
 		before := len(g.topics)
@@ -124,8 +125,9 @@ func (g *heartbeatGroup[M]) refresh() {
 func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) {
 	if g.hashedAt != im.Version {
 		hash := g.sh.topicHashes.sum(im, g.topics)
-		if g.hasStandbys() { // the group config exclusive is on
-			hash += exclusiveHash // so that turning that config on or off raises the epoch too
+		// The hash also covers whether the group is exclusive, so that a change of that config raises the epoch too.
+		if g.hasStandbys() {
+			hash += exclusiveHash
 		}
 		g.stale = g.stale || hash != g.metadataHash
 		g.metadataHash, g.hashedAt = hash, im.Version
@@ -150,15 +152,16 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	start := g.sh.svc.opts.ClusterTime()
 	// The age is negative if the clock was set back, or is behind that of the previous coordinator.
 	// The target is computed at once in that case.
-	if age := start.UnixMilli() - g.assignedAtMs; age >= 0 && age < g.timeouts().AssignmentInterval.Milliseconds() {
-		return
+	ageMs := start.UnixMilli() - g.assignedAtMs
+	if ageMs >= 0 && ageMs < g.timeouts().AssignmentInterval.Milliseconds() {
+		return // the first heartbeat after the interval computes the target
 	}
 	size := g.rules.targetBytes(im)
-	// Charge the growth of the assignment to the group's owner (memory.go).
+	// Charge the growth of the assignment to the user who is charged for the group's memory (memory.go).
 	if !g.growAsOwner(size - g.assignmentBytes) {
 		return // there is no room; the members keep their assignments, and each heartbeat tries again
 	}
-	g.assignmentBytes = max(g.assignmentBytes, size) // a smaller assignment is credited only when the group is measured
+	g.assignmentBytes = max(g.assignmentBytes, size) // the charge falls only at the next measurement of the group's memory
 	g.rules.computeTarget(im)
 	end := g.sh.svc.opts.ClusterTime()
 	g.setAssignmentEpoch(end.UnixMilli())
@@ -204,6 +207,8 @@ func (g *heartbeatGroup[M]) state() State {
 
 func (g *heartbeatGroup[M]) subscribes(topic string) bool { return g.topics[topic] > 0 }
 
+// retention always lets an offset expire if no member subscribes to its topic. In an empty group, the retention time
+// counts from when the group became empty.
 func (g *heartbeatGroup[M]) retention() (fromMs int64, expires bool) { return g.emptySinceMs, true }
 
 func (g *heartbeatGroup[M]) checkOffsetDelete() *kerr.Error { return nil }
@@ -241,7 +246,7 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 		return kerr.UnknownMemberID
 	}
 	b := m.base()
-	isClassic := b.classicSession > 0
+	isClassic := b.classicSession > 0 // only a member that uses the classic protocol has this timeout
 	// Choose the error for a wrong epoch. STALE_MEMBER_EPOCH came with OffsetCommit version 9, which members of a heartbeat
 	// protocol must use. Classic members get ILLEGAL_GENERATION. So does a TxnOffsetCommit before version 6, which arrives
 	// here as an OffsetCommit of a version below 9 (asOffsetCommit).
@@ -249,7 +254,7 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 	switch {
 	case isClassic, transactional && req.Version < 9:
 		wrongEpoch = kerr.IllegalGeneration
-	case req.Version < 9:
+	case req.Version < 9: // a member of a heartbeat protocol
 		return kerr.UnsupportedVersion
 	}
 	if req.Generation == b.epoch {

@@ -80,7 +80,7 @@ func (g *heartbeatGroup[M]) admit(h *heartbeat, ownsOnlyAssigned func(M) bool) (
 		return m, r
 	}
 	m.base().reportedEpoch = h.epoch
-	if g.update(m, h) || isNew {
+	if changed := g.update(m, h); changed || isNew {
 		g.markMember(m, memberPart)
 	}
 	g.resetSession(m)
@@ -281,23 +281,24 @@ func (g *heartbeatGroup[M]) disarm(m M) {
 // suspend may be nil if the protocol has no static members.
 func (g *heartbeatGroup[M]) leave(h *heartbeat, suspend func(M)) *refusal {
 	m, r := g.find(h.memberID, h.instance)
-	switch {
-	case r != nil: // there is no such member, and r is returned
-	case h.epoch == staticLeaveEpoch:
-		g.logInfo("static member left group for a restart", "member", coordinator.TruncateForLog(h.memberID))
-		suspend(m)
-		g.advance(m, staticLeaveEpoch, memberStable)
-	default:
-		g.expel(m, "left")
+	if r != nil {
+		return r
 	}
-	return r
+	if h.epoch != staticLeaveEpoch {
+		g.expel(m, "left")
+		return nil
+	}
+	g.logInfo("static member left group for a restart", "member", coordinator.TruncateForLog(h.memberID))
+	suspend(m)
+	g.advance(m, staticLeaveEpoch, memberStable)
+	return nil
 }
 
 // expel removes one member and starts a rebalance. Its cost does not depend on the size of the group, because
 // thousands of members may time out at once.
 func (g *heartbeatGroup[M]) expel(m M, reason string) {
 	g.remove(m, reason)
-	// The call goes through the interface, because the type that embeds g may have its own membersLeft.
+	// The protocol's group type, which embeds g, may override membersLeft. g.membership is that group.
 	g.membership.(interface{ membersLeft() }).membersLeft()
 }
 
@@ -323,7 +324,9 @@ func (g *heartbeatGroup[M]) membersLeft() {
 	if len(g.members) == 0 {
 		g.members, g.static = map[string]M{}, nil // a map does not shrink
 		g.emptySinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
-		g.setAssignmentEpoch(0) // an empty group has no assignment to compute, and its next member need not wait for one
+		// An empty group has no assignment to compute, and its next member need not wait for one.
+		const noWait = 0
+		g.setAssignmentEpoch(noWait)
 	}
 	g.flush()
 }

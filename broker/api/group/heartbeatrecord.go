@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// This file maps the groups of the heartbeat protocols to Kafka's records in __consumer_offsets. A group is stored in
-// several records, so that a change rewrites only the parts that it affects. The key of a record is
+// This file maps consumer, share and streams groups, the groups of the heartbeat protocols, to Kafka's records in
+// __consumer_offsets. A group is stored in parts, with one record for each. A change marks the parts that it affects, and
+// the next flush (changes.go) encodes and writes only those. The key of a record is
 //
-//	version int16 | group ID | member ID or regular expression (only for namedParts)
+//	version int16 | group ID | member ID or regular expression (only if the part belongs to one)
 //
 // The version is not that of a format: it tells the protocol and the part. Each protocol encodes its own values
-// (heartbeatRules). A change marks its parts, and the next flush (changes.go) encodes and writes the marked parts.
+// (heartbeatRules).
 
 // recordPart is the part of a group that one record of a heartbeat protocol holds. Parts are bits, so that they can
 // form a set.
@@ -27,8 +28,10 @@ const (
 	targetPart                            // the target assignment of a member
 	currentPart                           // the epoch and the current assignment of a member
 	regexPart                             // the topics that match a regular expression of a consumer group
-	// extraPart is the state partitions of a share group, the topology of a streams group, or the topics of a consumer
-	// group as Kafka 4.0 recorded them.
+	// extraPart depends on the protocol:
+	//   - Share group: the partitions that have share state.
+	//   - Streams group: the topology.
+	//   - Consumer group: the topics, as Kafka 4.0 recorded them.
 	extraPart
 
 	// namedParts have a member ID or a regular expression in their key, after the group ID.
@@ -119,11 +122,12 @@ func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 	appendMembers(memberPart)
 	appendMembers(targetPart)
 	if g.marked&assignmentPart != 0 {
-		// The timestamp is the time of the assignment. An empty group has no use for that, and stores the time at which it
-		// became empty instead. resume restores emptySinceMs from there. The max picks the field that applies, because
-		// assignedAtMs is 0 in an empty group and emptySinceMs is -1 in any other.
+		// The record has one timestamp, which serves two purposes. The max picks the one that applies:
+		//   - A group with members stores the time of the assignment. Its emptySinceMs is -1.
+		//   - An empty group stores the time at which it became empty, for resume to restore. Its assignedAtMs is 0.
 		atMs := max(g.assignedAtMs, g.emptySinceMs)
-		records = append(records, g.record(assignmentPart, "", appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), atMs)))
+		value := appendInt64Tag(kbin.AppendInt32(newValue(), g.assignmentEpoch), atMs)
+		records = append(records, g.record(assignmentPart, "", value))
 	}
 	appendMembers(currentPart)
 	g.marked, g.markedMembers = 0, nil
@@ -135,6 +139,7 @@ func (g *heartbeatGroup[M]) memberTombstones(records []coordinator.Record, id st
 	return append(records, g.record(currentPart, id, nil), g.record(targetPart, id, nil), g.record(memberPart, id, nil))
 }
 
+// tombstones returns the records that delete the members and then the group from the log.
 func (g *heartbeatGroup[M]) tombstones() (records []coordinator.Record) {
 	for id := range g.members {
 		records = g.memberTombstones(records, id)
@@ -142,8 +147,8 @@ func (g *heartbeatGroup[M]) tombstones() (records []coordinator.Record) {
 	return append(records, g.record(assignmentPart, "", nil), g.record(extraPart, "", nil), g.record(groupPart, "", nil))
 }
 
-// replay applies a record during a load. A nil value is a tombstone. A protocol overrides replay for its regexPart or
-// extraPart.
+// replay applies a record during a load. A nil value is a tombstone. It ignores the regexPart and the extraPart. The
+// types that embed heartbeatGroup handle those in their own replay methods.
 func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 	m, known := g.members[k.name]
 	// Only the tombstones of a known member's parts change anything here.
@@ -152,7 +157,7 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 		case known && k.part == memberPart:
 			g.forget(m)
 		case known && k.part&(targetPart|currentPart) != 0:
-			g.rules.decode(nil, k.part, m) // the nil reader stands for the tombstone
+			g.rules.decode(nil, k.part, m) // a nil reader tells decode that the part was deleted
 		}
 		return nil
 	}

@@ -77,12 +77,11 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 	g := sh.groups[h.group]
 	var r *refusal
 
-	// A joining member creates the group, or converts a classic one. A group that was created for a join that is then
-	// refused is removed again.
+	// A joining member creates the group, or converts a classic one.
 	if h.epoch == joinEpoch {
 		g, r = sh.admitAs(h.client.User(), h.group, t)
 		if r == nil {
-			defer g.removeIfUnused()
+			defer g.removeIfUnused() // removes a new group again if the join is refused
 			r = g.prepareJoin(t, h)
 		}
 	}
@@ -111,13 +110,15 @@ func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(
 //
 // A nil result does not mean that the group has the type t. The caller checks that with membershipAs.
 func (g *group) prepareJoin(t Type, h *heartbeat) *refusal {
+	if g.deleting || g.membership.kind() != ClassicType {
+		return nil // nothing to convert
+	}
 	mayTakeID := t != ShareType || !g.persisted
 	switch {
-	case g.deleting, g.membership.kind() != ClassicType: // nothing to convert
 	case g.isEmpty() && mayTakeID:
 		g.convert(newMembership(g, t))
 	case t == ConsumerType: // only the consumer protocol can take over the members of a classic group
-		// The group has members here, so its membership is not offsetsOnly.
+		// The assertion holds: the other membership of ClassicType, offsetsOnly, is empty and so took the case above.
 		return g.membership.(*classicGroup).upgrade(h)
 	}
 	return nil

@@ -51,16 +51,20 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 	g.removeIfUnused() // the group may have been created for a request that was rejected
 }
 
-// route hands the request to the group's membership. A group without members becomes a classic group, unless it is a
-// share group.
+// route hands the request to the group's membership, which is the part of a group that depends on its protocol:
+//
+//	type of the group   with members                       without members
+//	classic             joins                              joins
+//	consumer            joins, as part of a migration      the group becomes a classic group
+//	streams             rejected                           the group becomes a classic group
+//	share               rejected                           rejected
 func (j *joinOp) route(g *group) {
 	if g.deleting {
 		j.reject(g.sh, j.req.MemberID, kerr.CoordinatorNotAvailable)
 		return
 	}
-	// Classic groups serve classic members, and so do consumer groups during a migration.
-	m, servesClassic := g.membership.(classicServer)
-	isClassicOrHasMembers := g.membership.kind() == ClassicType || !g.isEmpty() // an empty consumer group is converted below
+	m, servesClassic := g.membership.(classicServer) // true for classic and consumer groups
+	isClassicOrHasMembers := g.membership.kind() == ClassicType || !g.isEmpty()
 	switch {
 	case servesClassic && isClassicOrHasMembers:
 		m.joinClassic(j)
@@ -107,7 +111,7 @@ type joinOp struct {
 
 // reject answers with an error. sh is the locked shard. memberID is the member ID in the response, or "" for none.
 func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
-	// If the group's type is the cause, log that. The result is dropped, because the response has no field for a message.
+	// A JoinGroup response has no field for a message. If the group's type is the cause, explainMismatch logs the reason.
 	sh.explainMismatch(j.client, j.req.Group, ClassicType, refusalOf(err))
 	j.resp.ErrorCode, j.resp.MemberID = err.Code, memberID
 	j.send(sh)
@@ -116,8 +120,7 @@ func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
 // joinClassic answers or parks a JoinGroup for a classic group.
 func (g *classicGroup) joinClassic(j *joinOp) {
 	req := j.req
-	switch {
-	case !g.hasRoomFor(req.MemberID):
+	if !g.hasRoomFor(req.MemberID) {
 		// Remove the client if it is a member or a pending member (see joinNew), so that the rebalance does not wait for it.
 		if m := g.members[req.MemberID]; m != nil {
 			g.removeAndRebalance(m)
@@ -127,13 +130,20 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 			g.completeJoinIfAll()
 		}
 		j.reject(g.sh, "", kerr.GroupMaxSizeReached)
-	case !g.accepts(req.ProtocolType, req.Protocols):
+		return
+	}
+	if !g.accepts(req.ProtocolType, req.Protocols) {
 		j.reject(g.sh, req.MemberID, kerr.InconsistentGroupProtocol)
-	case g.reserveJoin(j) != nil: // charges the member's memory to the user, and fails if the user's share has no room
+		return
+	}
+	// Charge the member's memory to the user. That is refused if the user's share has no room.
+	if refused := g.reserveJoin(j); refused != nil {
 		j.reject(g.sh, req.MemberID, kerr.GroupMaxSizeReached)
-	case req.MemberID == "":
+		return
+	}
+	if req.MemberID == "" {
 		j.joinNew(g)
-	default:
+	} else {
 		j.joinKnown(g)
 	}
 }
@@ -146,7 +156,7 @@ func (g *classicGroup) hasRoomFor(memberID string) bool {
 	switch g.state {
 	case PreparingRebalance:
 		hasRejoined := m != nil && m.join != nil
-		return hasRejoined || g.awaitingJoin < limit
+		return hasRejoined || g.awaitingJoin < limit // awaitingJoin counts the members that have rejoined
 	case CompletingRebalance, Stable:
 		return m != nil || len(g.members) < limit
 	}
@@ -197,9 +207,9 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 	switch {
 	case g.generationPending && same: // the new generation is being written, and the request is answered after that
 		g.parkJoin(m, j.parkedJoin)
-	case g.state == CompletingRebalance && same,
-		g.state == Stable && same && g.leader != m.id:
-		// The member missed the last response, or has nothing new to report.
+	case g.state == CompletingRebalance && same, // the member has missed the last response
+		g.state == Stable && same && g.leader != m.id: // the member has nothing new to report
+		// Answer with the current generation.
 		g.fillGeneration(j.resp, m)
 		g.resetSession(m)
 		j.send(g.sh)

@@ -40,8 +40,9 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 		return
 	}
 
-	// Start the rebalance. Appending no records waits for the records that the removal has caused.
-	base := sh.groups[req.Group]
+	// Start the rebalance, and reply when the records that the removal has caused are written. appendAfterChanges waits for
+	// them even if it is given no records of its own.
+	base := sh.groups[req.Group] // g is only the membership of this group, and membersLeft may replace it
 	g.membersLeft()
 	base.appendAfterChanges(nil, func(*kerr.Error) { sh.AfterUnlock(func() { reply(resp) }) })
 	base.removeIfUnused()
@@ -59,9 +60,12 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 			err = g.leaveClassic(m.MemberID, m.InstanceID)
 		}
 		ids := [2]string{m.MemberID, orEmpty(m.InstanceID)}
-		if err == nil {
+		switch {
+		case err == nil:
 			removed[ids] = true
-		} else if classic || !removed[ids] { // as in Kafka, a consumer group reports success twice for a member named twice
+		case removed[ids] && !classic:
+			// The request names the member twice. As in Kafka, a consumer group reports success both times.
+		default:
 			r.ErrorCode = err.Code
 		}
 		results = append(results, r)

@@ -1,9 +1,9 @@
 package group
 
-// This file protects queues, and other topics with retention.consumed.groups, from a commit beyond the log end. If a group commits
-// offset 500 in a log that ends at 100, the records 100 to 499 count as consumed as soon as they arrive, and are deleted unread.
-// The partition's leader looks for such offsets too, but by its next check the log may have grown past 500. The coordinator therefore
-// compares each commit of a named group with the log before it stores the commit.
+// This file protects queues, and other topics with retention.consumed.groups, from a commit beyond the log end. If a group
+// commits offset 500 in a log that ends at 100, the records 100 to 499 count as consumed as soon as they arrive, and are
+// deleted unread. The partition's leader looks for such offsets too, but by its next check the log may have grown past 500.
+// The coordinator therefore compares each commit of a named group with the log before it stores the commit.
 //
 // The log end here is the high watermark. No consumer has read further, and a failover can replace the records above it.
 
@@ -15,7 +15,8 @@ import (
 	"millrace/broker/meta"
 )
 
-// logEndWait bounds the wait for a partition's leader. It is short, because the heartbeats of a connection wait behind its commits.
+// logEndWait bounds the wait for a partition's leader. It is short, because the heartbeats of a connection wait behind its
+// commits.
 const logEndWait = time.Second
 
 // placement is the result of comparing an offset with the end of its log.
@@ -28,16 +29,18 @@ const (
 )
 
 // compareWithLogEnds sets the placement of each offset of c whose topic names the group in retention.consumed.groups. An
-// offset stays notCompared if the partition's leader has to be asked and does not answer. setLineages later acts on the
-// placement:
+// offset stays notCompared if the partition's leader has to be asked and does not answer. The placement takes effect when
+// the commit is stored (setLineages in truncation.go):
 //
-//   - An offset that is beyondLog is stored with NoLogEpoch, so that the topic does not count it as progress.
-//   - An offset that is notCompared gets an error that clients retry, if setLineages needs the comparison for that offset.
+//   - An offset that is beyondLog is stored with a mark, NoLogEpoch, so that the topic does not count it as progress.
+//   - An offset that is notCompared gets an error that clients retry, unless the log end does not matter for it, as when
+//     it is committed again unchanged.
 //
 // compareWithLogEnds blocks while it asks leaders. Waiting on the caller's goroutine keeps the requests of a connection in
 // order.
 func (s *Service) compareWithLogEnds(c *commit) {
-	if c.raises || c.copy != nil { // a queue's leader and a mirror send only offsets within the log
+	fromQueueLeader, fromMirror := c.raises, c.copy != nil
+	if fromQueueLeader || fromMirror { // both send only offsets within the log
 		return
 	}
 
@@ -50,7 +53,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		t := im.TopicByID(o.topicID)
-		if !t.KeepsFor(c.req.Group) || t.Partition(o.partition) == nil {
+		if !t.KeepsFor(c.req.Group) || t.Partition(o.partition) == nil { // KeepsFor reports that t names the group
 			continue
 		}
 		switch p := &t.Partitions[o.partition]; {
@@ -72,9 +75,11 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		end := ends.Offset(meta.TopicPartition{Topic: o.topicPartition.topic, Partition: o.partition})
-		if known := end >= 0; known && o.offset.offset > end {
+		switch {
+		case end < 0: // the placement stays as it is
+		case o.offset.offset > end:
 			o.placement = beyondLog
-		} else if known {
+		default:
 			o.placement = withinLog
 		}
 	}

@@ -33,8 +33,8 @@ type member struct {
 	seq         uint64 // the position in the order of joining; older members have lower numbers
 	standby     bool   // the member gets no partitions and may not commit, because the group is exclusive
 
-	// isNew is set until the member's first JoinGroup is answered. Other members do not time out while a request of
-	// theirs waits. A new member does, after newMemberJoinTimeout, because its client may have given up.
+	// isNew is set until the member's first JoinGroup is answered. A member usually does not time out while one of its
+	// requests waits. A new member times out after newMemberJoinTimeout nevertheless, because its client may have given up.
 	isNew bool
 	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
 	unknownToClient bool
@@ -99,6 +99,7 @@ func rebalanceTimeout(req *kmsg.JoinGroupRequest) int32 {
 	return max(req.RebalanceTimeoutMillis, 0)
 }
 
+// ms converts milliseconds to a Duration.
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // maxIDPrefix bounds how many bytes of a client ID or instance ID become part of a member ID.

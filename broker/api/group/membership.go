@@ -19,7 +19,8 @@ const (
 
 func (t Type) String() string { return [...]string{"classic", "consumer", "share", "streams"}[t] }
 
-// membership is the part of a group that depends on its protocol.
+// membership is the part of a group that depends on its protocol. A group of ClassicType has a classicGroup or offsetsOnly.
+// The other three protocols are the heartbeat protocols, and their groups have a heartbeatMembership.
 type membership interface {
 	kind() Type
 	summary() summary
@@ -33,8 +34,8 @@ type membership interface {
 	checkOffsetDelete() *kerr.Error
 	// subscribes reports whether any member may be consuming the topic.
 	subscribes(topic string) bool
-	// retention says how the group expires. If expires is false, nothing may expire now. Otherwise the offsets of topics to
-	// which no member subscribes may expire, and so may the group itself. The retention time of an offset counts from fromMs
+	// retention says how the group expires. If expires is true, the group may expire, and so may the offsets of topics to
+	// which no member subscribes. If it is false, nothing may expire now. The retention time of an offset counts from fromMs
 	// or from its commit, whichever is later. fromMs is -1 if only the commit counts.
 	retention() (fromMs int64, expires bool)
 
@@ -58,12 +59,12 @@ type summary struct {
 type classicServer interface {
 	// joinClassic answers a JoinGroup, now or later.
 	joinClassic(j *joinOp)
-	// syncClassic answers a SyncGroup through y, now or later. If it returns an error instead, the caller must answer.
-	syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *kerr.Error
+	// syncClassic answers a SyncGroup through parked, now or later. If it returns an error instead, the caller must answer.
+	syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSync) *kerr.Error
 	heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 	// leaveClassic removes one member. An administrator identifies a static member by its instance ID alone.
 	leaveClassic(memberID string, instance *string) *kerr.Error
-	// membersLeft starts the rebalance. It must be called after the last removal of a request.
+	// membersLeft starts the rebalance. A request that removes members must call it after its last leaveClassic.
 	membersLeft()
 }
 
@@ -105,8 +106,8 @@ func (offsetsOnly) checkCommit(c *commit) *kerr.Error {
 	return nil
 }
 
-// tombstones returns the tombstone of a classic group, although the group has no metadata record. A load creates the group when it
-// replays the commits, and only this tombstone removes it again.
+// tombstones returns the tombstone of a classic group, although the group has no metadata record. A load creates the group
+// when it replays the commits, and only this tombstone removes it again.
 func (o offsetsOnly) tombstones() []coordinator.Record {
 	return []coordinator.Record{groupTombstone(o.g.id)}
 }

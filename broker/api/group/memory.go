@@ -10,9 +10,11 @@ import (
 )
 
 // This file keeps the groups within the coordinator's three limits: the number of groups (Service.groups), their memory
-// (Service.bytes), and the records that wait to be written (Service.queued). Each limit is a fair.Ledger, which gives every
-// user a share. Ledger.Grow refuses an amount that would exceed the user's share. Its last argument is room that must remain
-// free afterwards. Ledger.Set never refuses. A whole group is charged to one user, its owner.
+// (Service.bytes), and the records that wait to be written (Service.queued). A whole group is charged to one user, its owner.
+//
+// Each limit is a fair.Ledger, which gives every user a share. A fair.Holding is an amount that one user holds of it.
+//   - Grow(holding, user, n, spare) adds n. It refuses unless the user's share has room for n and for spare more.
+//   - Set replaces the amount, and never refuses.
 //
 // A request adds an estimate to its group's usage before it changes anything. A little later the group is measured (size.go),
 // which corrects the estimate and releases what has been removed.
@@ -32,7 +34,7 @@ const (
 type usage struct {
 	count, bytes fair.Holding // of Service.groups and Service.bytes
 	inFlight     int64        // the part of bytes for commits that are being written, which a measurement cannot see yet
-	storedOwner  fair.User    // the owner that the log names, or fair.Node if it names none
+	storedOwner  fair.User    // the owner according to the log (owner.go); fair.Node if the log has no record of one
 }
 
 func refuseOverLimit(err error) *refusal {
@@ -83,7 +85,10 @@ func (g *group) grow(u fair.User, n, expectedBytes int64) *refusal {
 }
 
 // growAsOwner is grow for state that no request adds directly, such as an assignment. It reports whether there is room.
-func (g *group) growAsOwner(n int64) bool { return g.grow(g.usage.bytes.User, n, 0) == nil }
+func (g *group) growAsOwner(n int64) bool {
+	const nothingExpected = 0
+	return g.grow(g.usage.bytes.User, n, nothingExpected) == nil
+}
 
 // resized schedules a measurement of the group.
 func (g *group) resized() {
@@ -172,20 +177,24 @@ func (g *group) releaseCommit(c *commit) {
 // that memory were charged, a transactional application could not commit once its user's share is full. The first pending
 // offset of a partition is therefore charged as if it replaced the committed one.
 func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
+	transactional := c.producer != nil
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		committed := g.offsets[o.topicPartition.topic] // by partition; nil if the group has no offset in the topic
 		pending := g.pendingOffsets[o.topicPartition]
-		replacesCommitted := c.producer == nil || len(pending) == 0
-		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic // o.topic is the topic's index in the response
-		switch old := committed[o.partition]; {
-		case c.producer != nil && len(pending) >= maxPendingCommits:
+		if transactional && len(pending) >= maxPendingCommits {
 			return 0, false
-		case old != nil && replacesCommitted:
+		}
+		old := committed[o.partition]
+		replacesOld := old != nil && (!transactional || len(pending) == 0)
+		// o.topicPartition.topic is the topic's name, whereas o.topic is its index in the response.
+		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic
+		switch {
+		case replacesOld:
 			// Only longer metadata counts. Shorter metadata is not credited, because c may have a later entry for the same
 			// partition that undoes the saving.
 			n += max(int64(len(o.metadata)-len(old.metadata)), 0)
-		case c.producer != nil:
+		case transactional:
 			n += g.offsetBytes(&o.offset) + pendingOffsetBytes
 		case committed == nil && firstOfTopic: // the group's first offset in the topic also pays for the topic's map
 			n += g.offsetBytes(&o.offset) + offsetTopicBytes + int64(len(o.topicPartition.topic))
@@ -219,7 +228,7 @@ func (g *heartbeatGroup[M]) reserve(h *heartbeat, topics []string, growth func(M
 	n += int64(len(h.memberID) - len(b.id) + len(h.client.ID) - len(b.clientID))
 	im := g.image()
 	for _, name := range topics {
-		if g.topics[name] == 0 {
+		if g.topics[name] == 0 { // no member subscribes to the topic yet
 			expected += partitionCount(im, name) * assignedPartitionBytes
 		}
 	}
@@ -241,9 +250,9 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	if old == nil && req.InstanceID != nil {
 		old = g.members[g.static[*req.InstanceID]]
 	}
-	// n begins with the size of the request's fields. The group stores the protocol type once, so only its change counts.
-	// listedBytes is the size that is charged for a name that ListGroups returns.
+	// n begins with the size of the request's fields.
 	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
+	// The group stores the protocol type once, so only its change counts. It is charged as a name that ListGroups returns.
 	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
 	switch {
 	case old != nil: // a member rejoins, or a static member is replaced

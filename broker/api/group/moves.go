@@ -11,7 +11,8 @@ import (
 )
 
 // The leader of a queue's partition deletes the records that the named groups have consumed, so it needs their positions. Instead of
-// fetching every position again and again, it asks each coordinator which groups have moved. This file has both sides of that request.
+// fetching every position again and again, it asks each coordinator which groups have moved. A move is a change of a group's
+// position in a topic. The coordinator remembers the moves in a moveLog. This file has both sides of that request.
 //
 // The request is an OffsetFetch without groups, whose tagged field nodeTag holds the leader's MoveCursor. In the response, the
 // same field holds the next cursor, followed by the 8-byte MoveKey of each group and topic that has moved.
@@ -25,8 +26,7 @@ type MoveKey uint64
 // MoveKeyOf returns the key of a group in a topic.
 func MoveKeyOf(group, topic string) MoveKey { return MoveKey(hash64([]byte(topic + "/" + group))) }
 
-// MoveCursor marks how far a caller has read the moves of one coordinator. A move is a change of a group's position in a
-// topic. The zero value has read none.
+// MoveCursor marks how far a caller has read the moves of one coordinator. The zero value has read none.
 type MoveCursor struct {
 	history  uint64 // a random ID of the moveLog, which changes whenever the log forgets its moves
 	sequence uint64 // the number of the latest move that was read

@@ -25,7 +25,11 @@ import (
 //
 // A partition that fails on the way gets its error in the response and is removed from commit.offsets.
 //
-// TxnOffsetCommit takes the same path. So do the commits of mirrors and of the leaders of queues, which carry a tagged field.
+// TxnOffsetCommit takes the same path. So do two kinds of commits that nodes send, which a tagged field marks:
+//
+//   - A mirror copies a group's offsets from another cluster (copyTag).
+//   - The leader of a queue's partition moves a group forward or back (nodeTag). See "Queues" in doc.go.
+//
 // nodeField returns such a field only if the sender is a node.
 
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
@@ -81,7 +85,9 @@ func (sh *shard) commit(c *commit) {
 // commitChecked writes the offsets of a commit that its group accepts.
 func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
-	g.setLineages(c) // notes to which leader epoch's log each offset refers, which protects queues (truncation.go)
+	// Note to which leader epoch's log each offset refers. After an unclean election, that keeps a queue from deleting
+	// records that the group has skipped (truncation.go).
+	g.setLineages(c)
 	err := g.reserveCommit(c)
 	if err != nil || len(c.offsets) == 0 { // in both cases c holds no memory, so releaseCommit is not needed
 		g.removeIfUnused() // checkCommit may have created the group for c
@@ -110,7 +116,7 @@ type commit struct {
 	// the commit is written, the topics are looked up again.
 	deletions uint64
 
-	queued fair.Holding // the room that the commit's records take in the write queue
+	queued fair.Holding // the room that the commit's records take among those that wait to be written
 	growth int64        // the bytes of memory that were charged to the group for the offsets
 }
 
@@ -118,7 +124,7 @@ type commit struct {
 type commitOffset struct {
 	topicPartition
 	offset
-	topic, part int       // indexes of the partition in the response
+	topic, part int       // indexes of the partition in the response; the topic's name is topicPartition.topic
 	placement   placement // whether the offset is beyond the log end; set only for queues, by compareWithLogEnds
 }
 
@@ -184,7 +190,8 @@ func (c *commit) fail(err *kerr.Error) {
 // checkCommit returns the group of a commit, or the error that rejects the whole commit. It creates a missing group if the
 // sender does not claim to be a member.
 func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
-	switch g := sh.groups[c.req.Group]; {
+	g := sh.groups[c.req.Group]
+	switch {
 	case g != nil && g.deleting:
 		return nil, kerr.CoordinatorNotAvailable
 	case c.raises: // from a queue's leader; checkRaise accepts a nil g
@@ -193,10 +200,12 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 		return nil, kerr.PolicyViolation
 	case g != nil:
 		return g, g.membership.checkCommit(c)
-	// In the remaining cases the group does not exist. A generation means that the sender claims to be a member.
-	case c.req.Generation >= 0 && c.req.Version >= 9:
-		return nil, kerr.GroupIDNotFound
-	case c.req.Generation >= 0:
+	}
+	// The group does not exist.
+	if claimsMembership := c.req.Generation >= 0; claimsMembership {
+		if c.req.Version >= 9 {
+			return nil, kerr.GroupIDNotFound
+		}
 		return nil, kerr.IllegalGeneration
 	}
 	g, r := sh.admitGroup(c.user, c.req.Group) // a consumer without membership, or an administrator
@@ -249,7 +258,8 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	}
 	g.latestCommit = c // an OffsetFetch waits for its reply
 	g.writing = append(g.writing, c)
-	// Add the offsets that are beyond the end of a queue's log to g.writingMarked, where later commits look for them.
+	// An offset beyond the end of a queue's log is marked with NoLogEpoch (truncation.go). Later commits must know of such
+	// offsets while they are being written, so count them in g.writingMarked.
 	g.countMarked(c, 1)
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
@@ -294,7 +304,8 @@ func (sh *shard) applyCommit(g *group, c *commit) {
 		g.pendingOffsets.supersede(o.topicPartition) // this record is later in the log, so it wins over open transactions
 	}
 	if sh.svc.deletions.Load() != c.deletions { // some topic was deleted since c was resolved
-		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) }) // nil: no names are needed, because these offsets have topic IDs
+		// The names of the deleted topics are not needed, because these offsets have topic IDs.
+		g.whenIdle(func() { g.deleteOrphanedOffsets(nil /* deleted */) })
 	}
 }
 

@@ -69,14 +69,16 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic) // 0 for an unknown topic
 		for _, p := range t.Partitions {
 			rp := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
+			tp := topicPartition{t.Topic, p.Partition}
 			_, committed := g.offsets[t.Topic][p.Partition]
+			commitInFlight := len(g.writing) > 0
 			switch {
 			case p.Partition < 0 || p.Partition >= count:
 				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case g.membership.subscribes(t.Topic):
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			case committed || g.pendingOffsets.has(topicPartition{t.Topic, p.Partition}) || len(g.writing) > 0:
-				gone = append(gone, topicPartition{t.Topic, p.Partition})
+			case committed || g.pendingOffsets.has(tp) || commitInFlight:
+				gone = append(gone, tp)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -110,7 +112,7 @@ func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.R
 // TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be
 // written. It makes one pass over the groups for all topics.
 func (s *Service) TopicsDeleted(names ...string) {
-	s.deletions.Add(1)
+	s.deletions.Add(1)                        // tells the commits in progress to look their topics up again
 	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
 		s.Refresh() // unloads the shards
 	}
@@ -139,6 +141,7 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 			g.deleteOffsets(gone, func(*kerr.Error) {}) // after a failure, the next load finds the offsets again
 		}
 	}
+	// A missing topic has no successor of the same name, and a replaced one has.
 	missing, replaced := g.orphanedOffsets(deleted)
 	remove(missing)
 	if len(replaced) > 0 {
@@ -151,12 +154,13 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 	}
 }
 
-// orphanedOffsets returns the partitions whose offsets belong to a deleted topic. A partition is missing if no topic has
-// its topic's name now. It is replaced if a new topic has taken the name.
+// orphanedOffsets returns the partitions whose offsets belong to a deleted topic, in two lists:
+//   - missing: no topic has the name now.
+//   - replaced: a new topic has taken the name.
 //
 // An offset usually stores its topic's ID, which shows whether the topic was replaced. An offset without a topic ID counts
-// as replaced if its topic's name is in deleted. That test is only the fallback, because a deletion can be reported after
-// the group has committed offsets for the new topic.
+// as replaced if its topic's name is in deleted. That test is less reliable, because a deletion can be reported after the
+// group has committed offsets for the new topic.
 //
 // A tombstone deletes both the committed and the pending offsets of a partition. A partition therefore counts as replaced
 // only if none of those offsets is for the current topic.
@@ -168,16 +172,17 @@ func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced 
 			continue
 		}
 		_, wasDeleted := deleted[tp.topic]
-		current := func(o offset) bool {
+		isForCurrentTopic := func(o offset) bool {
 			assumedCurrent := o.topicID == [16]byte{} && !wasDeleted
 			return o.topicID == id || assumedCurrent
 		}
-		if o, ok := g.offsets[tp.topic][tp.partition]; ok && current(*o) {
+		if o, ok := g.offsets[tp.topic][tp.partition]; ok && isForCurrentTopic(*o) {
 			continue
 		}
-		if !slices.ContainsFunc(g.pendingOffsets[tp], func(p pendingOffset) bool { return current(p.offset) }) {
-			replaced = append(replaced, tp)
+		if slices.ContainsFunc(g.pendingOffsets[tp], func(p pendingOffset) bool { return isForCurrentTopic(p.offset) }) {
+			continue
 		}
+		replaced = append(replaced, tp)
 	}
 	return missing, replaced
 }

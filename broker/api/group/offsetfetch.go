@@ -14,9 +14,9 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1. A named group of a queue gets the log
-// start offset instead (see addLogStarts). With RequireStable, a partition for which an open transaction has committed an
-// offset gets UNSTABLE_OFFSET_COMMIT.
+// version 10). An unknown group or partition is not an error and has offset -1. If the topic is a queue that names the
+// group in retention.consumed.groups, the group gets the log start offset instead (see addLogStarts). With RequireStable, a
+// partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
 //
 // OffsetFetch calls reply once. A consumer that is given an outdated offset consumes records twice, so the reply waits for
 // two things:
@@ -38,7 +38,7 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 		return
 	}
 	ticket := cost.TicketOf(c.Context())
-	if ticket == nil {
+	if ticket == nil { // a request of another node, which does not block
 		s.awaitCommits(req, func(refused []*kerr.Error) { reply(s.fetchOffsets(req, refused, ticket)) })
 		return
 	}
@@ -51,7 +51,8 @@ func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, rep
 // answered, and its shard has confirmed that this broker is still the coordinator. done gets an error or nil for each
 // group, and runs without a lock.
 func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused []*kerr.Error)) {
-	refused := make([]*kerr.Error, max(len(req.Groups), 1))     // by position in the request
+	// refused is indexed by position in the request. Before version 8, req.Groups is empty and there is one group.
+	refused := make([]*kerr.Error, max(len(req.Groups), 1))
 	waits := coordinator.NewCountdown(func() { done(refused) }) // calls the function when every Add has had its Release
 	awaitGroup := func(i int, group string) {
 		sh, g, err := s.lockGroup(group)
@@ -92,16 +93,16 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 	// add completes the response for one group and charges it to the ticket. It reports whether to go on.
 	add := func(out *kmsg.OffsetFetchResponseGroup) bool {
 		// Only clients get log start offsets in place of missing offsets. A request without a ticket may come from the
-		// leader of a queue, which must see that an offset is missing. addLogStarts also blocks, and that request must not.
+		// leader of a queue, which must see that an offset is missing. It must not block either, and addLogStarts can.
 		if ticket != nil {
 			s.addLogStarts(out)
 		}
 		return ticket.Add(out)
 	}
 	if req.Version >= 8 {
-		mayDescribe := wire.LimitRepeats[string]()
+		withinRepeatLimit := wire.LimitRepeats[string]() // counts each call with a group's name
 		for i, g := range req.Groups {
-			if !mayDescribe(g.Group) { // the request repeats groups too often
+			if !withinRepeatLimit(g.Group) {
 				refused[i] = kerr.InvalidRequest
 			}
 			out := s.fetchGroup(req, g, refused[i])
@@ -182,12 +183,15 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
 	}
+
+	// Answer for the topics that the request names.
+	//
 	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
 	// response huge. left is how many more committed offsets the response may have.
 	left := g.offsetCount() + wire.MaxRepeats
-	// The leader of a queue also asks for each offset's lineage: the leader epoch to whose log the offset refers. From the
-	// lineage it can tell whether the group may have skipped records after an unclean election (truncation.go).
-	withLogEpochs := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
+	// The leader of a queue sets logEpochTag to get each offset's lineage: the leader epoch to whose log the offset refers.
+	// From the lineage it can tell whether the group may have skipped records after an unclean election (truncation.go).
+	withLineage := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, topicErr := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
 		if byID && topicErr != nil { // an unknown name is not an error
@@ -208,7 +212,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
 			default:
 				x.Partitions = append(x.Partitions, fetched(p, o, ok))
-				if withLogEpochs {
+				if withLineage {
 					o.lineage.store(&x.Partitions[len(x.Partitions)-1].UnknownTags)
 				}
 			}

@@ -1,15 +1,17 @@
 package group
 
 // This file keeps a group's offsets in memory. Its methods apply records that are already in the log, either after a
-// write or during a load. They report a change of the group's size with resized, for the memory limits, and a change of
-// its position with moved, for the leaders of queues.
+// write or during a load. They announce their changes with two calls:
+//
+//   - group.resized, if the group's size has changed. The memory limits need that (memory.go).
+//   - group.moved, if its position in a topic has changed. The leaders of queues need that (moves.go).
 
 // offset is one committed offset.
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
-	lineage           // which log the offset refers to, for queues after an unclean election; see truncation.go
-	copied      bool  // a mirror has stored the offset, and commitMs is when the mirror asked its source
+	lineage           // which leader's log the offset refers to; a queue needs that after an unclean election (truncation.go)
+	copied      bool  // a mirror has copied the offset from its source cluster; commitMs is then the time of the mirror's query
 	metadata    string
 	commitMs    int64    // wall-clock time of the commit
 	expireMs    int64    // expiry time requested by an old client, or -1
@@ -82,7 +84,10 @@ func (g *group) storedPartitions(yield func(topicPartition) bool) {
 		}
 	}
 	for tp := range g.pendingOffsets {
-		if _, committed := g.offsets[tp.topic][tp.partition]; !committed && !yield(tp) {
+		if _, committed := g.offsets[tp.topic][tp.partition]; committed {
+			continue // yielded above
+		}
+		if !yield(tp) {
 			return
 		}
 	}

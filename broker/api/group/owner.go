@@ -42,7 +42,9 @@ func (g *group) storeOwner() {
 	if owner == g.usage.storedOwner {
 		return
 	}
-	if owner.Authenticated || s.bytes.Held(owner) > s.bytes.Size/64 || s.groups.Held(owner) > max(s.groups.Size/64, 1) {
+	holdsMuchMemory := func() bool { return s.bytes.Held(owner) > s.bytes.Size/64 }
+	holdsManyGroups := func() bool { return s.groups.Held(owner) > max(s.groups.Size/64, 1) }
+	if owner.Authenticated || holdsMuchMemory() || holdsManyGroups() {
 		g.writeOwner(owner)
 	}
 }
@@ -57,7 +59,7 @@ func (g *group) writeOwner(owner fair.User) {
 	g.usage.storedOwner = owner
 	g.sh.Append([]coordinator.Record{record}, func(err *kerr.Error) {
 		if err != nil {
-			g.usage.storedOwner = previous // the next growth writes it again
+			g.usage.storedOwner = previous // so that storeOwner tries again when the group next grows
 		}
 	})
 }
@@ -72,8 +74,8 @@ func (sh *shard) replayOwner(group string, value []byte) {
 	}
 }
 
-// countLoaded charges the loaded groups to their owners, even beyond the limits. A group without an owner record belongs
-// to fair.Node until it grows.
+// countLoaded runs at the end of a load. It charges the groups to their owners, even beyond the limits. A group without an
+// owner record belongs to fair.Node until it grows.
 func (sh *shard) countLoaded() {
 	for id, g := range sh.groups {
 		owner := sh.loadedOwners[id]

@@ -34,13 +34,12 @@ func (g *classicGroup) parkJoin(m *member, j *parkedJoin) {
 	m.join = j
 	g.awaitingJoin++
 	g.resetSession(m)
-	// whenGone runs the function once the client's connection closes.
+	// whenGone runs the function once the client's connection closes, and returns a function that cancels this.
 	j.stopWatching = g.sh.svc.whenGone(j.client, func() { g.joinDisconnected(m, j) })
 }
 
-// joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined. A
-// new dynamic member whose client does not know its member ID cannot come back, and is removed at once. Any other member
-// has one session timeout to rejoin. Kafka keeps such members until one session timeout after the rebalance.
+// joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined, and
+// has one session timeout to rejoin. (Kafka keeps such a member until one session timeout after the rebalance.)
 func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
@@ -48,7 +47,9 @@ func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 		return // the request has been answered, or the member removed, in the meantime
 	}
 	g.answerJoinError(m, kerr.RebalanceInProgress) // nobody receives the answer, but every request must get its reply
-	if m.isNew && m.unknownToClient && m.instance == nil {
+	// A new member cannot come back if its client knows neither its member ID nor an instance ID. Remove it at once.
+	cannotRejoin := m.isNew && m.unknownToClient && m.instance == nil
+	if cannotRejoin {
 		g.removeAndRebalance(m)
 		return
 	}

@@ -39,15 +39,16 @@ func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (
 	entries := ps[tp]
 	i := slices.IndexFunc(entries, func(e pendingOffset) bool { return e.producerID == producerID })
 	if i < 0 {
-		return offset{}, false // deleted by a tombstone
+		return offset{}, false // a tombstone for the partition has deleted the entry
 	}
 	o = entries[i].offset
 	takesEffect = commit && !entries[i].superseded
 	if takesEffect {
 		markSuperseded(entries[:i]) // their records are earlier in the log
 	}
-	ps[tp] = slices.Delete(entries, i, i+1)
-	if len(entries) == 1 { // entries still has its old length, so the only entry was removed
+	entries = slices.Delete(entries, i, i+1)
+	ps[tp] = entries
+	if len(entries) == 0 {
 		delete(ps, tp)
 	}
 	return o, takesEffect

@@ -11,8 +11,8 @@ import (
 type Progress struct {
 	ID   string
 	Type Type
-	// Topics has the topics that the group subscribes to, and those in which it has offsets. The positions of a share
-	// group are with the share coordinators, so it only lists the partitions that have state there, each with Offset 0.
+	// Topics has the topics that the group subscribes to, and those in which it has offsets. The share coordinators hold the
+	// positions of a share group. For such a group, Topics lists the partitions that have state there, each with Offset 0.
 	Topics map[string][]PartitionOffset
 	// Subscribed is true for the topics that a member subscribes to now.
 	Subscribed map[string]bool
@@ -28,21 +28,22 @@ type PartitionOffset struct {
 // Progress returns the progress of every group that this broker coordinates. It visits every offset, so it is meant for
 // metrics and not for requests.
 func (s *Service) Progress() (all []Progress) {
-	for sh := range s.EachLocked {
-		if len(sh.groups) > 0 && sh.Ready() == nil {
-			for _, g := range sh.groups {
-				// A redrive group only records which dead letters of a queue have been sent back or discarded. The
-				// remaining dead letters do not count as lag.
-				if !naming.IsRedriveGroup(g.id) {
-					all = append(all, g.progress())
-				}
+	for sh := range s.EachLocked { // each shard is locked while the body runs
+		if len(sh.groups) == 0 || sh.Ready() != nil {
+			continue
+		}
+		for _, g := range sh.groups {
+			// A redrive group only records which dead letters of a queue have been sent back or discarded. The remaining
+			// dead letters do not count as lag.
+			if !naming.IsRedriveGroup(g.id) {
+				all = append(all, g.progress())
 			}
 		}
 	}
 	return all
 }
 
-// progress returns the group's Progress. The caller must hold the lock.
+// progress returns the group's Progress. The caller must hold the shard's lock.
 func (g *group) progress() Progress {
 	out := Progress{ID: g.id, Type: g.membership.kind(), Topics: map[string][]PartitionOffset{}}
 	if m, ok := g.membership.(subscriber); ok {
@@ -55,8 +56,8 @@ func (g *group) progress() Progress {
 			}
 		}
 	}
-	if share, ok := g.membership.(*shareGroup); ok { // its positions are with the share coordinators
-		for id, t := range share.stored {
+	if share, ok := g.membership.(*shareGroup); ok {
+		for id, t := range share.stored { // the topics that have state with the share coordinators
 			if share.image().TopicByID(id) != nil { // stored may still list a deleted topic
 				for _, p := range t.initialized {
 					out.Topics[t.name] = append(out.Topics[t.name], PartitionOffset{Partition: p})

@@ -79,7 +79,8 @@ func addSubscription(topics map[string]struct{}, b []byte) bool {
 	r := kbin.Reader{Src: b}
 	r.Int16() // skips the version
 	for n := r.Int32(); n > 0 && r.Ok(); n-- {
-		topics[string(r.Span(int(r.Uint16())))] = struct{}{}
+		length := int(r.Uint16())
+		topics[string(r.Span(length))] = struct{}{}
 	}
 	return r.Ok()
 }

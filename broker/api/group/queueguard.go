@@ -1,7 +1,8 @@
 package group
 
-// A queue, like any topic with retention.consumed.groups, deletes the records below the positions of the groups that it names. This
-// file keeps such a position from passing records that no consumer has received, for example by an offset reset.
+// A topic may name groups in retention.consumed.groups, as every queue does. It then keeps its records for those groups
+// (meta.Topic.KeepsFor), and deletes the records below their positions. This file keeps such a position from passing records
+// that no consumer has received, for example by an offset reset.
 
 import (
 	"cmp"
@@ -31,6 +32,7 @@ func (s *Service) isQueueGroup(id string) bool {
 // back to the queue, and the offsets of the redrive group say which dead letters have been sent or discarded. Deleting
 // the offsets would bring those dead letters back.
 func (s *Service) isRedriveOfQueue(id string) bool {
+	// The ID is the redrive prefix and the name of the dead-letter topic, which is its own prefix and the queue's name.
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
 	return ok && s.isQueueGroup(queue)
 }
@@ -61,7 +63,7 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	case g == nil && sh.svc.isQueueGroup(c.req.Group):
 		// The commit would also create a classic group with the ID that the queue's share consumers need.
 		return true
-	case c.isChecked():
+	case c.isChecked(): // Millrace's own tools know what they skip
 		return false
 	case naming.IsRedriveGroup(c.req.Group): // only Millrace's own tools may move it
 		return true
@@ -105,7 +107,7 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 }
 
 // addLogStarts completes an OffsetFetch response. A consumer that finds no committed offset may begin at the log end. If
-// its group is a named group of a queue, its first commit would then delete the whole backlog. So addLogStarts replaces
+// the topic keeps its records for that group, the first commit would then delete the whole backlog. So addLogStarts replaces
 // each missing offset of such a group with the partition's log start offset.
 //
 // If a leader does not answer, the group gets COORDINATOR_LOAD_IN_PROGRESS, so that the client retries. A guess such as 0
@@ -168,9 +170,8 @@ func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) 
 	s.opts.ShareState.Positions(keys, withLag, func(all []sharestate.Position) { found <- all })
 	for i, position := range <-found {
 		k, t := keys[i], im.TopicByID(keys[i].TopicID)
-		// A position that could not be read has the StartOffset -1. It does not pass this test, and its Err is returned below.
 		if targets[k] <= position.StartOffset {
-			continue
+			continue // the reset does not move the group forward
 		}
 		tp := meta.TopicPartition{Topic: t.Name, Partition: k.Partition}
 		logStartOf := s.askLogStarts(im, []meta.TopicPartition{tp})
@@ -178,7 +179,7 @@ func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) 
 		if logStart < 0 {
 			return refusalOf(kerr.LeaderNotAvailable)
 		}
-		if position.Err != nil {
+		if position.Err != nil { // its StartOffset is -1, so the test above has not skipped it
 			return refusalOf(position.Err)
 		}
 		if skipped := targets[k] - max(logStart, position.StartOffset); skipped > 0 {

@@ -41,7 +41,7 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: leaderEpoch}},
 	}}}
-	req.UnknownTags.Set(nodeTag, []byte{1}) // only a marker; NewRewindRequest puts its parameters in this field
+	req.UnknownTags.Set(nodeTag, []byte{1}) // the value means nothing; it is too short to be taken for a NewRewindRequest
 	return req
 }
 
@@ -49,8 +49,8 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 // NewRewindRequest, which moves a group back after an unclean election. checkRaise returns the error that rejects c, or
 // nil. g may be nil.
 //
-// checkRaise also completes the offsets in c. Each inherits the metadata and the lineage (truncation.go) of the stored
-// offset. For a rewind, checkRewind may then change them.
+// checkRaise also completes the offsets in c. Each inherits the fields metadata and lineage (see truncation.go) from the
+// stored offset. For a rewind, checkRewind may then change those fields.
 func (g *group) checkRaise(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
@@ -59,12 +59,12 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
-		// c is compared only with the stored offset. Another commit may be on its way: being written, or pending in a
-		// transaction. c would come later in the log and so replace that commit, even if that commit is higher.
+		// c can be compared only with the stored offset, so refuse it while another commit is being written or is pending
+		// in a transaction. c would come later in the log, and would replace that commit even if it is higher.
 		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
 			return kerr.UnstableOffsetCommit
 		}
-		if !isRewind && stored.offset >= o.offset.offset {
+		if !isRewind && stored.offset >= o.offset.offset { // a raise must move the offset forward
 			return kerr.UnstableOffsetCommit
 		}
 		o.metadata, o.lineage = stored.metadata, stored.lineage
@@ -142,7 +142,7 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	t := &topicCalls{topic: topic} // the calls to the share coordinators, here only one
+	t := &topicCalls{topic: topic} // collects the calls to share coordinators, one for each partition
 	t.add(g.id, p.Partition, p.StartOffset)
 	g.operation = initializing
 	const stateEpoch = 0 // below every group epoch, so the call cannot replace state that the group has set meanwhile
@@ -154,8 +154,8 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 
 // start serves NewStartRequest.
 func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
-	// The sender's metadata says that the topic names the group, and this broker's does not. One of the two is behind, so
-	// the error is one that can be retried.
+	// The sender asks only for a group that the topic lists in retention.consumed.groups. If this broker's metadata does
+	// not list it, one of the two brokers is behind, so the error is one that can be retried.
 	if !g.isNamedBy(topic) {
 		done(kerr.CoordinatorLoadInProgress)
 		return

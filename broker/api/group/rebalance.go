@@ -16,7 +16,13 @@ import (
 //	completeJoin      ends that phase, chooses the leader and the protocol, and writes the new generation
 //	beginGeneration   answers the JoinGroup requests once the generation is written
 //
-// The leader's SyncGroup then completes the rebalance (sync.go). A static member is one with a group.instance.id
+// A generation is written before any member learns of it, so that a restart cannot use its number again. Two flags are set
+// during that write:
+//
+//   - generationPending holds back the JoinGroup responses. A new rebalance clears it early.
+//   - writingGeneration holds back the next generation. Only the end of the write clears it.
+//
+// The leader's SyncGroup completes the rebalance (sync.go). A static member is one with a group.instance.id
 // (m.instance), and all others are dynamic. The file also has the timeouts that remove members. Everything here,
 // including the callbacks of timers and writes, runs under the shard's lock.
 
@@ -38,8 +44,8 @@ func (g *classicGroup) prepareRebalance(reason string) {
 			g.answerSyncError(m, kerr.RebalanceInProgress)
 		}
 	}
-	// Abandon the current generation. Its record or its assignment may still be being written. The callbacks of those
-	// writes notice that the generation was superseded. writingGeneration is not cleared here; see completeJoin.
+	// Abandon the current generation. A write of its record or of its assignment may still be in flight. The callback of
+	// such a write notices that the generation was superseded.
 	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
@@ -108,19 +114,20 @@ func (g *classicGroup) completeJoin() {
 		}
 	}
 	g.inInitialDelay = false
-	if len(g.members) > 0 && !g.electLeader() {
+	if len(g.members) == 0 {
+		g.generation++
+		g.becomeEmpty()
+		return
+	}
+	if !g.electLeader() {
 		// Only static members are left, and none has rejoined yet, so the join phase goes on. Wait at least a second,
 		// because their rebalance timeout may be 0.
 		g.armJoin(max(g.rebalanceTimeout(), time.Second), g.completeJoin)
 		return
 	}
 	g.generation++
-	if len(g.members) == 0 {
-		g.becomeEmpty()
-		return
-	}
 	g.protocol = g.selectProtocol()
-	g.chooseSharing() // picks the standbys if the group is exclusive
+	g.chooseSharing() // picks the standbys, which get no partitions, if the group is exclusive (exclusive.go)
 	g.updateSubscriptions()
 	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
@@ -131,14 +138,10 @@ func (g *classicGroup) completeJoin() {
 			g.unsynced[m.id] = struct{}{}
 		}
 	}
-	// Write the generation before any member learns of it, so that a restart cannot use its number again. Two flags are set
-	// during the write:
-	//
-	//   - generationPending holds back the JoinGroup responses. A new rebalance clears it early.
-	//   - writingGeneration holds back the next generation. Only the end of the write clears it.
+	// Write the generation, and only then tell the members.
 	generation := g.generation
 	g.generationPending, g.writingGeneration = true, true
-	g.persist(nil, func(err *kerr.Error) {
+	g.persist(nil /* assignments */, func(err *kerr.Error) {
 		g.writingGeneration = false
 		if g.state == CompletingRebalance && g.generation == generation {
 			g.generationPending = false
@@ -172,21 +175,23 @@ func (g *classicGroup) becomeEmpty() {
 	g.assignmentRoom = 0 // the memory that the group kept for its members' assignments
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
-	g.persist(nil, func(*kerr.Error) {}) // after a failed write, a load merely restores members that then time out
+	// A failed write is ignored. A later load would merely restore the old members, which would then time out.
+	g.persist(nil /* assignments */, func(*kerr.Error) {})
 }
 
 // persist writes the group's metadata record, and calls done under the lock. If assignments is not nil, the record has
 // them in place of the members' present assignments.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
-	g.resized()
+	g.resized() // the group's memory may have changed
 	svc := g.sh.svc
 	record := g.groupRecord(assignments)
-	// The record counts against the owner's share of the write queue. The record of an empty group is exempt, because it
-	// is small and must not be lost. The charge is capped at maxWriteBytes, above which enqueue always refuses.
+	// Until it is written, the record counts against the share of the write queue that the group's owner has. The record of
+	// an empty group is exempt, because it is small and must not be lost.
 	var held fair.Holding
 	if len(g.members) > 0 {
-		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
+		size := min(int64(len(record.Key)+len(record.Value)), maxWriteBytes) // enqueue would always refuse more
+		refused := svc.enqueue(&held, g.usage.bytes.User, size)
 		if refused != nil {
 			// Write nothing, but report the refusal as a write would: after the earlier writes have completed.
 			var noRecords []coordinator.Record
@@ -271,7 +276,8 @@ func (g *classicGroup) expireSession(m *member) {
 	if awaitsResponse && !m.isNew {
 		return // the timer is armed again when the response is sent
 	}
-	g.sh.svc.log.Info("removing group member whose session timed out", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(m.id))
+	g.sh.svc.log.Info("removing group member whose session timed out", "group", coordinator.TruncateForLog(g.id),
+		"member", coordinator.TruncateForLog(m.id))
 	g.removeAndRebalance(m)
 }
 
@@ -283,7 +289,7 @@ func (g *classicGroup) removeAndRebalance(m *member) {
 // expirePending discards a member ID that was never used to join.
 func (g *classicGroup) expirePending(p *pendingMember) {
 	if g.pending[p.id] != p {
-		return
+		return // already used or removed
 	}
 	g.removePending(p)
 	g.completeJoinIfAll()

@@ -34,16 +34,16 @@ const (
 // strings.
 const maxString = math.MaxInt16
 
-// offsetRecord returns the record for one committed offset. Millrace's additions, the copied flag and the lineage
-// (truncation.go), are tagged fields. Only the version with a topic ID has tagged fields, so the other versions drop
-// them.
+// offsetRecord returns the record for one committed offset. Millrace adds two tagged fields: a flag for an offset that a mirror
+// has copied, and the lineage, which says to which leader's log the offset refers (truncation.go). Only the version with a
+// topic ID has tagged fields, so the other versions drop them.
 func offsetRecord(group, topic string, partition int32, o offset) coordinator.Record {
 	v := kmsg.OffsetCommitValue{Version: offsetValueVersion}
 	if o.topicID != ([16]byte{}) {
 		v.Version = offsetValueTopicIDVersion
 		v.TopicID = o.topicID
 	}
-	if o.copied { // a mirror has stored the offset
+	if o.copied {
 		v.UnknownTags.Set(copyTag, []byte{1})
 	}
 	o.lineage.store(&v.UnknownTags)
@@ -69,7 +69,8 @@ func offsetKey(group, topic string, partition int32) []byte {
 }
 
 // groupRecord returns the metadata record for the group's current state. If assignments is not nil, it replaces the
-// members' assignments. A null leader marks a rebalance in progress.
+// members' assignments. While the group waits for the leader's assignments, the record has a null leader. That marks a
+// rebalance in progress.
 func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = groupValueVersion
@@ -80,7 +81,7 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 		v.Protocol = &g.protocol
 	}
 	hasSettledLeader := g.leader != "" && g.state != CompletingRebalance
-	endsRebalance := assignments != nil // they come from the leader's SyncGroup
+	endsRebalance := assignments != nil // assignments come from the leader's SyncGroup
 	if hasSettledLeader || endsRebalance {
 		v.Leader = &g.leader
 	}
@@ -112,7 +113,7 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// keyVersion returns the version with which a key or value begins.
+// keyVersion returns the version with which a key begins. A value begins in the same way, so it is used for values too.
 func keyVersion(key []byte) (int16, error) {
 	if len(key) < 2 {
 		return 0, fmt.Errorf("record key is too short: %d bytes", len(key))
@@ -146,9 +147,12 @@ type recordKey struct {
 // decodeKey decodes a record key of any version. An unknown version is not an error, and yields otherKind.
 func decodeKey(key []byte) (recordKey, error) {
 	version, err := keyVersion(key)
-	switch {
-	case err != nil || version < 0: // a negative version is merely unknown, and err is nil for it
+	if err != nil {
 		return recordKey{}, err
+	}
+	switch {
+	case version < 0:
+		return recordKey{kind: otherKind}, nil
 	case version == ownerKeyVersion:
 		return decodeOwnerKey(key[2:])
 	case version > groupKeyVersion:

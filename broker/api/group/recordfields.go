@@ -48,7 +48,7 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 		read = k.heartbeatFields
 		if k.part == regexPart {
 			keyFields["regex"] = k.name
-		} else if k.part&namedParts != 0 {
+		} else if k.part&namedParts != 0 { // the other kinds of record with a name in their key belong to one member
 			keyFields["member"] = k.name
 		}
 	}
@@ -91,7 +91,7 @@ func classicFields(value []byte) (fields, error) {
 }
 
 // heartbeatFields decodes a value of a heartbeat protocol. It reads only the leading fields, in the order of Kafka's
-// schemas, and returns an error for the kinds of record that it does not decode. It cannot use the decoders of a load
+// schemas, and returns an error for the kinds of record that it does not decode. It cannot use the decoders that load a shard
 // (heartbeatRules.decode), because those apply the value to a group.
 func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 	err = readValue(value, func(r *kbin.Reader) {

@@ -1,8 +1,9 @@
 package group
 
-// This file encodes the field types of the record values of the heartbeat protocols. All those values have version 0
-// and use the flexible encoding, in which every struct ends with its tagged fields: their number, and then the tag, the
-// length and the bytes of each. Numbers, tags and lengths are unsigned varints, so a value below 128 is a single byte.
+// This file has the helpers that encode the values which groups of the heartbeat protocols store in __consumer_offsets. All
+// those values have version 0 and use the flexible encoding. In that encoding every struct ends with its tagged fields: their
+// number, and then the tag, the length and the bytes of each. Numbers, tags and lengths are unsigned varints, so a value below
+// 128 is a single byte.
 
 import (
 	"bytes"
@@ -40,7 +41,9 @@ const noTags = 0
 // appendTag appends the tagged fields of a struct that has exactly one, whose tag is 0 and whose bytes are field.
 func appendTag(b, field []byte) []byte {
 	const count, tag = 1, 0
-	return append(kbin.AppendUvarint(append(b, count, tag), uint32(len(field))), field...)
+	b = append(b, count, tag)
+	b = kbin.AppendUvarint(b, uint32(len(field)))
+	return append(b, field...)
 }
 
 // rankTag is the tagged field of a member record that holds the member's rank, which is its position in the order of
@@ -60,7 +63,10 @@ func appendMemberTags(b, first []byte, rank int64) []byte {
 		return b
 	}
 	b[countAt]++
-	return kbin.AppendInt64(append(kbin.AppendUvarint(b, rankTag), 8), rank) // 8 is the length of the field
+	const rankBytes = 8
+	b = kbin.AppendUvarint(b, rankTag)
+	b = append(b, rankBytes)
+	return kbin.AppendInt64(b, rank)
 }
 
 // tagReader returns a reader of one tagged field. If the field is absent, it yields zeros and empty arrays.
@@ -105,7 +111,9 @@ func topicIDs(a assign.Assignment) []assign.TopicID {
 // appendAssignment appends an array of topic IDs with their partitions.
 func appendAssignment(b []byte, a assign.Assignment) []byte {
 	return appendArray(b, topicIDs(a), func(b []byte, id assign.TopicID) []byte {
-		return append(appendArray(kbin.AppendUuid(b, id), a[id], kbin.AppendInt32), noTags)
+		b = kbin.AppendUuid(b, id)
+		b = appendArray(b, a[id], kbin.AppendInt32)
+		return append(b, noTags)
 	})
 }
 

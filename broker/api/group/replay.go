@@ -28,6 +28,9 @@ func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
 	}
 }
 
+// maxUnreadableLogged bounds how many unreadable records of one partition are logged.
+const maxUnreadableLogged = 10
+
 func (sh *shard) skipUnreadable(key []byte, err error) {
 	sh.unreadable++
 	if sh.unreadable <= maxUnreadableLogged {
@@ -46,9 +49,6 @@ func (sh *shard) skipMisplaced(group string) {
 	}
 }
 
-// maxUnreadableLogged bounds how many unreadable records of one partition are logged.
-const maxUnreadableLogged = 10
-
 func (sh *shard) replay(key, value []byte) error {
 	k, err := decodeKey(key)
 	if err != nil {
@@ -59,7 +59,7 @@ func (sh *shard) replay(key, value []byte) error {
 	switch {
 	case k.kind == otherKind, isNoOp:
 		return nil
-	case k.kind == ownerKind:
+	case k.kind == ownerKind: // names the user whose limits the group counts against
 		sh.replayOwner(k.group, value)
 		return nil
 	case coordinator.PartitionFor(k.group, sh.Partitions) != sh.Index:
@@ -126,8 +126,9 @@ func (sh *shard) replayClassic(id string, value []byte) error {
 	return nil
 }
 
-// replayHeartbeat applies a record of a heartbeat protocol. The latest record that is not a tombstone decides the type
-// of a group. Compaction can remove any earlier record, so each one must be able to create its group and its member.
+// replayHeartbeat applies a record of a group that does not use the classic protocol, such as a consumer group of KIP-848.
+// Such a group is stored in many records. The latest one that is not a tombstone decides the type of the group. Compaction
+// can remove any earlier record, so each one must be able to create its group and its member.
 func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 	g := sh.groups[k.group]
 	if g == nil || g.membership.kind() != k.groupType {
@@ -138,7 +139,7 @@ func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 		g.membership = newMembership(g, k.groupType)
 		g.persisted = true
 	}
-	if k.part == groupPart && value == nil {
+	if k.part == groupPart && value == nil { // the tombstone of the group's own record, not of a member's
 		g.replayDeletion()
 		return nil
 	}

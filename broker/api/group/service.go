@@ -20,10 +20,10 @@ type Service struct {
 	*coordinator.Runtime[*shard]
 	opts  Options
 	log   *slog.Logger
-	moves moveLog      // which named groups have changed their position; the leaders of queues ask for it
+	moves moveLog      // which groups that consume a queue have changed their position; the queue's leaders ask for it
 	spawn func(func()) // runs a function on a new goroutine; tests replace it
-	// whenGone runs a function, without a lock, once a client's connection has closed. stop cancels that. Tests replace
-	// whenGone too.
+	// whenGone runs a function, without a lock, once a client's connection has closed. Its result stop cancels that.
+	// Tests replace it.
 	whenGone func(server.Client, func()) (stop func() bool)
 
 	// Each Ledger is a limit of which every user gets a share.
@@ -55,7 +55,8 @@ func New(o Options) *Service {
 			"cleanup.policy":   "compact",
 			"compression.type": "producer",
 		},
-		// The record that a shard writes to confirm that it still leads. It deletes an offset that nobody can commit.
+		// The record that a shard writes to confirm that it still leads. It has no effect, because it deletes the offset of
+		// an empty group ID and topic name in partition -1, which nobody can commit.
 		NoOp: offsetTombstone("", "", -1),
 		Host: o.Host,
 	}, s.newShard)
@@ -108,14 +109,15 @@ func (s *Service) lockClassic(u fair.User, id string) (*shard, classicServer, *k
 		return nil, nil, err
 	}
 	g := sh.groups[id]
-	err = kerr.UnknownMemberID
 	if g != nil && g.deleting {
-		err = kerr.CoordinatorNotAvailable
-	} else if g != nil {
+		sh.Unlock()
+		return nil, nil, kerr.CoordinatorNotAvailable
+	}
+	if g != nil {
 		if m, ok := g.membership.(classicServer); ok {
 			return sh, m, nil
 		}
 	}
 	sh.Unlock()
-	return nil, nil, err
+	return nil, nil, kerr.UnknownMemberID
 }

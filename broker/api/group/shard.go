@@ -25,19 +25,20 @@ type shard struct {
 
 	// loadedOwners holds, by group ID, the user to whom the log charges each group. It is empty once the shard is active.
 	loadedOwners map[string]fair.User
-	// resized holds the groups that have changed. Their memory is measured again when the timer measuring fires.
+	// resized holds the groups that have changed, and whose memory must be measured again.
 	resized   map[*group]struct{}
-	measuring coordinator.Timer
+	measuring coordinator.Timer // measures the groups in resized when it fires
 
 	commits commitQueue // offset commits that have not been answered
 
-	// transactions holds, by producer ID, the keys of the pending offsets. A producer stays until its marker arrives.
+	// transactions holds, by producer ID, the keys of the offsets that were committed in an open transaction. A producer stays
+	// until its transaction marker arrives.
 	transactions map[int64]map[groupPartition]struct{}
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
-	// queuedMarkers counts, by producer ID, the transaction markers below transaction version 2 that are being written.
-	// While a producer has such a marker, its commits in verifying wait to be verified (verification.go). Unload keeps the
-	// counts, because the callback of each write still decrements its count.
+	// queuedMarkers counts, by producer ID, the transaction markers that are being written, but only those of a
+	// transaction.version below 2. While a producer has such a marker, the verification of its commits is postponed
+	// (verification.go). Unload keeps the counts, because the callback of each write still decrements its count.
 	queuedMarkers map[int64]int
 
 	topicHashes topicHashes // hashes of topic metadata, by which the heartbeat protocols notice that a topic has changed

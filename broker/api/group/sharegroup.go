@@ -14,14 +14,15 @@ import (
 // member takes its target at once. The group has no committed offsets: its positions are with the share coordinators,
 // and a partition is assigned only when its state has been created there.
 //
-// The embedded heartbeatGroup has the members and the epochs. It calls back limits, newMember, removed and computeTarget,
-// which are part of heartbeatRules. The methods from summary on implement membership.
+// The embedded heartbeatGroup has the members and the epochs. It calls the shareGroup back through the interface
+// heartbeatRules, for example for limits and computeTarget. shareGroup also implements the interface membership.
 type shareGroup struct {
 	heartbeatGroup[*shareMember]
 
 	stored storedTopics // the partitions that have state at the share coordinators
 
-	// One operation on the share state runs at a time. The others wait in queued, oldest first.
+	// One operation on the share state runs at a time (sharestate.go). queued has the functions that start the others, oldest
+	// first.
 	operation shareOperation
 	queued    []func()
 
@@ -62,8 +63,8 @@ func (g *shareGroup) subscribe(m *shareMember, topics []string) {
 }
 
 // computeTarget sets the target of each member, and marks the changed targets to be written. It assigns only partitions
-// that have state. The assignor takes a partition count, so a topic's partitions count only up to the first one without
-// state.
+// that have state. The assignor takes a number of partitions for each topic, not a list. It therefore gets only the
+// partitions before the first one without state.
 func (g *shareGroup) computeTarget(im *meta.Image) {
 	var topics []assign.Topic
 	for name := range g.topics {
@@ -116,8 +117,8 @@ func (g *shareGroup) checkCommit(*commit) *kerr.Error       { return kerr.GroupI
 func (g *shareGroup) checkOffsetDelete() *kerr.Error        { return kerr.GroupIDNotFound }
 func (g *shareGroup) checkFetch(*string, int32) *kerr.Error { return nil }
 
-// retention lets only a group without share state expire. The state is the only record of what a queue has yet to
-// deliver, so it stays until the group or the topic is deleted.
+// retention reports whether the group may expire; see membership.retention. Only a group without share state may. The state
+// is the only record of what a queue has yet to deliver, so it stays until the group or the topic is deleted.
 func (g *shareGroup) retention() (fromMs int64, expires bool) {
 	const noStartTime = -1          // the group has no time of its own from which the retention counts
 	g.stored.dropDeleted(g.image()) // the state of a deleted topic must not keep the group

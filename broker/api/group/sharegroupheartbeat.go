@@ -60,19 +60,20 @@ func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {
 			return refuse(kerr.InvalidRequest, "A share group cannot read the view %s. Subscribe to its source and set the group config share.filter.", name)
 		}
 	}
-	return checkSubscription(topics, 0) // the names, with 0 further bytes, must fit into the member's record
+	const otherBytes = 0 // the subscription has only topic names, which must fit into the member's record
+	return checkSubscription(topics, otherBytes)
 }
 
 // heartbeat applies a heartbeat and fills in its response. topics is nil if the subscription is unchanged.
 // The caller must hold the lock.
 func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGroupHeartbeatResponse) *refusal {
 	if h.epoch == leaveEpoch {
-		return g.leave(h, nil) // nil, because the callback is for static members, which share groups do not have
+		return g.leave(h, nil /* suspend */) // only static members are suspended, and share groups have none
 	}
 	if h.epoch == joinEpoch && g.operation == administering { // an administrator's change needs an empty group
 		return refuse(kerr.CoordinatorLoadInProgress, "The offsets of the group are being changed.")
 	}
-	// Take the memory for the member and its subscription first, because the heartbeat must not be refused after admit.
+	// Take the memory for the member and its subscription first, because the changes of admit below cannot be undone.
 	r := g.reserve(h, topics, func(m *shareMember) int64 {
 		if topics == nil {
 			return 0
@@ -105,9 +106,10 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	}
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	// Ask for an early heartbeat if partitions are about to be ready. If the previous attempt to create their state
-	// has failed (retryAtMs is set), the failure may last, so the member keeps the regular interval.
-	awaitsState := g.operation == initializing && g.retryAtMs == 0
+	// Ask for an early heartbeat if the member is about to get partitions: their state is being created, or a new target
+	// assignment is due. After a failure to create the state, the next attempt may fail too, so it does not count.
+	lastAttemptFailed := g.retryAtMs != 0
+	awaitsState := g.operation == initializing && !lastAttemptFailed
 	awaitsTarget := g.assignmentEpoch < g.epoch && len(m.assigned) == 0
 	if awaitsState || awaitsTarget {
 		resp.HeartbeatIntervalMillis = min(resp.HeartbeatIntervalMillis, promptHeartbeatMs)

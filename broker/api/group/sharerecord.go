@@ -20,17 +20,22 @@ import (
 func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 	switch part {
 	case groupPart:
-		b = kbin.AppendInt64(kbin.AppendInt32(b, g.epoch), g.metadataHash)
+		b = kbin.AppendInt32(b, g.epoch)
+		b = kbin.AppendInt64(b, g.metadataHash)
 	case memberPart:
 		b = kbin.AppendCompactNullableString(b, m.rack)
-		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
+		b = kbin.AppendCompactString(b, m.clientID)
+		b = kbin.AppendCompactString(b, m.clientHost)
+		b = appendArray(b, m.topics, kbin.AppendCompactString)
 		// The only tagged field is the member's rank, its place in the join order of an exclusive group.
-		return appendMemberTags(appendArray(b, m.topics, kbin.AppendCompactString), nil, m.rank)
+		return appendMemberTags(b, nil, m.rank)
 	case targetPart:
 		b = appendAssignment(b, m.target)
 	case currentPart:
-		b = kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch)
-		b = appendAssignment(kbin.AppendInt8(b, int8(m.state)), m.assigned)
+		b = kbin.AppendInt32(b, m.epoch)
+		b = kbin.AppendInt32(b, m.previousEpoch)
+		b = kbin.AppendInt8(b, int8(m.state))
+		b = appendAssignment(b, m.assigned)
 	}
 	return append(b, noTags)
 }
@@ -68,7 +73,7 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
 	}
-	g.stored = (storedTopics{})
+	g.stored = storedTopics{}
 	if value == nil {
 		return nil
 	}
@@ -81,7 +86,7 @@ func (g *shareGroup) writeStored() {
 	im := g.image()
 	g.stored.dropDeleted(im)
 	for id, t := range g.stored {
-		if !isCopy(im.TopicByID(id)) {
+		if !isCopy(im.TopicByID(id)) { // not mirrored
 			t.marks = nil
 		}
 	}
@@ -133,7 +138,8 @@ func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 func (s storedTopics) begin(topic *meta.Topic, partitions []int32) {
 	t := s.ensure(topic.ID, topic.Name)
 	t.deleting = false
-	t.initializing = slices.DeleteFunc(sortedSet(append(t.initializing, partitions...)), t.has)
+	requested := sortedSet(append(t.initializing, partitions...))
+	t.initializing = slices.DeleteFunc(requested, t.has)
 }
 
 // complete notes that partitions have state.
@@ -172,8 +178,8 @@ func (s storedTopics) room(im *meta.Image) int {
 	return left
 }
 
-// reserve reports whether the record has room for the partitions of t, and subtracts their size from *room, which began
-// as the result of storedTopics.room. A topic that is already listed is already counted.
+// reserve reports whether the record has room for the partitions of t, and if so subtracts their size from *room. The
+// caller sets *room to the result of the method room before its first call. A topic that is already listed needs no room.
 func (s storedTopics) reserve(t *meta.Topic, room *int) bool {
 	need := 0
 	if s[t.ID] == nil {
@@ -193,27 +199,22 @@ func (s storedTopics) ids(match func(*storedTopic) bool) []meta.ID {
 	return ids
 }
 
-// partitionLists selects, in the order of the record, its two lists of partitions.
-var partitionLists = [...]func(*storedTopic) *[]int32{
-	func(t *storedTopic) *[]int32 { return &t.initializing },
-	func(t *storedTopic) *[]int32 { return &t.initialized },
-}
-
 // encode appends three arrays of topics: those with initializing partitions, those with initialized partitions, and those
 // that are being deleted. The marks are a tagged field of the entries in the second array.
 func (s storedTopics) encode(b []byte) []byte {
 	appendTopic := func(b []byte, id meta.ID) []byte { return kbin.AppendCompactString(kbin.AppendUuid(b, id), s[id].name) }
-	for _, list := range partitionLists {
-		b = appendArray(b, s.ids(func(t *storedTopic) bool { return len(*list(t)) > 0 }), func(b []byte, id meta.ID) []byte {
-			t := s[id]
-			b = appendArray(appendTopic(b, id), *list(t), kbin.AppendInt32)
-			if list(t) == &t.initialized { // this is the second array
-				return t.appendMarks(b)
-			}
-			return append(b, noTags)
-		})
-	}
-	b = appendArray(b, s.ids(func(t *storedTopic) bool { return t.deleting }), func(b []byte, id meta.ID) []byte {
+	initializing := s.ids(func(t *storedTopic) bool { return len(t.initializing) > 0 })
+	b = appendArray(b, initializing, func(b []byte, id meta.ID) []byte {
+		b = appendArray(appendTopic(b, id), s[id].initializing, kbin.AppendInt32)
+		return append(b, noTags)
+	})
+	initialized := s.ids(func(t *storedTopic) bool { return len(t.initialized) > 0 })
+	b = appendArray(b, initialized, func(b []byte, id meta.ID) []byte {
+		b = appendArray(appendTopic(b, id), s[id].initialized, kbin.AppendInt32)
+		return s[id].appendMarks(b)
+	})
+	deleting := s.ids(func(t *storedTopic) bool { return t.deleting })
+	b = appendArray(b, deleting, func(b []byte, id meta.ID) []byte {
 		return append(appendTopic(b, id), noTags)
 	})
 	return append(b, noTags)
@@ -221,12 +222,15 @@ func (s storedTopics) encode(b []byte) []byte {
 
 // decode adds the topics of a value that encode has written.
 func (s storedTopics) decode(r *kbin.Reader) {
-	for _, list := range partitionLists {
-		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-			t := s.ensure(r.Uuid(), r.CompactString())
-			*list(t) = sortedSet(readArray(r, (*kbin.Reader).Int32))
-			t.readMarks(r) // consumes the entry's tagged fields, with or without marks
-		}
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		t := s.ensure(r.Uuid(), r.CompactString())
+		t.initializing = sortedSet(readArray(r, (*kbin.Reader).Int32))
+		t.readMarks(r) // consumes the entry's tagged fields, with or without marks
+	}
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		t := s.ensure(r.Uuid(), r.CompactString())
+		t.initialized = sortedSet(readArray(r, (*kbin.Reader).Int32))
+		t.readMarks(r)
 	}
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		s.ensure(r.Uuid(), r.CompactString()).deleting = true

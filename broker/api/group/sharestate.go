@@ -66,7 +66,7 @@ func (t *topicCalls) add(group string, partition int32, startOffset int64) *stat
 	return c
 }
 
-// succeeded returns the partitions whose calls have not failed.
+// succeeded returns the partitions whose calls have not failed. Before the calls are made, that is all partitions of t.
 func (t *topicCalls) succeeded() (partitions []int32) {
 	for _, c := range t.calls {
 		if c.err == nil {
@@ -122,8 +122,8 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 // a share coordinator fences older requests. After a success, the caller must call storedTopics.complete.
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
-		g.stored.begin(t.topic, t.succeeded()) // all partitions of t, because no call has been made yet
-		g.markLocal(t)                         // in a mirrored topic, notes that the start offsets do not come from the mirror
+		g.stored.begin(t.topic, t.succeeded())
+		g.markLocal(t) // in a mirrored topic, notes that the start offsets do not come from the mirror
 	}
 	g.callInitialize(topics, g.epoch, done)
 }
@@ -138,7 +138,7 @@ func (g *shareGroup) callInitialize(topics []*topicCalls, epoch int32, done func
 	}, done)
 }
 
-// deleteState deletes the state of all partitions of some stored topics. done gets the calls with
+// deleteState deletes the state of all partitions of topics, which must be listed in g.stored. done gets the calls with
 // their errors. A topic with an error stays marked as deleting, so that the request can be repeated.
 func (g *shareGroup) deleteState(topics []*meta.Topic, done func([]*topicCalls, *kerr.Error)) {
 	var all []*topicCalls
@@ -180,10 +180,13 @@ func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 }
 
 // initializeSubscribed starts to create the state of the subscribed partitions that have none. Each heartbeat calls it.
-// It looks once in each group epoch, but not during another operation or the backoff after a failure.
+// It looks once in each group epoch.
 func (g *shareGroup) initializeSubscribed() {
-	if g.checkedEpoch == g.epoch || g.operation != noOperation || g.sh.svc.opts.Now().UnixMilli() < g.retryAtMs {
+	if g.checkedEpoch == g.epoch {
 		return
+	}
+	if g.operation != noOperation || g.sh.svc.opts.Now().UnixMilli() < g.retryAtMs {
+		return // a heartbeat after the operation, or after the backoff, looks again
 	}
 	g.checkedEpoch = g.epoch // a change of subscriptions or topics raises the epoch
 	if topics := g.uninitialized(maps.Keys(g.topics)); len(topics) > 0 {
@@ -218,15 +221,19 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 				t.add(g.id, p, startOffset)
 			}
 		}
-		switch {
-		case len(t.calls) == 0: // all partitions have state
-		case !g.growAsOwner(g.newStatesBytes(topic)): // the group's owner is at the memory limit
-			g.retryInitializationLater()
-		case g.stored.reserve(topic, &room):
-			topics = append(topics, t)
-		default:
-			g.sh.svc.log.Warn("not assigning a topic because the share group has too many partitions", "group", coordinator.TruncateForLog(g.id), "topic", name)
+		if len(t.calls) == 0 {
+			continue // all partitions have state
 		}
+		if charged := g.growAsOwner(g.newStatesBytes(topic)); !charged { // the group's owner is at the memory limit
+			g.retryInitializationLater()
+			continue
+		}
+		if fits := g.stored.reserve(topic, &room); !fits {
+			g.sh.svc.log.Warn("not assigning a topic because the share group has too many partitions",
+				"group", coordinator.TruncateForLog(g.id), "topic", name)
+			continue
+		}
+		topics = append(topics, t)
 	}
 	return topics
 }
@@ -237,12 +244,14 @@ func (g *shareGroup) retryInitializationLater() {
 	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 }
 
-// initialized ends an initialization. It lists the partitions of a topic as initialized only if all of the topic's calls
-// have succeeded. Suppose that it listed partition 0 of a new topic after the call for partition 1 had failed. The next
-// attempt would take partition 1 for one that was added later, and start it at offset 0 instead of NoOffset.
+// initialized is called with the result of setState, and ends an initialization.
+//
+// It lists the partitions of a topic as initialized only if all of the topic's calls have succeeded. Suppose that it listed
+// partition 0 of a new topic after the call for partition 1 had failed. The next attempt would take partition 1 for one that
+// was added later, and start it at offset 0 instead of NoOffset.
 func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 	if g.dead {
-		return // there is nothing to end: stop has failed the queued operations
+		return // endOperation is not needed, because shareGroup.stop has failed the queued operations
 	}
 	defer g.endOperation()
 	partitions := 0 // the number that now have state
@@ -360,7 +369,8 @@ func withShareGroup(s *Service, u fair.User, id string, create bool, refused fun
 	serve(g)
 }
 
-// endWhenStored ends an operation once the stored topics are written, or at once if it has failed.
+// endWhenStored writes g.stored, and then calls end with the result. If the operation has already failed with err, it calls
+// end at once.
 func (g *shareGroup) endWhenStored(err *kerr.Error, end func(*kerr.Error)) {
 	if err != nil {
 		end(err)

@@ -23,7 +23,7 @@ const (
 	pendingOffsetBytes     = 256 // in addition to offsetBytes
 	memberBytes            = 768
 	pendingMemberBytes     = 640
-	nameBytes              = 64 // a subscribed topic, a protocol, a client tag or a task offset
+	nameBytes              = 64 // a subscribed topic, a protocol, a client tag, a task offset or another small list element
 	assignedPartitionBytes = 96
 	topicIDBytes           = 16
 	taskBytes              = 256
@@ -51,9 +51,9 @@ func (g *group) offsetBytes(o *offset) int64 { return offsetBytes + int64(len(g.
 func offsetRecordBytes(group, topic string) int64 { return 64 + int64(len(group)+len(topic)) }
 
 // size estimates the group's memory in bytes. It visits all of the group's state.
-// usage.inFlight is the memory reserved for commits that are being written.
 func (g *group) size() int64 {
-	n := emptyGroupBytes(g.id) + g.usage.inFlight + g.membership.size()
+	n := emptyGroupBytes(g.id) + g.membership.size()
+	n += g.usage.inFlight // reserved for commits that are being written
 	for topic, partitions := range g.offsets {
 		n += offsetTopicBytes + int64(len(topic))
 		for _, o := range partitions {
@@ -73,8 +73,8 @@ func (g *group) size() int64 {
 
 func (offsetsOnly) size() int64 { return 0 }
 
-// size counts assignmentRoom, the size of the latest assignment, instead of the members' present assignments. A rebalance
-// clears those, but the group stays charged for them.
+// size returns the size of the members and of the latest assignment, which is assignmentRoom. It does not measure the members'
+// present assignments: a rebalance clears those, but the group stays charged for them.
 func (g *classicGroup) size() int64 {
 	n := listedBytes(g.protocolType) + int64(len(g.pending)*pendingMemberBytes) + g.assignmentRoom
 	for _, m := range g.members {
@@ -107,6 +107,7 @@ func (g *classicGroup) upgradeBytes() (n int64) {
 	return n
 }
 
+// namesBytes returns the size of a list of strings.
 func namesBytes(names []string) int64 {
 	n := nameBytes * len(names)
 	for _, name := range names {
@@ -132,6 +133,7 @@ func countPartitions(a assign.Assignment) (n int64) {
 	return n
 }
 
+// emptyMemberBytes returns the size of a member without its strings and its assignments.
 func (g *heartbeatGroup[M]) emptyMemberBytes() int64 {
 	return memberBytes + recordsPerMember*int64(len(g.id))
 }
@@ -139,8 +141,8 @@ func (g *heartbeatGroup[M]) emptyMemberBytes() int64 {
 // membersBytes returns the size of all members and their assignments. sizes returns three sizes for one member: its
 // protocol's own fields, its target assignment and its current assignment.
 //
-// The group is charged for either the targets or the current assignments, whichever sum is larger. membersBytes stores
-// that sum in g.assignmentBytes. The next target assignment is then charged only for what it needs beyond that sum.
+// The group is charged for either the targets or the current assignments, whichever sum is larger. As a side effect,
+// membersBytes stores that sum in g.assignmentBytes. The next target assignment is charged only for what it needs beyond it.
 func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int64)) int64 {
 	var n, targets, currents int64
 	for _, m := range g.members {
@@ -154,11 +156,12 @@ func (g *heartbeatGroup[M]) membersBytes(sizes func(M) (own, target, current int
 }
 
 // size returns the size of the subscription of a consumer group's member, without the topics that its regular expression
-// matches. protocols is set for a member that uses the classic protocol. Its topics are already in s.topics, so
-// protocolsBytes must not count them again.
+// matches.
 func (s subscription) size() int64 {
-	const withoutTopics = "" // protocolsBytes counts topics only for the protocol type of consumers
-	n := namesBytes(s.topics) + protocolsBytes(withoutTopics, s.protocols)
+	// s.protocols is set for a member that uses the classic protocol. The topics in their metadata are already in s.topics.
+	// Without a protocol type, protocolsBytes does not count them again.
+	const noProtocolType = ""
+	n := namesBytes(s.topics) + protocolsBytes(noProtocolType, s.protocols)
 	if s.regex != "" {
 		n += 2*nameBytes + int64(len(s.regex))
 	}
@@ -172,7 +175,9 @@ func (g *consumerGroup) subscriptionBytes(s subscription) int64 {
 
 func (g *consumerGroup) size() int64 {
 	n := g.membersBytes(func(m *consumerMember) (own, target, current int64) {
-		return m.subscription.size(), countPartitions(m.target) * assignedPartitionBytes, int64(len(m.assigned)+len(m.revoking)) * assignedPartitionBytes
+		target = countPartitions(m.target) * assignedPartitionBytes
+		current = int64(len(m.assigned)+len(m.revoking)) * assignedPartitionBytes
+		return m.subscription.size(), target, current
 	})
 	for _, r := range g.regexes.byText {
 		n += matchesBytes(r.topics, r.members)
@@ -180,7 +185,8 @@ func (g *consumerGroup) size() int64 {
 	return n
 }
 
-// matchesBytes returns the size of the topics that match a regular expression, which an assignor lists for each member.
+// matchesBytes returns the size of the topics that match a regular expression to which that many members subscribe. The
+// names count once. The topic IDs count for each member, because the input of an assignor lists them for each.
 func matchesBytes(topics []string, members int) int64 {
 	return namesBytes(topics) + topicIDBytes*int64(len(topics)*members)
 }
@@ -195,10 +201,10 @@ func (g *consumerGroup) targetBytes(im *meta.Image) (n int64) {
 
 func (g *shareGroup) size() int64 {
 	n := g.membersBytes(func(m *shareMember) (own, target, current int64) {
-		// An assigned partition is only an int32 here.
-		return namesBytes(m.topics), 4 * countPartitions(m.target), 4 * countPartitions(m.assigned)
+		const partitionBytes = 4 // in a share group, an assigned partition is only an int32
+		return namesBytes(m.topics), partitionBytes * countPartitions(m.target), partitionBytes * countPartitions(m.assigned)
 	})
-	for _, t := range g.stored {
+	for _, t := range g.stored { // the topics that have state at the share coordinators
 		n += g.statesBytes(len(t.initialized) + len(t.initializing))
 	}
 	return n
@@ -222,7 +228,7 @@ func (g *shareGroup) newStatesBytes(topic *meta.Topic) int64 {
 func (g *shareGroup) targetBytes(*meta.Image) int64 { return 0 }
 
 // topologyBytes returns the size of the topology of a streams group, given its encoding. Each topic counts three times,
-// because the topology, its layout and its group each have it in a map. t may be nil.
+// because it is a key in three maps: of the topology, of its layout and of its group. t may be nil.
 func topologyBytes(t *streams.Topology, encoded []byte) int64 {
 	if t == nil {
 		return 0

@@ -14,11 +14,12 @@ import (
 // restarted process does. The client replaces old under the new member ID id, and the old ID is fenced. A stable group
 // whose protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
 func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
-	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id), "instance", coordinator.TruncateForLog(*old.instance),
+	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id),
+		"instance", coordinator.TruncateForLog(*old.instance),
 		"old", coordinator.TruncateForLog(old.id), "new", coordinator.TruncateForLog(id), "state", g.state.String())
 	oldLeader := g.leader
 	m := g.swapStatic(old, id)
-	j.updateMember(g, m) // also makes the request wait, as m.join
+	j.updateMember(g, m) // applies the request's protocols and timeouts, and keeps the request in m.join until it is answered
 	if g.state == Stable && g.selectProtocol() == g.protocol {
 		j.persistReplacement(g, old, m, oldLeader)
 		return
@@ -29,7 +30,7 @@ func (j *joinOp) replaceStatic(g *classicGroup, old *member, id string) {
 }
 
 // swapStatic replaces old with a copy that has the given member ID, and returns the copy. The copy takes over old's
-// leadership and any SyncGroup that old still owes. Waiting requests of old get FENCED_INSTANCE_ID.
+// leadership, and its duty to send SyncGroup if old has not sent it yet. Waiting requests of old get FENCED_INSTANCE_ID.
 func (g *classicGroup) swapStatic(old *member, id string) *member {
 	g.answerJoinError(old, kerr.FencedInstanceID)
 	g.answerSyncError(old, kerr.FencedInstanceID)
@@ -54,7 +55,7 @@ func (g *classicGroup) swapStatic(old *member, id string) *member {
 // ID becomes valid again, because that is the ID in the log.
 func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader string) {
 	request := m.join
-	g.persist(nil, func(err *kerr.Error) {
+	g.persist(nil, func(err *kerr.Error) { // nil keeps the members' assignments
 		if g.members[m.id] != m || m.join != request {
 			return // already answered: the member was replaced again, removed or disconnected
 		}
@@ -69,7 +70,7 @@ func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader s
 		m.isNew, m.unknownToClient = false, false
 		g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
 			g.fillGeneration(r, m)
-			if j.req.Version >= 9 {
+			if j.req.Version >= 9 { // the first version with SkipAssignment
 				// The leader gets the member list and is told to skip the assignment.
 				r.SkipAssignment = g.leader == m.id
 			} else {
@@ -85,7 +86,7 @@ func (j *joinOp) persistReplacement(g *classicGroup, old, m *member, oldLeader s
 // protocols and timeouts that the JoinGroup had changed.
 func (g *classicGroup) restoreStatic(m, old *member) {
 	back := g.swapStatic(m, old.id)
-	g.countProtocols(back, -1) // takes the new protocols out of the group's counts
+	g.countProtocols(back, -1) // the group's counts lose the new protocols here, and get the old ones below
 	back.protocols = old.protocols
 	back.sessionMs, back.rebalanceMs = old.sessionMs, old.rebalanceMs
 	back.isNew, back.unknownToClient = old.isNew, old.unknownToClient

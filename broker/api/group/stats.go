@@ -23,7 +23,9 @@ type Stats struct {
 
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
 func (s *Service) Stats() Stats {
-	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0}}
+	st := Stats{Groups: map[State]int{
+		Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0,
+	}}
 	st.Bytes = s.bytes.Total()
 	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
 	for sh := range s.EachLocked {
@@ -32,8 +34,8 @@ func (s *Service) Stats() Stats {
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				sum := g.membership.summary()
-				// A redrive group has no consumers. It only records which dead letters of a queue have been sent back or
-				// discarded.
+				// A redrive group is not counted as a group, because it has no consumers. It only records which dead letters
+				// of a queue have been sent back or discarded.
 				if !naming.IsRedriveGroup(g.id) {
 					st.Groups[sum.state]++
 					st.Types[g.membership.kind()]++

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// descriptionNotStored is the status that answers every request for a topology description, because Millrace stores none.
+// descriptionNotStored is the TopologyDescriptionStatus of every response that is asked for a topology description. Millrace
+// stores no such descriptions.
 const descriptionNotStored = 1
 
 // StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
@@ -19,7 +20,8 @@ func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDe
 	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.StreamsGroupDescribeResponseGroup {
 		out := kmsg.NewStreamsGroupDescribeResponseGroup()
 		out.Group = name
-		if r := describeAs(s, name, StreamsType, func(g *streamsGroup) { g.describe(req, &out) }); r != nil {
+		r := describeAs(s, name, StreamsType, func(g *streamsGroup) { g.describe(req, &out) })
+		if r != nil { // a refusal, and describe was not called
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		}
 		return out

@@ -30,15 +30,14 @@ type streamsGroup struct {
 	holders       streams.Holders   // the members that may be running each task
 	creation      topicCreation     // of the topology's missing internal topics
 
-	// validatedEpoch and settings are stored with the group epoch, and a change of either raises the group epoch.
-	// validatedEpoch is the topology's epoch if the layout has no problem, and otherwise notValidated.
-	validatedEpoch int32
+	// These two fields are stored with the group epoch, and a change of either raises the group epoch.
+	validatedEpoch int32 // the topology's epoch if the layout has no problem, and otherwise notValidated
 	settings       assignorSettings
 
 	// The remaining fields are lost in a failover.
-	delayedUntil time.Time // end of the initial rebalance delay
-	shutdownBy   string    // the member that asked to shut down the application, until the group is empty
-	endpoints    endpointTable
+	delayedUntil time.Time     // end of the initial rebalance delay
+	shutdownBy   string        // the member that asked to shut down the application, until the group is empty
+	endpoints    endpointTable // which instance of the application serves which partitions
 }
 
 // notValidated stands in for a topology epoch that is not known to be valid. It is below every real one.
@@ -62,7 +61,7 @@ type streamsMember struct {
 type endpointTable struct {
 	epoch   int32
 	entries []streams.EndpointPartitions
-	stale   bool
+	stale   bool // refreshEndpoints must rebuild entries
 }
 
 func newStreamsGroup(base *group) *streamsGroup {
@@ -86,7 +85,7 @@ func (g *streamsGroup) newMember() *streamsMember {
 // may be nil.
 func (g *streamsGroup) setTopology(t *streams.Topology) {
 	if g.topology != nil {
-		g.watch(g.topology.Topics(), -1)
+		g.watch(g.topology.Topics(), -1) // stop watching the old topics
 	}
 	g.topologyBytes = 0
 	g.topology = t
@@ -148,7 +147,8 @@ func (g *streamsGroup) computeTarget(im *meta.Image) {
 	for i, m := range sorted {
 		members[i] = &m.Member
 	}
-	for i, target := range g.currentLayout(im).Assign(members, int(im.GroupConfig(g.id).Streams.StandbyReplicas)) {
+	targets := g.currentLayout(im).Assign(members, int(im.GroupConfig(g.id).Streams.StandbyReplicas))
+	for i, target := range targets {
 		// A member's first target is written even if it is empty.
 		if m := sorted[i]; m.Target == nil || !target.SameRoles(m.Target) {
 			m.Target = target
@@ -169,13 +169,14 @@ func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed
 	if changed {
 		g.endpointChanged(m)
 	}
-	// advance sets the member's epoch and state, and has its record written. The fourth result, StillRevoking, changes
-	// nothing.
+	// advance sets the member's epoch and state, and has its record written.
 	switch progress {
+	case streams.StillRevoking: // nothing changes
 	case streams.Revoking: // the member keeps its epoch until it has given up tasks
 		g.advance(m, m.epoch, memberUnrevoked)
-	case streams.Waiting: // for tasks that others hold; the record is not written again if nothing has changed
-		if changed || m.state != memberUnreleased || m.epoch != g.assignmentEpoch {
+	case streams.Waiting: // the member waits for tasks that others hold
+		alreadyWaiting := m.state == memberUnreleased && m.epoch == g.assignmentEpoch
+		if changed || !alreadyWaiting {
 			g.advance(m, g.assignmentEpoch, memberUnreleased)
 		}
 	case streams.Reached:

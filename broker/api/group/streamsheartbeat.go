@@ -59,14 +59,15 @@ func (s *Service) StreamsGroupHeartbeat(c server.Client, req *kmsg.StreamsGroupH
 	}
 }
 
-// validateStreams checks the request without looking at the group, and sets topology and encoded.
+// validateStreams checks the request without looking at the group. If the member joins, it sets h.topology and h.encoded.
 func (h *streamsHeartbeat) validateStreams() *refusal {
 	if r := h.validate(); r != nil {
 		return r
 	}
 	req, joins := h.req, h.epoch == joinEpoch
+	hasActive, hasStandby, hasWarmup := req.ActiveTasks != nil, req.StandbyTasks != nil, req.WarmupTasks != nil
 	switch {
-	case (req.ActiveTasks == nil) != (req.StandbyTasks == nil) || (req.ActiveTasks == nil) != (req.WarmupTasks == nil):
+	case hasActive != hasStandby || hasActive != hasWarmup:
 		return refuse(kerr.InvalidRequest, "The three lists of tasks must all be null or all be present.")
 	case (req.Topology != nil) != joins:
 		return refuse(kerr.InvalidRequest, "A member must send its topology when it joins, and only then.")
@@ -74,8 +75,16 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 		return refuse(kerr.InvalidRequest, "ProcessId, UserEndpoint and ClientTags exceed %d bytes.", maxInstanceBytes)
 	case repeatsTask(req.TaskOffsets) || repeatsTask(req.TaskEndOffsets):
 		return refuse(kerr.InvalidRequest, "A list of offsets has a task more than once.")
-	case !joins:
-		return nil // the remaining checks are for a joining member
+	case joins:
+		return h.validateJoining()
+	}
+	return nil
+}
+
+// validateJoining is the part of validateStreams for a member that joins.
+func (h *streamsHeartbeat) validateJoining() *refusal {
+	req := h.req
+	switch {
 	case h.rebalanceMs < 0:
 		return refuse(kerr.InvalidRequest, "A joining member must send RebalanceTimeoutMs.")
 	case req.ActiveTasks == nil || len(req.ActiveTasks)+len(req.StandbyTasks)+len(req.WarmupTasks) > 0:
@@ -113,7 +122,7 @@ func instanceBytes(req *kmsg.StreamsGroupHeartbeatRequest) (n int) {
 		n += len(req.UserEndpoint.Host)
 	}
 	for _, tag := range req.ClientTags {
-		n += len(tag.Key) + len(tag.Value) + 3 // two lengths and the tagged fields
+		n += len(tag.Key) + len(tag.Value) + 3 // one byte for each of the two lengths, and one for the tagged fields
 	}
 	return n
 }
@@ -130,7 +139,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	owned := streams.OwnedBy(h.req)
 	firstMember := len(g.members) == 0
 
-	// Check the request, take its memory, and find or add the member. Nothing may refuse the heartbeat after admit.
+	// Check the request, reserve its memory, and find or add the member. Nothing may refuse the heartbeat after admit.
 	if r := g.checkAgainstTopology(im, h); r != nil {
 		return r
 	}
@@ -139,7 +148,8 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if r != nil {
 		return r
 	}
-	// admit accepts the member's previous epoch only if the member runs no tasks beyond its assignment.
+	// A member that has missed a response sends its previous epoch. admit accepts that if the callback returns true: the member
+	// runs no tasks beyond its assignment.
 	m, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
 	if r != nil {
 		return r
@@ -157,18 +167,20 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	}
 	g.updateInstance(m, h.req)
 	g.noteShutdown(h)
-	delayed := g.refreshStreams(im)
+	delayStatus := g.refreshStreams(im) // nil unless the target assignment has to wait
 
 	// Move the member towards its target. The response has the member's tasks if they have changed, if the member joins,
 	// or if it reports different tasks, in which case it may have missed a response.
-	if changed := g.reconcile(m, owned); changed || h.epoch == joinEpoch || owned.Differ(m.Assigned()) {
+	changed := g.reconcile(m, owned)
+	if changed || h.epoch == joinEpoch || owned.Differ(m.Assigned()) {
 		tasks := m.Assigned().Describe()
 		h.resp.ActiveTasks, h.resp.StandbyTasks, h.resp.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
 	// The endpoint table tells the members where to send interactive queries. A member gets it when it joins, and when
 	// its copy has another epoch. The epoch rises with each change, except when the first member joins and nobody has a
 	// copy yet.
-	if g.refreshEndpoints() && !firstMember {
+	endpointsChanged := g.refreshEndpoints()
+	if endpointsChanged && !firstMember {
 		g.endpoints.epoch++
 	}
 	if e := g.endpoints; e.epoch != h.req.EndpointInformationEpoch || h.epoch == joinEpoch {
@@ -179,9 +191,16 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
 	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
 	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
-	// Report the conditions of the group, which unlike errors leave the member in it. Each is nil if it does not apply.
-	// topicProblem also starts to create missing internal topics.
-	for _, status := range []*streams.Status{g.staleTopology(m), delayed, g.topicProblem(h.client), g.shutdownRequest(), missingTags(h.req, m, conf)} {
+	// Report the conditions of the group. Unlike an error, a status leaves the member in the group. Each is nil if it does not
+	// apply.
+	statuses := []*streams.Status{
+		g.staleTopology(m),
+		delayStatus,
+		g.topicProblem(h.client), // also starts to create missing internal topics
+		g.shutdownRequest(),
+		missingTags(h.req, m, conf),
+	}
+	for _, status := range statuses {
 		if status != nil {
 			h.resp.Status = append(h.resp.Status, *status)
 		}
@@ -191,10 +210,11 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 
 // checkAgainstTopology refuses a heartbeat whose topology or tasks do not fit the group's topology.
 func (g *streamsGroup) checkAgainstTopology(im *meta.Image, h *streamsHeartbeat) *refusal {
-	// A joining member sends its topology. One with an older topology epoch may join, and gets the status StaleTopology.
-	// Any other member must have exactly the group's topology.
+	// Only a joining member sends its topology. It must be exactly the group's topology, unless it has an older topology epoch.
+	// Such a member may join, and gets the status StaleTopology.
 	if h.topology != nil {
-		if g.topology != nil && h.topology.Epoch >= g.topology.Epoch && !bytes.Equal(h.encoded, appendTopology(newValue(), g.topology)) {
+		mustMatch := g.topology != nil && h.topology.Epoch >= g.topology.Epoch
+		if mustMatch && !bytes.Equal(h.encoded, appendTopology(newValue(), g.topology)) {
 			return refuse(kerr.InvalidRequest, "The group has a different topology. Streams groups do not support topology updates.")
 		}
 		return nil
@@ -213,7 +233,8 @@ func (g *streamsGroup) checkAgainstTopology(im *meta.Image, h *streamsHeartbeat)
 	return nil
 }
 
-// updateInstance applies the fields that only streams members have.
+// updateInstance applies what the request says about the member's application instance: its task offsets, and the
+// fields of m.Instance, such as its endpoint and client tags.
 func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHeartbeatRequest) {
 	m.Offsets = g.topology.UpdatedOffsets(m.Offsets, req.TaskOffsets)
 	m.EndOffsets = g.topology.UpdatedOffsets(m.EndOffsets, req.TaskEndOffsets)
@@ -223,7 +244,7 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 		g.markMember(m, memberPart)
 	}
 	if !next.SameEndpoint(m.Instance) {
-		// Have the endpoint table built again, with a new entry for the member, or none if it no longer has an endpoint.
+		// Have the endpoint table built again. m.partitions caches the member's entry in that table.
 		m.partitions = nil
 		g.endpoints.stale = true
 		g.markMember(m, memberPart)

@@ -1,8 +1,12 @@
 package group
 
-// This file encodes the values of Kafka's records for streams groups: StreamsGroupMetadataValue,
-// StreamsGroupMemberMetadataValue, StreamsGroupTargetAssignmentMemberValue, StreamsGroupCurrentMemberAssignmentValue and
-// StreamsGroupTopologyValue. In this package they are groupPart, memberPart, targetPart, currentPart and extraPart.
+// This file encodes the values of Kafka's records for streams groups. A recordPart says which record is meant:
+//
+//	groupPart    StreamsGroupMetadataValue
+//	memberPart   StreamsGroupMemberMetadataValue
+//	targetPart   StreamsGroupTargetAssignmentMemberValue
+//	currentPart  StreamsGroupCurrentMemberAssignmentValue
+//	extraPart    StreamsGroupTopologyValue
 //
 // The fields are in the order of Kafka's schemas, and in the flexible encoding: every struct ends with its tagged fields,
 // which are written as the byte noTags if there are none. Each read function decodes what the append function of the
@@ -30,52 +34,63 @@ const (
 // streamsStateShift is added to a memberState in the records of streams groups, which number the states from 1.
 const streamsStateShift = 1
 
-// encode appends the value of a record, without its version. m is nil for groupPart.
+// encode appends the value of a record, without its version. m is nil for groupPart. For extraPart, see appendTopology.
 func (g *streamsGroup) encode(b []byte, part recordPart, m *streamsMember) []byte {
 	const withEpochs, withoutEpochs = true, false // whether active tasks are stored with the epoch in which m got them
 	switch part {
 	case groupPart:
 		return g.appendGroup(b)
 	case memberPart:
-		b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.instance), m.rack)
-		b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
-		b = appendInstance(kbin.AppendInt32(b, m.rebalanceMs), m.Instance)
+		b = kbin.AppendCompactNullableString(b, m.instance)
+		b = kbin.AppendCompactNullableString(b, m.rack)
+		b = kbin.AppendCompactString(b, m.clientID)
+		b = kbin.AppendCompactString(b, m.clientHost)
+		b = kbin.AppendInt32(b, m.rebalanceMs)
+		b = appendInstance(b, m.Instance)
 	case targetPart:
 		b = appendTasks(b, m.Target, withoutEpochs)
 	case currentPart:
-		b = kbin.AppendInt32(kbin.AppendInt32(b, m.epoch), m.previousEpoch)
+		b = kbin.AppendInt32(b, m.epoch)
+		b = kbin.AppendInt32(b, m.previousEpoch)
 		b = kbin.AppendInt8(b, int8(m.state)+streamsStateShift)
-		b = appendTasks(appendTasks(b, m.Assigned(), withEpochs), m.Revoking(), withEpochs)
+		b = appendTasks(b, m.Assigned(), withEpochs)
+		b = appendTasks(b, m.Revoking(), withEpochs)
 	}
 	return append(b, noTags)
 }
 
 // decode applies a value that encode has written. r is nil for the tombstone of a targetPart or currentPart.
 func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember) {
-	switch {
-	case part == groupPart:
+	if part == groupPart {
 		g.readGroup(r)
 		return
-	case r == nil && part == targetPart:
-		m.Target = nil
+	}
+	if r == nil {
+		if part == targetPart {
+			m.Target = nil
+		} else {
+			g.holders.Set(&m.Member, nil, nil) // no assigned tasks, and none to give up
+		}
 		return
-	case r == nil: // currentPart
-		g.holders.Set(&m.Member, nil, nil) // no assigned tasks, and none to give up
-		return
-	case part == memberPart:
+	}
+	switch part {
+	case memberPart:
 		g.setInstance(m, r.CompactNullableString())
 		m.rack = r.CompactNullableString()
 		m.clientID, m.clientHost = r.CompactString(), r.CompactString()
 		m.rebalanceMs = r.Int32()
 		m.Instance = readInstance(r)
-	case part == targetPart:
+	case targetPart:
 		m.Target = readTasks(r, 0) // the tasks of a target have no epochs
-	case part == currentPart:
+	case currentPart:
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8() - streamsStateShift)
-		// The assigned tasks come first, and then those being revoked. A task without a stored epoch gets the member's
-		// epoch, or 0 if that is negative because a static member has left for a restart.
-		g.holders.Set(&m.Member, readTasks(r, max(m.epoch, 0)), readTasks(r, max(m.epoch, 0)))
+		// A task without a stored epoch gets the member's epoch, or 0 if that is negative because a static member has left
+		// for a restart.
+		defaultEpoch := max(m.epoch, 0)
+		assigned := readTasks(r, defaultEpoch)
+		revoking := readTasks(r, defaultEpoch)
+		g.holders.Set(&m.Member, assigned, revoking)
 	}
 	kmsg.SkipTags(r)
 }
@@ -108,12 +123,20 @@ func (g *streamsGroup) appendGroup(b []byte) []byte {
 	if g.settings.rackAwareTags != "" {
 		settings[rackAwareTagsKey] = g.settings.rackAwareTags
 	}
-	field := appendStringMap(nil, settings)
-	b = kbin.AppendInt64(kbin.AppendInt32(b, g.epoch), g.metadataHash)
+	encodedSettings := appendStringMap(nil, settings)
+	b = kbin.AppendInt32(b, g.epoch)
+	b = kbin.AppendInt64(b, g.metadataHash)
+
 	// The number of tagged fields comes first. Each field is then its tag, its length and its bytes.
 	const tagCount, int32Bytes = 2, 4
-	b = kbin.AppendInt32(append(b, tagCount, validatedEpochTag, int32Bytes), g.validatedEpoch)
-	return append(kbin.AppendUvarint(append(b, settingsTag), uint32(len(field))), field...)
+	b = append(b, tagCount)
+
+	b = append(b, validatedEpochTag, int32Bytes)
+	b = kbin.AppendInt32(b, g.validatedEpoch)
+
+	b = append(b, settingsTag)
+	b = kbin.AppendUvarint(b, uint32(len(encodedSettings)))
+	return append(b, encodedSettings...)
 }
 
 func (g *streamsGroup) readGroup(r *kbin.Reader) {
@@ -123,24 +146,29 @@ func (g *streamsGroup) readGroup(r *kbin.Reader) {
 	settings := readStringMap(tagReader(tags, settingsTag))
 	g.settings = assignorSettings{settings[standbyReplicasKey], settings[rackAwareTagsKey]}
 	g.validatedEpoch = notValidated
-	if field := tagReader(tags, validatedEpochTag); field.Src != nil {
+	if field := tagReader(tags, validatedEpochTag); field.Src != nil { // the field is present
 		g.validatedEpoch = field.Int32()
 	}
 }
 
 func appendInstance(b []byte, in streams.Instance) []byte {
-	b = kbin.AppendCompactString(kbin.AppendInt32(b, in.TopologyEpoch), in.ProcessID)
+	const null, present = -1, 1 // the first byte of a nullable struct
+	b = kbin.AppendInt32(b, in.TopologyEpoch)
+	b = kbin.AppendCompactString(b, in.ProcessID)
 	if e := in.Endpoint; e == nil {
-		b = kbin.AppendInt8(b, -1) // a nullable struct begins with -1 if it is null, and otherwise with 1
+		b = kbin.AppendInt8(b, null)
 	} else {
-		b = append(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), e.Host), e.Port), noTags)
+		b = kbin.AppendInt8(b, present)
+		b = kbin.AppendCompactString(b, e.Host)
+		b = kbin.AppendUint16(b, e.Port)
+		b = append(b, noTags)
 	}
 	return appendStringMap(b, in.Tags)
 }
 
 func readInstance(r *kbin.Reader) streams.Instance {
 	in := streams.Instance{TopologyEpoch: r.Int32(), ProcessID: r.CompactString()}
-	if r.Int8() >= 0 {
+	if r.Int8() >= 0 { // the endpoint is not null
 		in.Endpoint = &kmsg.Endpoint{Host: r.CompactString(), Port: r.Uint16()}
 		kmsg.SkipTags(r)
 	}
@@ -177,13 +205,15 @@ func readStringMap(r *kbin.Reader) map[string]string {
 func appendTasks(b []byte, tasks streams.Tasks, withEpochs bool) []byte {
 	for role := range streams.NumRoles {
 		b = appendArray(b, tasks.List(role), func(b []byte, ids kmsg.TaskIDs) []byte {
-			b = appendArray(kbin.AppendCompactString(b, ids.SubtopologyID), ids.Partitions, kbin.AppendInt32)
+			b = kbin.AppendCompactString(b, ids.SubtopologyID)
+			b = appendArray(b, ids.Partitions, kbin.AppendInt32)
 			if !withEpochs || role != streams.Active {
 				return append(b, noTags)
 			}
-			return appendTag(b, appendArray(nil, ids.Partitions, func(b []byte, p int32) []byte {
+			epochs := appendArray(nil, ids.Partitions, func(b []byte, p int32) []byte {
 				return kbin.AppendInt32(b, tasks[streams.Task{Subtopology: ids.SubtopologyID, Partition: p}].Epoch)
-			}))
+			})
+			return appendTag(b, epochs)
 		})
 	}
 	return b
@@ -211,12 +241,16 @@ func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
 }
 
 func appendTopology(b []byte, t *streams.Topology) []byte {
-	names := func(b []byte, names []string) []byte { return appendArray(b, names, kbin.AppendCompactString) }
-	b = appendArray(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s streams.Subtopology) []byte {
-		b = names(names(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics), s.SourceTopicRegex)
-		b = names(appendArray(b, s.StateChangelogTopics, appendTopicInfo), s.RepartitionSinkTopics)
+	b = kbin.AppendInt32(b, t.Epoch)
+	b = appendArray(b, t.Subtopologies, func(b []byte, s streams.Subtopology) []byte {
+		b = kbin.AppendCompactString(b, s.SubtopologyID)
+		b = appendArray(b, s.SourceTopics, kbin.AppendCompactString)
+		b = appendArray(b, s.SourceTopicRegex, kbin.AppendCompactString)
+		b = appendArray(b, s.StateChangelogTopics, appendTopicInfo)
+		b = appendArray(b, s.RepartitionSinkTopics, kbin.AppendCompactString)
 		b = appendArray(b, s.RepartitionSourceTopics, appendTopicInfo)
-		return append(appendArray(b, s.CopartitionGroups, appendCopartitionGroup), noTags)
+		b = appendArray(b, s.CopartitionGroups, appendCopartitionGroup)
+		return append(b, noTags)
 	})
 	return append(b, noTags)
 }
@@ -227,16 +261,23 @@ func readTopology(r *kbin.Reader) *streams.Topology {
 	return streams.NewTopology(r.Int32(), readArray(r, func(r *kbin.Reader) streams.Subtopology {
 		defer kmsg.SkipTags(r)
 		return streams.Subtopology{
-			SubtopologyID: r.CompactString(), SourceTopics: names(), SourceTopicRegex: names(),
-			StateChangelogTopics: readArray(r, readTopicInfo), RepartitionSinkTopics: names(),
-			RepartitionSourceTopics: readArray(r, readTopicInfo), CopartitionGroups: readArray(r, readCopartitionGroup),
+			SubtopologyID:           r.CompactString(),
+			SourceTopics:            names(),
+			SourceTopicRegex:        names(),
+			StateChangelogTopics:    readArray(r, readTopicInfo),
+			RepartitionSinkTopics:   names(),
+			RepartitionSourceTopics: readArray(r, readTopicInfo),
+			CopartitionGroups:       readArray(r, readCopartitionGroup),
 		}
 	}))
 }
 
 func appendTopicInfo(b []byte, t kmsg.TopicInfo) []byte {
-	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Topic), t.NumPartitions), t.ReplicationFactor)
-	return append(appendArray(b, t.Configs, appendKeyValue), noTags)
+	b = kbin.AppendCompactString(b, t.Topic)
+	b = kbin.AppendInt32(b, t.NumPartitions)
+	b = kbin.AppendInt16(b, t.ReplicationFactor)
+	b = appendArray(b, t.Configs, appendKeyValue)
+	return append(b, noTags)
 }
 
 func readTopicInfo(r *kbin.Reader) kmsg.TopicInfo {

@@ -33,12 +33,12 @@ func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
 		creation.failure, creation.retryAt = "", time.Time{}
 		return problem
 	}
-	// A member that may not create the topics gets a status of its own. That does not count as an attempt, so a member with the
+	// If c may not create the topics, tell only this member so. That does not count as an attempt, so a member with the
 	// permission need not wait for creationRetryDelay.
 	if denied := g.layout.Denied(func(topic string) bool { return g.sh.svc.mayCreate(c, topic) }); denied != nil {
 		return denied
 	}
-	if !creation.inFlight && !g.sh.svc.opts.Now().Before(creation.retryAt) {
+	if !creation.inFlight && !g.sh.svc.opts.Now().Before(creation.retryAt) { // the next attempt is due
 		g.createTopics(c, g.layout.Missing)
 	}
 	if creation.failure != "" {

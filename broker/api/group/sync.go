@@ -11,8 +11,8 @@ import (
 )
 
 // SyncGroup handles the SyncGroup request (key 14, versions 0-5), with which the group's leader submits the assignment of a
-// generation and every member asks for its part. It calls reply once: before it returns, or on another goroutine when the
-// leader's assignment has been written or the wait for it has ended otherwise.
+// generation and every member asks for its part. It calls reply once. If the request has to wait for the leader's
+// assignment, that happens on another goroutine, when the assignment has been written or the wait has failed.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	// parked holds what is needed to answer the request, which may have to wait for the leader's assignment.
 	parked := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
@@ -29,7 +29,8 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	if slices.ContainsFunc(req.GroupAssignment, func(a kmsg.SyncGroupRequestGroupAssignment) bool { return len(a.MemberAssignment) > maxMemberDataBytes }) {
+	tooLarge := func(a kmsg.SyncGroupRequestGroupAssignment) bool { return len(a.MemberAssignment) > maxMemberDataBytes }
+	if slices.ContainsFunc(req.GroupAssignment, tooLarge) {
 		refuse(kerr.InvalidRequest)
 		return
 	}

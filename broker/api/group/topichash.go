@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// topicHashes lets a group of a heartbeat protocol detect that its topics have changed, so that it needs a new group epoch
-// and a new assignment. It caches, for one version of the metadata, a hash of what assignors know of each topic: its ID,
-// its number of partitions and the racks of their replicas.
+// topicHashes caches a hash of each topic, for one version of the metadata. The hash covers what assignors know of a topic:
+// its ID, its number of partitions and the racks of their replicas. By these hashes a consumer, share or streams group detects
+// that its topics have changed, so that it needs a new group epoch and a new assignment.
 //
 // A group stores the sum of its topics' hashes in its record. The first heartbeat after a change of the metadata computes
 // the sum again, and compares the two. An idle group therefore does no work. The stored sum also reveals a change that
@@ -23,7 +23,7 @@ type topicHashes struct {
 	byName  map[string]int64
 }
 
-// sum adds up the hashes of the topics that the keys of topics name, so their order does not matter. A topic that does not
+// sum returns the sum of the hashes of topics, whose keys are topic names and whose values are ignored. A topic that does not
 // exist adds nothing.
 func (c *topicHashes) sum(im *meta.Image, topics map[string]int) (sum int64) {
 	if c.byName == nil || c.version != im.Version {

@@ -40,8 +40,8 @@ import (
 	"millrace/net/wire"
 )
 
-// logEpochTag holds a lineage in an offset's record and in a partition of an OffsetFetch response.
-// In a group of an OffsetFetch request, it asks for the lineages.
+// logEpochTag is the tagged field that holds an offset's lineage (see below), both in the offset's record and in a partition
+// of an OffsetFetch response. In a group of an OffsetFetch request, the same tag asks for the lineages.
 const logEpochTag = 10102
 
 // confirmedTag is the tagged field of AskForConfirmedOffsets.
@@ -61,15 +61,17 @@ type lineage struct {
 	origin    origin
 }
 
-// origin says who committed an offset, which decides whether the partition's leader may move the offset back. The values
-// are stored. A higher value allows the leader less.
+// origin says who committed an offset, which decides whether the partition's leader may move the offset back (checkRewind).
+// The values are stored, and are in the order of increasing restriction. Rewind.BeyondEnd moves an offset of any origin.
 type origin int8
 
 const (
-	fromMember    origin = iota // the consumer has stopped once the group has no members
-	fromNonMember               // the coordinator cannot tell whether the consumer has stopped
-	// firstAfterElection is the origin of a group's first position if the partition has had an unclean election. The group probably
-	// began afterwards, and moving it back would only repeat records.
+	// fromMember may be moved back once the group has no members, because the consumer has then stopped.
+	fromMember origin = iota
+	// fromNonMember is moved back only with Rewind.Force, because the coordinator cannot tell whether the consumer has stopped.
+	fromNonMember
+	// firstAfterElection is a group's first position in a partition that has had an unclean election. Not even Rewind.Force
+	// moves it back: the group probably began after the election, and would only get records again.
 	firstAfterElection
 )
 
@@ -86,18 +88,18 @@ func (l lineage) store(tags *kmsg.Tags) {
 	}
 }
 
-// AskForLogEpochs asks the coordinator to add each offset's log epoch to the OffsetFetch response. LogEpoch reads it from there.
+// AskForLogEpochs asks the coordinator to add each offset's log epoch to the OffsetFetch response, for LogEpoch to read.
 func AskForLogEpochs(g *kmsg.OffsetFetchRequestGroup) { g.UnknownTags.Set(logEpochTag, []byte{1}) }
 
 // LogEpoch returns the log epoch in the tagged fields of an offset, or 0.
 func LogEpoch(tags *kmsg.Tags) int32 { return lineageOf(tags).logEpoch }
 
-// AskForConfirmedOffsets asks the coordinator to withhold each offset below which the group may have skipped records. tags are the
-// tagged fields of a group in the request. A mirror needs this: its copy of such an offset would have no lineage, and so would make
-// the mirrored queue delete the skipped records.
+// AskForConfirmedOffsets asks the coordinator to withhold each offset below which the group may have skipped records. tags
+// are the tagged fields of a group in the request. A mirror needs this: its copy of such an offset would have no lineage, and
+// so would make the mirrored queue delete the skipped records.
 //
-// OffsetFetch returns the log start offset in place of a withheld offset. DescribeShareGroupOffsets fails until the partition's leader
-// has moved the group back. Kafka ignores the field.
+// OffsetFetch returns the log start offset in place of a withheld offset. DescribeShareGroupOffsets fails until the
+// partition's leader has moved the group back. Kafka ignores the field.
 func AskForConfirmedOffsets(tags *kmsg.Tags) { tags.Set(confirmedTag, []byte{1}) }
 
 // hideUnconfirmed serves AskForConfirmedOffsets. It makes each unconfirmed offset in an OffsetFetch response look as if the
@@ -146,8 +148,8 @@ func (g *group) setLineages(c *commit) {
 	c.offsets = kept
 }
 
-// countMarked updates g.writingMarked, which counts for each partition the offsets with NoLogEpoch that are being written.
-// delta is 1 when the write of c begins, and -1 when it ends.
+// countMarked updates g.writingMarked, which counts for each partition the marked offsets that are being written. An offset is
+// marked if it has NoLogEpoch. delta is 1 when the write of c begins, and -1 when it ends.
 func (g *group) countMarked(c *commit, delta int) {
 	for i := range c.offsets {
 		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
@@ -159,13 +161,10 @@ func (g *group) countMarked(c *commit, delta int) {
 	}
 }
 
-// nextLineage returns the lineage of o, a named group's new offset in the partition p. Before the commit,
-// compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
-// that comparison, and the comparison could not be made.
-func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
-	// Find the offset from which the consumer continues. If an offset with NoLogEpoch is pending in a transaction or is
-	// being written, it is that offset. Otherwise it is the committed one.
-	stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
+// continuesFrom returns the offset from which the consumer that commits o has continued. That is the committed offset, unless
+// an offset with NoLogEpoch is pending in a transaction or is being written.
+func (g *group) continuesFrom(o *commitOffset) (stored offset, exists bool) {
+	stored, exists = g.committed(o.topicPartition.topic, o.topicID, o.partition)
 	for _, pending := range g.pendingOffsets[o.topicPartition] {
 		if pending.logEpoch == NoLogEpoch {
 			stored, exists = pending.offset, true
@@ -175,8 +174,16 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 		stored.logEpoch, stored.rewoundIn = NoLogEpoch, NoLogEpoch
 		exists = true
 	}
+	return stored, exists
+}
 
-	// Decide whether the new offset is confirmed.
+// nextLineage returns the lineage of o, a named group's new offset in the partition p. Before the commit,
+// compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
+// that comparison, and the comparison could not be made.
+func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
+	stored, exists := g.continuesFrom(o)
+
+	// Decide whether the new offset is confirmed. The comment at the top of the file lists the cases.
 	member := c.req.Generation >= 0 // a client that is not a member commits with the generation -1
 	if !member {
 		next.origin = fromNonMember
@@ -185,12 +192,13 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	wasConfirmed := stored.logEpoch >= p.UncleanEpoch
 	fromMirror := c.copy != nil
 	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
+	knownWithoutLogEnd := false
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
 		// The offset is confirmed, unless the check after the switch finds it beyond the log end. Two cases do not need the
 		// log end: a confirmed offset that is committed again, and a mirror's commit, whose offsets are always in the log.
 		unchanged := stored.offset == o.offset.offset && wasConfirmed
-		known = unchanged || fromMirror
+		knownWithoutLogEnd = unchanged || fromMirror
 		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
 	case !exists:
 		// This is the group's first offset. The partition has had an unclean election, or wasConfirmed would be true.
@@ -198,8 +206,7 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
 		next.origin = max(next.origin, stored.origin)
-		// Reset rewoundIn to a value that confirms nothing. For an offset with NoLogEpoch that value is NoLogEpoch, because
-		// the UncleanEpoch may be 0. For any other offset it is 0.
+		// Reset rewoundIn to a value that confirms nothing: NoLogEpoch if that is the log epoch, and otherwise 0.
 		next.rewoundIn = min(stored.logEpoch, 0)
 		// The log end does not matter if the offset has not risen, or has NoLogEpoch already.
 		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
@@ -209,7 +216,8 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	if o.placement == beyondLog {
 		next.logEpoch, next.rewoundIn = NoLogEpoch, NoLogEpoch
 	}
-	return next, known || o.placement != notCompared
+	compared := o.placement != notCompared
+	return next, compared || knownWithoutLogEnd
 }
 
 // Rewind is the request of a queue's leader to move a group back to the first record that it may have skipped.
@@ -246,7 +254,8 @@ func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 	return r, field.Ok()
 }
 
-// checkRewind returns the error that rejects a Rewind, or else sets the lineage and the metadata of o, which replaces stored.
+// checkRewind returns the error that rejects a Rewind, or else sets the lineage and the metadata of o. o is the new offset,
+// r.To, and stored is the committed offset that it replaces.
 func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Error {
 	// A rewind from beyond the log end is accepted whether or not consumers are running, provided that the group has not
 	// gone back since, and that its offset does not refer to a later leader's log.
@@ -268,12 +277,12 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 	_, neverHasMembers := g.membership.(offsetsOnly)
 	stopped := !neverHasMembers && stored.origin == fromMember && g.isUnused()
 	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
-	// A forced move that matches neither case is accepted, but does not raise rewoundIn.
-	switch {
-	case stopped && changesOffsetOrLineage:
+	if stopped && changesOffsetOrLineage {
 		o.rewoundIn = r.LogEpoch // the next commit of a member confirms the offset
-	case !r.Force || stored.origin == firstAfterElection: // not even Force moves such a first position
-		return kerr.NonEmptyGroup
+		return nil
 	}
-	return nil
+	if r.Force && stored.origin != firstAfterElection {
+		return nil // rewoundIn does not rise, so this move does not let the next commit confirm the offset
+	}
+	return kerr.NonEmptyGroup
 }

@@ -18,14 +18,14 @@ func (s *Service) TxnOffsetCommit(client server.Client, req *kmsg.TxnOffsetCommi
 		reply:    func(resp *kmsg.OffsetCommitResponse) { reply(txnOffsetCommitResponse(req, resp)) },
 		producer: &coordinator.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 	}
-	// beginCommit returns the group's shard locked, or nil if it has already answered the request.
-	if sh := s.beginCommit(c); sh != nil {
-		defer sh.Unlock()
-		// verify asks the transaction coordinator, and then writes the offsets. Before version 5, the producer must have added
-		// the partition to the transaction itself, with AddOffsetsToTxn.
-		verifyOnly := req.Version < 5
-		sh.verify(c, req.TransactionalID, verifyOnly)
+	sh := s.beginCommit(c) // locks the group's shard
+	if sh == nil {
+		return // beginCommit has answered the request
 	}
+	defer sh.Unlock()
+	// Before version 5, the producer must have added the partition to the transaction itself, with AddOffsetsToTxn.
+	verifyOnly := req.Version < 5
+	sh.verify(c, req.TransactionalID, verifyOnly) // asks the transaction coordinator, and then writes the offsets
 }
 
 // asOffsetCommit converts req to an OffsetCommit request, so that the same code serves both. It chooses the version of
@@ -49,7 +49,9 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.OffsetCommitRequestTopicPartition, len(t.Partitions))
 		for j, p := range t.Partitions {
-			partitions[j] = kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}
+			partitions[j] = kmsg.OffsetCommitRequestTopicPartition{
+				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
+			}
 		}
 		out.Topics[i] = kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions}
 	}
@@ -75,7 +77,7 @@ func txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, from *kmsg.Offset
 func txnOffsetCommitCode(version, code int16) int16 {
 	if code == kerr.NetworkException.Code {
 		// The transaction coordinator was not reached. With this code, the client retries without looking for another group
-		// coordinator.
+		// coordinator. For the oldest versions, the switch below replaces it once more.
 		code = kerr.CoordinatorLoadInProgress.Code
 	}
 	switch {

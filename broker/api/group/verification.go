@@ -28,7 +28,7 @@ type verification struct {
 	commit  *commit
 	request kmsg.AddPartitionsToTxnRequestTransaction
 	state   verificationState
-	err     *kerr.Error // the coordinator's answer, in the state verified
+	err     *kerr.Error // the coordinator's answer, which may be a refusal; valid in the state verified
 }
 
 type verificationState int8
@@ -37,7 +37,7 @@ const (
 	verifying verificationState = iota // the request is in flight
 	outdated                           // the request is in flight, but a marker has arrived since it was sent
 	deferred                           // the request is held back until the producer's queued markers are written
-	verified                           // answered; waiting for the producer's earlier commits
+	verified                           // answered, even if with an error; waiting for the producer's earlier commits
 )
 
 // verify writes c once its transaction includes the shard's partition. With verifyOnly, the producer must have added
@@ -52,8 +52,8 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	sh.askCoordinator(v)
 }
 
-// askCoordinator sends the request of v. While sh.queuedMarkers counts a marker of the producer, it defers the request
-// instead, because the answer could be wrong:
+// askCoordinator sends the request of v. While a marker of the producer is queued for writing (sh.queuedMarkers), it defers
+// the request until markerEnded, because the answer could be wrong:
 //
 //  1. The transaction coordinator moves to another broker. This broker's metadata still names the old coordinator.
 //  2. The new coordinator ends the transaction, and its marker is queued here.
@@ -61,8 +61,8 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 //
 // Once the marker is in the log, txn.Router sees the marker's coordinator epoch and no longer asks the old coordinator.
 //
-// Only markers below transaction version 2 are counted. From version 2 on, a marker bumps the producer's epoch, so the
-// log itself refuses a commit of the ended transaction.
+// sh.queuedMarkers counts only markers below transaction version 2. From version 2 on, a marker bumps the producer's epoch,
+// so the log itself refuses a commit of the ended transaction.
 func (sh *shard) askCoordinator(v *verification) {
 	if sh.queuedMarkers[v.request.ProducerID] > 0 {
 		v.state = deferred
@@ -73,7 +73,7 @@ func (sh *shard) askCoordinator(v *verification) {
 		sh.svc.opts.AddToTransaction(v.request, func(resp kmsg.AddPartitionsToTxnResponseTransaction) {
 			sh.Lock()
 			defer sh.Unlock()
-			// The answer may predate a marker, so ask again, unless the commit has timed out meanwhile.
+			// An outdated answer may predate a marker, so ask again. A commit that has timed out needs no further answer.
 			if v.state == outdated && !v.commit.answered {
 				sh.askCoordinator(v)
 				return
@@ -115,13 +115,15 @@ func (sh *shard) commitVerified(producerID int64) {
 // verification guard serves the same purpose.
 func (sh *shard) verifyAgain(m *kmsg.WriteTxnMarkersRequestMarker) {
 	for _, v := range sh.verifying[m.ProducerID] {
-		switch {
-		case m.TransactionVersion >= 2 && m.ProducerEpoch <= v.request.ProducerEpoch:
-			// From version 2 on, a marker has a higher epoch than the transaction that it ends. This marker's epoch is not
-			// higher than the commit's, so it ends an earlier transaction, and the verification stays valid.
-		case v.state == verified, v.state == deferred:
+		// From version 2 on, a marker has a higher epoch than the transaction that it ends. If its epoch is not higher than
+		// the commit's, it ends an earlier transaction, and the verification stays valid.
+		if m.TransactionVersion >= 2 && m.ProducerEpoch <= v.request.ProducerEpoch {
+			continue
+		}
+		switch v.state {
+		case verified, deferred:
 			sh.askCoordinator(v)
-		default: // a request is in flight, and is repeated when its answer arrives
+		case verifying, outdated: // a request is in flight, and is repeated when its answer arrives
 			v.state = outdated
 		}
 	}

@@ -28,8 +28,9 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		finish(err)
 		return
 	}
-	// The marker may end a transaction for which commits are being verified. markerQueued and markerEnded have those
-	// commits verified again, so that none is written after the end of its transaction (verification.go).
+	// The producer may have offset commits that wait for the transaction coordinator to confirm their transaction. This
+	// marker may end that transaction. markerQueued and markerEnded therefore have the coordinator asked again, so that no
+	// commit is written after the end of its transaction (verification.go).
 	sh.markerQueued(m)
 	sh.AppendMarker(m, func(err *kerr.Error) {
 		finish(err)

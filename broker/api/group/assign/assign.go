@@ -53,8 +53,10 @@ type member struct {
 	input        int // the index in the members that the assignor was given
 	subscription int // the index in group.subscriptions, which members with the same topics share
 	assigned     []partition
-	rack         rackSet // the bit of the member's rack, or 0; only Uniform sets it
-	position     int     // the index in Uniform's list of the members by load (loadOrder)
+
+	// Only the assignor Uniform uses these fields.
+	rack     rackSet // the set that holds just the member's rack, or 0
+	position int     // the index in loadOrder, the list of the members by their number of partitions
 }
 
 // subscription is a sorted set of topics, as indexes in group.topics.
@@ -173,13 +175,17 @@ func (g *group) result() []Assignment {
 	out := make([]Assignment, len(g.members))
 	for _, m := range g.members {
 		slices.SortFunc(m.assigned, comparePartitions)
-		// To save allocations, the lists of all topics share the array of numbers. Each list is cut off after its topic's
-		// last partition, and start is where the next one begins.
-		a, numbers, start := Assignment{}, make([]int32, len(m.assigned)), 0
+		// To save allocations, the lists of all topics are consecutive parts of numbers.
+		a := Assignment{}
+		numbers := make([]int32, len(m.assigned))
+		start := 0 // where the list of the current topic begins
 		for i, p := range m.assigned {
 			numbers[i] = p.number
-			if end := i + 1; end == len(m.assigned) || m.assigned[end].topic != p.topic {
-				a[g.topics[p.topic].ID], start = numbers[start:end:end], end
+			end := i + 1
+			lastOfTopic := end == len(m.assigned) || m.assigned[end].topic != p.topic
+			if lastOfTopic {
+				a[g.topics[p.topic].ID] = numbers[start:end:end]
+				start = end
 			}
 		}
 		out[m.input] = a

@@ -13,7 +13,7 @@ type rackSet uint64
 const maxRacks = 64
 
 // racks holds the racks of each partition's replicas, indexed by topic and partition number. It is nil if no member has a
-// rack. A topic's slice is shorter than its number of partitions if Topic.Racks is.
+// rack. A topic's slice is as long as Topic.Racks, which may not cover all of its partitions.
 type racks [][]rackSet
 
 // newRacks gives a bit to each rack that has members, sets member.rack, and returns the racks of the group's partitions.
@@ -57,11 +57,13 @@ type placement struct{ owner, replicas rackSet }
 func gain(a, b placement) int {
 	// local returns 1 if the sets intersect, and otherwise 0.
 	local := func(owner, replicas rackSet) int { return int(min(owner&replicas, 1)) }
-	return local(a.owner, b.replicas) + local(b.owner, a.replicas) - local(a.owner, a.replicas) - local(b.owner, b.replicas)
+	before := local(a.owner, a.replicas) + local(b.owner, b.replicas)
+	after := local(a.owner, b.replicas) + local(b.owner, a.replicas)
+	return after - before
 }
 
-// bucket holds the partitions with one placement whose owners have one subscription. Comparing buckets instead of
-// partitions keeps the search for exchanges short. The pointers are into member.assigned.
+// bucket holds partitions that have the same placement, and owners with the same subscription. Comparing buckets
+// instead of partitions keeps the search for exchanges short. The pointers are into member.assigned.
 type bucket struct {
 	placement
 	partitions []*partition
@@ -84,7 +86,8 @@ func (r racks) exchange(g *group) (swapped bool) {
 					for len(a.partitions) > 0 && len(b.partitions) > 0 && gain(a.placement, b.placement) == wanted {
 						// p and q point into the lists of their owners, so swapping the values swaps the owners.
 						p, q := a.partitions[0], b.partitions[0]
-						*p, *q, swapped = *q, *p, true
+						*p, *q = *q, *p
+						swapped = true
 						a.partitions, b.partitions = a.partitions[1:], b.partitions[1:]
 					}
 				}
@@ -103,10 +106,11 @@ func (r racks) buckets(g *group) [][]*bucket {
 		placement
 	}
 	byKey, out := map[key]*bucket{}, make([][]*bucket, len(g.subscriptions))
-	for _, kept := range []bool{false, true} { // one pass for the new partitions, and one for the kept ones
+	for _, wantKept := range []bool{false, true} { // one pass for the new partitions, and one for the kept ones
 		for _, m := range g.members {
 			for i, p := range m.assigned {
-				if _, had := slices.BinarySearch(m.Current[g.topics[p.topic].ID], p.number); had != kept {
+				current := m.Current[g.topics[p.topic].ID] // m's partitions of this topic before the new assignment
+				if _, isKept := slices.BinarySearch(current, p.number); isKept != wantKept {
 					continue
 				}
 				k := key{m.subscription, placement{m.rack, r.of(p)}}

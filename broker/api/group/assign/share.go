@@ -19,8 +19,9 @@ func Share(members []Member, topics []Topic) []Assignment {
 		return g.result()
 	}
 	for topic, subscribers := range g.subscribers() {
-		g.divide(subscribers, subscription{int32(topic)}, func(m *member) []partition {
-			// Cut this topic's partitions off the front of the sorted list. Earlier calls have cut off the earlier topics.
+		// cutTopic removes this topic's partitions from the member's current ones, and returns them. They are at the
+		// front, because the list is sorted by topic and the earlier topics have been removed.
+		cutTopic := func(m *member) []partition {
 			rest := current[m.input]
 			n := 0
 			for n < len(rest) && rest[n].topic == int32(topic) {
@@ -28,7 +29,8 @@ func Share(members []Member, topics []Topic) []Assignment {
 			}
 			current[m.input] = rest[n:]
 			return rest[:n]
-		})
+		}
+		g.divide(subscribers, subscription{int32(topic)}, cutTopic)
 	}
 	return g.result()
 }
@@ -45,7 +47,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	if len(all) == 0 || len(members) == 0 {
 		return
 	}
-	// sharing is the number of members that each partition gets: members per partition, rounded up.
+	// sharing is the number of members that each partition gets. It is 1 unless there are more members than partitions.
 	sharing := (len(members) + len(all) - 1) / len(all)
 	d := division{vacancies: make(map[partition]int, len(all)), open: all}
 	for _, p := range all {
@@ -55,8 +57,10 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	for i, m := range members {
 		shares[i].current = current(m)
 	}
-	// Every member gets quota partitions, and extra of the members get one more.
-	quota, extra := sharing*len(all)/len(members), sharing*len(all)%len(members)
+	// Every member gets quota partitions. extra is the number of members that get one more.
+	total := sharing * len(all)
+	quota, extra := total/len(members), total%len(members)
+	upToQuota := quota * len(members) // enough vacancies to bring every member up to the quota
 
 	// Members keep current partitions up to the quota.
 	for i := range shares {
@@ -65,7 +69,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	// With sharing > 1 the quota is 1. A member that kept a second partition now could take the vacancy that another member
 	// needs for its first. Every member therefore gets its first partition before any member keeps a second.
 	if sharing > 1 {
-		d.fill(shares, quota, len(shares)) // at most one vacancy for each member
+		d.fill(shares, quota, upToQuota)
 	}
 	// The extra partitions go first to members that can keep a current one.
 	for i := range shares {
@@ -74,7 +78,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 		}
 	}
 	// Give out the remaining vacancies: first up to the quota, and then as extra partitions.
-	d.fill(shares, quota, len(shares)*quota)
+	d.fill(shares, quota, upToQuota)
 	d.fill(shares, quota+1, extra)
 	for i, m := range members {
 		m.assigned = append(m.assigned, shares[i].assigned...)
@@ -104,7 +108,8 @@ func (d *division) keep(s *share, limit int) bool {
 // fill assigns vacancies to the shares that have fewer than limit partitions. It assigns at most count vacancies in all.
 func (d *division) fill(shares []share, limit, count int) {
 	for i := range shares {
-		for s := &shares[i]; len(s.assigned) < limit && count > 0; count-- {
+		s := &shares[i]
+		for len(s.assigned) < limit && count > 0 {
 			for d.vacancies[d.open[0]] == 0 { // drop the leading partitions that have all their members
 				d.open = d.open[1:]
 			}
@@ -114,9 +119,10 @@ func (d *division) fill(shares []share, limit, count int) {
 				return d.vacancies[p] > 0 && (len(s.assigned) == 0 || s.assigned[0] != p)
 			})
 			if next < 0 {
-				break
+				break // the only vacancies left are in the partition that s has; later shares can take them
 			}
 			d.assign(s, d.open[next])
+			count--
 		}
 	}
 }

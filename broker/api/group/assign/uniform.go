@@ -44,7 +44,10 @@ func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 	// Balance the loads, and then swap partitions for locality. With different subscriptions a swap can make another move
 	// possible, so the two alternate.
 	u.balance()
-	for u.steps > 0 && u.racks.exchange(g) {
+	for u.steps > 0 {
+		if swapped := u.racks.exchange(g); !swapped {
+			break
+		}
 		for _, m := range g.members {
 			u.steps -= 10 * m.load() // an exchange counts as 10 steps for each partition
 		}
@@ -80,10 +83,14 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 	}
 	// If several members have the same current partition, the first one keeps it.
 	for _, m := range u.members {
-		m.assigned = slices.DeleteFunc(u.appendCurrent(nil, m), func(p partition) (taken bool) {
-			taken, owned[p.topic][p.number] = owned[p.topic][p.number], true // test and set
-			return taken
-		})
+		current := u.appendCurrent(nil, m)
+		m.assigned = current[:0] // filters current in place
+		for _, p := range current {
+			if !owned[p.topic][p.number] {
+				owned[p.topic][p.number] = true
+				m.assigned = append(m.assigned, p)
+			}
+		}
 	}
 	for topic := range owned {
 		for number, taken := range owned[topic] {
@@ -119,22 +126,34 @@ func (u *uniform) chooseOwner(p partition) *member {
 // balance moves partitions until the first goal holds. Each move is from the most loaded member that can give one up,
 // to the least loaded that can take it, so that with equal subscriptions no partition moves needlessly.
 func (u *uniform) balance() {
-	for moved := true; moved; { // a move can make room for one that was impossible
-		moved = false
-		settled := map[*member]bool{} // the members that could not give up a partition in this pass
-		// Go down from the most loaded member, as long as a member has at least two partitions more than the least loaded.
-		for i := len(u.byLoad) - 1; i > 0 && u.steps > 0 && u.byLoad[i].load()-u.byLoad[0].load() > 1; i-- {
-			u.steps--
-			switch from := u.byLoad[i]; {
-			case settled[from]:
-			case u.moveOne(from):
-				// The move has reordered byLoad, and another member may now be at index i. Undo the loop's i-- to visit it.
-				moved, i = true, min(i+1, len(u.byLoad))
-			default:
-				settled[from] = true
-			}
-		}
+	for u.balanceOnce() {
+		// A move can make room for one that was impossible, so go through the members again.
 	}
+}
+
+// balanceOnce goes down from the most loaded member, as long as a member has at least two partitions more than the least
+// loaded one. It reports whether it has moved a partition.
+func (u *uniform) balanceOnce() (moved bool) {
+	settled := map[*member]bool{} // the members that could not give up a partition
+	i := len(u.byLoad) - 1
+	for i > 0 && u.steps > 0 {
+		from := u.byLoad[i]
+		if from.load()-u.byLoad[0].load() < 2 {
+			break
+		}
+		u.steps--
+		if settled[from] {
+			i--
+			continue
+		}
+		if u.moveOne(from) {
+			moved = true
+			continue // the move has reordered byLoad, so look at index i again
+		}
+		settled[from] = true
+		i--
+	}
+	return moved
 }
 
 // moveOne moves one partition of the member from to the least loaded member that subscribes to its topic and has at least
@@ -168,7 +187,7 @@ func (u *uniform) choosePartition(from, to *member) int {
 		if !u.subscribes(to, p.topic) {
 			continue
 		}
-		if to.rack == 0 || u.racks.isLocal(p, to) {
+		if to.rack == 0 || u.racks.isLocal(p, to) { // 0 means that locality does not apply to the receiver
 			return i
 		}
 		if fallback < 0 {

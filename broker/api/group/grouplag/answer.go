@@ -15,8 +15,8 @@ import (
 // memory.
 const maxAnswers, maxAnswersPerUser = 4, 1
 
-// Answer serves lagtime.Call, Millrace's own request for how far groups are behind in time, from the result of the latest
-// round. It returns extension.ErrBusy if other answers keep it waiting for answerTimeout.
+// Answer serves lagtime.Call, Millrace's own request for how far groups are behind in time, from the Monitor's latest
+// measurement. It returns extension.ErrBusy if other answers keep it waiting for answerTimeout.
 func (m *Monitor) Answer(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) {
 	turn, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
@@ -30,7 +30,8 @@ func (m *Monitor) Answer(r *extension.Request, q lagtime.Query) ([]lagtime.Group
 }
 
 // timings returns the timing of the groups that q names. may reports whether the client has a permission. Groups and topics
-// that the client may not see are left out without an error, and so are groups without a timed partition.
+// that the client may not see are left out without an error. So are groups without a timed partition, which is one whose
+// lag is known (Topic.timed).
 func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLResourceType, string) bool) (all []lagtime.Group) {
 	wanted, shown := map[string]bool{}, map[string]bool{}
 	for _, name := range q.Groups {
@@ -39,30 +40,36 @@ func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLR
 	// shows reports whether the client may see a topic, and caches the result in shown. A view (a filtered form of a source
 	// topic) needs Read as well as Describe, because the offset of its first record reveals which records match the filter.
 	shows := func(t *Topic) bool {
-		if _, known := shown[t.Name]; !known {
-			shown[t.Name] = may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) &&
-				(t.offsets.source == nil || may(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.Name))
+		if result, known := shown[t.Name]; known {
+			return result
 		}
-		return shown[t.Name]
+		result := may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
+		if isView := t.offsets.source != nil; result && isView {
+			result = may(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.Name)
+		}
+		shown[t.Name] = result
+		return result
 	}
 	room := lagtime.MaxPartitions // how many more partitions the answer may list
 	for _, g := range m.Groups() {
-		out, measured := lagtime.Group{Name: wire.Identifier(g.Name), Timing: lagtime.Empty}, false
+		out := lagtime.Group{Name: wire.Identifier(g.Name), Timing: lagtime.Empty}
 		if !wanted[out.Name] || !may(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, g.Name) {
 			continue
 		}
 		var topics []*Topic
+		hasTimedPartition := false
 		for i := range g.Topics {
 			if t := &g.Topics[i]; t.timed != nil && shows(t) {
 				out.Timing.Add(t.timing)
-				topics, measured = append(topics, t), measured || len(t.timed) > 0
+				topics = append(topics, t)
+				hasTimedPartition = hasTimedPartition || len(t.timed) > 0
 			}
 		}
 		if q.Partitions {
 			out.Partitions = stuckFirst(topics, room)
 			room -= len(out.Partitions)
 		}
-		if measured {
+		if hasTimedPartition {
 			out.Timing.ReadRate = rounded(out.Timing.ReadRate)
 			all = append(all, out)
 		}
@@ -72,10 +79,10 @@ func (m *Monitor) timings(q lagtime.Query, may func(kmsg.ACLOperation, kmsg.ACLR
 
 // stuckFirst returns at most limit of the timed partitions of topics, beginning with those in which the group is stuck.
 func stuckFirst(topics []*Topic, limit int) (partitions []lagtime.Partition) {
-	for _, stuck := range []bool{true, false} {
+	for _, wantStuck := range []bool{true, false} { // one pass for the stuck partitions, and one for the others
 		for _, t := range topics {
 			for _, p := range t.timed {
-				if (p.Stuck != nil) == stuck && len(partitions) < limit {
+				if isStuck := p.Stuck != nil; isStuck == wantStuck && len(partitions) < limit {
 					p.Timing.ReadRate = rounded(p.Timing.ReadRate)
 					partitions = append(partitions, p)
 				}

@@ -6,12 +6,13 @@ import (
 	"sort"
 )
 
+// sighting is a period in which a partition's high watermark did not change. Every measurement from the time fromMs to the
+// time toMs found it at the offset end.
+type sighting struct{ end, fromMs, toMs int64 }
+
 // maxSightings bounds the sightings of a partition. Even if they span a week, the ages of two neighboring sightings then
 // differ by a factor of less than 3.
 const maxSightings = 24
-
-// sighting says that a partition's high watermark was the offset end in all rounds from the time fromMs to the time toMs.
-type sighting struct{ end, fromMs, toMs int64 }
 
 // arrivals is the history of a partition's high watermark, ascending in offset and time. It tells when a record became
 // readable, whatever timestamp its producer chose. For example, if the high watermark was last seen at 100 at 12:00, and
@@ -27,17 +28,24 @@ func (a arrivals) add(end, nowMs int64) arrivals {
 	case n > 0 && end < a[n-1].end: // the log was truncated
 		a = nil
 	case n == maxSightings:
-		// Dropping sighting i leaves a gap in time between its neighbors. Drop the one whose gap is the smallest relative
-		// to the gap's age. The first and the last sighting stay.
-		drop, least := 0, math.Inf(1)
-		for i := 1; i < n-1; i++ {
-			if gap := float64(a[i+1].fromMs-a[i-1].toMs) / float64(nowMs-a[i+1].fromMs+1); gap < least {
-				drop, least = i, gap
-			}
-		}
+		drop := a.leastUseful(nowMs)
 		a = slices.Delete(a, drop, drop+1)
 	}
 	return append(a, sighting{end: end, fromMs: nowMs, toMs: nowMs})
+}
+
+// leastUseful returns the index of the sighting to drop. Dropping a sighting leaves a gap in time between its neighbors.
+// leastUseful chooses the one whose gap is the smallest relative to the gap's age. The first and the last sighting stay.
+func (a arrivals) leastUseful(nowMs int64) int {
+	drop, least := 0, math.Inf(1)
+	for i := 1; i < len(a)-1; i++ {
+		gapMs := a[i+1].fromMs - a[i-1].toMs
+		ageMs := nowMs - a[i+1].fromMs + 1 // the 1 avoids a division by zero
+		if relative := float64(gapMs) / float64(ageMs); relative < least {
+			drop, least = i, relative
+		}
+	}
+	return drop
 }
 
 // above returns the index of the first sighting whose high watermark is above offset, or len(a) if there is none.
@@ -60,5 +68,6 @@ func (a arrivals) age(offset, byTimestampMs int64, atLeast bool, nowMs int64) (m
 	if i == 0 { // the record is older than the first sighting, so the sightings give no upper bound
 		return max(byTimestampMs, leastMs), atLeast || byTimestampMs < leastMs
 	}
-	return min(max(byTimestampMs, leastMs), nowMs-a[i-1].toMs), false
+	mostMs := nowMs - a[i-1].toMs // the time since the last sighting that did not include the record
+	return min(max(byTimestampMs, leastMs), mostMs), false
 }

@@ -7,21 +7,23 @@ import (
 	"millrace/broker/base/extension/counts"
 )
 
-// subtractHidden corrects the lag in offsets, which includes hidden offsets: those that hold nothing to deliver, such as
-// transaction markers. Wherever the lag in offsets is positive, it asks the partition's leader to count the records. It
-// stores the difference as the number of hidden offsets, which partitionOffsets.lag subtracts. If a leader does not
-// answer, the lag in offsets stands.
+// subtractHidden turns each lag in offsets into a lag in records. The two differ by the hidden offsets: those that hold
+// nothing to deliver, such as transaction markers.
+//
+// Wherever the lag in offsets is positive, it asks the partition's leader to count the records. It stores the number of
+// hidden offsets, which partitionOffsets.lag then subtracts. It also stores the head, which is what the leader tells about
+// the first unfinished record. If a leader does not answer, the lag in offsets stands.
 func (r *round) subtractHidden(ctx context.Context) {
-	// targets[i] belongs to questions[i]. It has the lag in offsets, and the place for the result.
 	type target struct {
-		offsets int64
-		hidden  *hidden
+		offsetLag int64
+		result    *hidden
 	}
 	var questions []counts.Question
-	var targets []target
-	add := func(q counts.Question, offsets int64, h *hidden) {
-		if offsets > 0 {
-			questions, targets = append(questions, q), append(targets, target{offsets, h})
+	var targets []target // targets[i] belongs to questions[i]
+	add := func(q counts.Question, offsetLag int64, result *hidden) {
+		if offsetLag > 0 {
+			questions = append(questions, q)
+			targets = append(targets, target{offsetLag, result})
 		}
 	}
 	// Ask once for each position of each group.
@@ -41,7 +43,8 @@ func (r *round) subtractHidden(ctx context.Context) {
 	// all such groups.
 	for name, t := range r.offsets {
 		for i := range t.partitions {
-			if o := &t.partitions[i]; o.positions < t.groups {
+			o := &t.partitions[i]
+			if someGroupLacksPosition := o.positions < t.groups; someGroupLacksPosition {
 				add(counts.Question{Topic: name, Partition: int32(i)}, o.lag(Position{}), &o.hidden)
 			}
 		}
@@ -51,18 +54,19 @@ func (r *round) subtractHidden(ctx context.Context) {
 	}
 	r.work += len(questions)
 	for i, a := range r.opts.Count(ctx, questions) {
-		if a.Err == nil {
-			first := head{
-				offset: a.OldestOffset, ageMs: a.OldestAgeMs, acceptRate: a.AcceptRate,
-				ageAtLeast: a.AgeAtLeast, inTransaction: a.InTransaction,
-				ready: a.Ready > a.Blocked, // Blocked counts the ready records that wait for their key
-			}
-			if a.Lag() == a.DeadLettering {
-				// The lag is 0, or has only records that wait for their dead letters. The leader then reports no oldest record,
-				// and an offset beyond every log stands for that.
-				first = head{offset: math.MaxInt64, acceptRate: a.AcceptRate}
-			}
-			*targets[i].hidden = hidden{offsets: targets[i].offsets - a.Lag(), head: &first}
+		if a.Err != nil {
+			continue
 		}
+		first := head{
+			offset: a.OldestOffset, ageMs: a.OldestAgeMs, acceptRate: a.AcceptRate,
+			ageAtLeast: a.AgeAtLeast, inTransaction: a.InTransaction,
+			ready: a.Ready > a.Blocked, // Blocked counts the ready records that wait until their key is free
+		}
+		if a.Lag() == a.DeadLettering {
+			// The lag is 0, or all its records wait to go to a dead-letter topic. The leader then reports no
+			// oldest record. A head expresses that with the offset math.MaxInt64.
+			first = head{offset: math.MaxInt64, acceptRate: a.AcceptRate}
+		}
+		*targets[i].result = hidden{offsets: targets[i].offsetLag - a.Lag(), head: &first}
 	}
 }

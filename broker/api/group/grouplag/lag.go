@@ -15,30 +15,36 @@ const Unknown = -1
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	// Offset depends on the kind of group:
+	// Offset is where the lag in offsets begins. It depends on the kind of group:
 	//   - For a group that commits, it is the committed offset.
-	//   - For a share group whose records the leader has counted, it is 0. hidden includes what the group has finished.
+	//   - For a share group, it stays 0 if the leader has counted the records. The offsets that the group has finished
+	//     are then among the hidden ones.
 	//   - For a share group without a count, it is the start offset from the share coordinator, or Unknown if no answer came.
 	Offset   int64
-	Finished int64 // the number of offsets from Offset on that a share group has finished
+	Finished int64 // only for a share group without a count: the number of offsets from Offset on that it has finished
 	hidden   hidden
 	stored   bool  // the group has an offset or share state in the partition
 	commitMs int64 // the time of the commit; 0 in a share group, and for an offset that a mirror has copied
 }
 
-// hidden is the difference between the lag in offsets and the lag that the leader has counted.
+// hidden is the result of a leader's count for one position. It is the zero value if the leader has not counted.
 type hidden struct {
-	offsets int64
-	head    *head // nil unless the leader has counted
+	offsets int64 // the number of hidden offsets: the lag in offsets minus the records that the leader has counted
+	head    *head
 }
 
-// head is what a leader has told about the first unfinished record of a group in a partition.
+// counted reports whether the leader has counted the records.
+func (h hidden) counted() bool { return h.head != nil }
+
+// head describes the first unfinished record of a group in a partition. The leader sends it with its count, and the lag in
+// time is derived from it.
 type head struct {
-	offset, ageMs int64   // the age is by timestamp; offset is math.MaxInt64 if there is no such record
+	offset        int64   // math.MaxInt64 if there is no such record
+	ageMs         int64   // the age according to the record's timestamp
 	acceptRate    float64 // the records per second that a share group accepts in the partition
 	ageAtLeast    bool    // ageMs is only a lower bound
-	inTransaction bool    // the record is not below the last stable offset
-	ready         bool    // some record could be delivered at once
+	inTransaction bool    // the record is at or above the last stable offset
+	ready         bool    // some record of the partition could be delivered at once
 }
 
 // Group is the lag of one group, in records.
@@ -63,9 +69,10 @@ type Topic struct {
 
 	subscribed bool // a member subscribes to the topic now
 
-	// The lag in time, which timer.measure sets.
+	// The lag in time, which timer.measure sets (timing.go). It leaves these fields empty for the largest groups if all
+	// groups together have more than maxTimedPartitions partitions.
 	timing   lagtime.Timing      // the sum over timed
-	timed    []lagtime.Partition // the partitions whose lag is 0 or was counted; nil if maxTimedPartitions excludes the group
+	timed    []lagtime.Partition // the partitions whose lag is 0, or was counted by the leader
 	complete bool                // timed has all partitions
 }
 
@@ -113,7 +120,7 @@ type topicOffsets struct {
 	partitions []partitionOffsets
 	source     *topicOffsets // if the topic is a view, the topic whose records it shows; otherwise nil
 	groups     int           // the number of groups that read the topic
-	retained   int64         // the lag of a group without positions
+	retained   int64         // the lag of a group without positions, which has all retained records to read
 }
 
 // sum sets retained to the total lag of a group that has no position in any partition.

@@ -10,11 +10,13 @@ import (
 	"millrace/net/wire"
 )
 
+// A group's lag in a topic is measured in records, and in time. A partition whose lag in time is known is called timed.
+
 // maxLagSeries bounds the series of group_lag_records on /metrics. There is one for each topic of each group, so clients
 // control their number.
 const maxLagSeries = 10_000
 
-// maxTimedSeries bounds the series of each of the four metrics that come from the lag in time, such as group_lag_seconds.
+// maxTimedSeries bounds the series of each metric of the lag in time, such as group_lag_seconds.
 const maxTimedSeries = 2500
 
 // maxPartitionLagSeries bounds the series on /metrics/partitions. A subscription of a few bytes can cover very many
@@ -36,6 +38,7 @@ type scrape struct {
 	timed  []lagSeries // for the metrics in time
 }
 
+// metricRows returns the metrics. read returns the data of the current scrape.
 func metricRows(read func() scrape) []metrics.Metric {
 	// timed builds a metric in time, and leaves out each series whose value is not known. A value that must cover the whole
 	// topic is known only if Topic.complete is set, which means that every partition was timed.
@@ -48,7 +51,7 @@ func metricRows(read func() scrape) []metrics.Metric {
 			}
 		}}
 	}
-	return []metrics.Metric{{
+	lagRecords := metrics.Metric{
 		Name: "group_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic"},
 		Help: "Records of a topic that could be delivered now, and that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
 			"for its 10,000 largest values. Absent while unknown.",
@@ -57,13 +60,18 @@ func metricRows(read func() scrape) []metrics.Metric {
 				emit(float64(s.Lag), s.group, s.Name)
 			}
 		},
-	}, metrics.Value("groups_with_unknown_lag", "Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
+	}
+	unknownLag := metrics.Value("groups_with_unknown_lag",
+		"Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
 		metrics.Gauge, func() (n int64) {
 			for _, g := range read().groups {
 				n += metrics.OneIf(g.Lag == Unknown)
 			}
 			return n
-		}),
+		})
+	return []metrics.Metric{
+		lagRecords,
+		unknownLag,
 		timed("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. "+
 			"A lower bound if the record is only in remote storage. Absent while unknown.",
 			func(t *Topic) (float64, bool) { return float64(t.timing.LagSeconds), t.complete }),
@@ -119,10 +127,13 @@ func largestLags(groups []Group, limit int) []lagSeries {
 // longestLags returns at most limit of the topics that have a timed partition. It prefers the topics in which the group is
 // stuck, and then those in which it is furthest behind in time.
 func longestLags(groups []Group, limit int) []lagSeries {
-	return firstSeries(groups, limit, func(t *Topic) bool { return len(t.timed) > 0 }, func(a, b *Topic) int {
-		// min makes all stuck topics equal, however many of their partitions are stuck.
-		return cmp.Or(cmp.Compare(min(b.timing.StuckPartitions, 1), min(a.timing.StuckPartitions, 1)),
-			cmp.Compare(b.timing.LagSeconds/60, a.timing.LagSeconds/60)) // whole minutes keep the choice stable
+	isTimed := func(t *Topic) bool { return len(t.timed) > 0 }
+	return firstSeries(groups, limit, isTimed, func(a, b *Topic) int {
+		// 1 for a stuck topic, however many of its partitions are stuck.
+		aStuck, bStuck := min(a.timing.StuckPartitions, 1), min(b.timing.StuckPartitions, 1)
+		// Whole minutes keep the choice stable.
+		aMinutes, bMinutes := a.timing.LagSeconds/60, b.timing.LagSeconds/60
+		return cmp.Or(cmp.Compare(bStuck, aStuck), cmp.Compare(bMinutes, aMinutes))
 	})
 }
 

@@ -20,17 +20,16 @@ import (
 	"millrace/net/wait"
 )
 
-// The pause after a round grows with the round's work, so that measuring takes a small share of a processor at any size.
-// Each position, each topic of a group, each partition and each requested count is one unit of work (round.work). The
-// pause is
-//
-//	minPause + work*pausePerPosition + min(work*steepPausePerPosition, maxSteepPause)
+// A Monitor measures in rounds. The pause after a round grows with the round's work, so that measuring takes a small share
+// of a processor at any size. Each position, each topic of a group, each partition and each requested count is one unit
+// of work (round.work).
 const (
-	minPause         = 2 * time.Second
-	pausePerPosition = 50 * time.Microsecond
-	// Without the steep term, thousands of idle groups would still take a few percent of a processor. maxSteepPause is a
-	// typical scrape interval.
-	steepPausePerPosition, maxSteepPause = 500 * time.Microsecond, 10 * time.Second
+	minPause     = 2 * time.Second
+	pausePerWork = 50 * time.Microsecond
+	// With pausePerWork alone, thousands of idle groups would still take a few percent of a processor. So each unit also
+	// adds extraPausePerWork, up to a total of maxExtraPause, which is a typical scrape interval.
+	extraPausePerWork = 500 * time.Microsecond
+	maxExtraPause     = 10 * time.Second
 )
 
 // Options configures a Monitor. The functions that take done do not block, and call done once.
@@ -81,20 +80,26 @@ func (m *Monitor) Groups() []Group {
 	im := m.opts.Image()
 	offsets := im.Topic(meta.ConsumerOffsets)
 	return slices.DeleteFunc(slices.Clone(*m.latest.Load()), func(g Group) bool {
-		return offsets == nil || offsets.Partitions[coordinator.PartitionFor(g.Name, int32(len(offsets.Partitions)))].Leader != im.NodeID
+		if offsets == nil {
+			return true
+		}
+		partition := coordinator.PartitionFor(g.Name, int32(len(offsets.Partitions)))
+		return offsets.Partitions[partition].Leader != im.NodeID
 	})
 }
 
 // run measures in rounds until ctx ends.
 func (m *Monitor) run(ctx context.Context) {
 	times := timer{started: time.Now()}
-	for pause := minPause; wait.Sleep(ctx.Done(), wait.RoundUp(pause)); {
+	pause := minPause
+	for wait.Sleep(ctx.Done(), wait.RoundUp(pause)) {
 		r := newRound(m.opts)
 		r.measure(ctx)   // the lag in records
 		times.measure(r) // the lag in time, which also depends on earlier rounds
 
 		groups := r.groups // storing &r.groups would keep all of r alive, including its metadata image
 		m.latest.Store(&groups)
-		pause = minPause + time.Duration(r.work)*pausePerPosition + min(time.Duration(r.work)*steepPausePerPosition, maxSteepPause)
+		work := time.Duration(r.work)
+		pause = minPause + work*pausePerWork + min(work*extraPausePerWork, maxExtraPause)
 	}
 }

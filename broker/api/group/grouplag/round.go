@@ -29,9 +29,12 @@ type round struct {
 	work    int                      // the number of items handled, which lengthens the pause after the round
 }
 
-// question starts a request and does not block. When the request has ended, it calls answer, on any goroutine, with a
-// function that stores the result. ask runs that function on the round's goroutine, so the round needs no lock, and a late
-// result is never stored.
+// A question is one asynchronous request of a round. It involves three functions:
+//
+//   - The question itself starts the request, and does not block.
+//   - answer is called, on any goroutine, when the request has ended. It hands store to the round's goroutine.
+//   - store saves the result. It runs only on the round's goroutine, so the round needs no lock. It does not run if the
+//     answer is late.
 type question func(answer func(store func()))
 
 func newRound(o Options) *round {
@@ -47,7 +50,8 @@ func (r *round) measure(ctx context.Context) {
 	// records of another) gets the offsets of its source. For any other topic, Source returns the topic itself.
 	earliest := make(chan coordinator.ListedOffsets, 1)
 	go func() { earliest <- r.listOffsets(ctx, coordinator.EarliestTimestamp) }()
-	ends, starts := r.listOffsets(ctx, coordinator.LatestTimestamp), <-earliest
+	ends := r.listOffsets(ctx, coordinator.LatestTimestamp)
+	starts := <-earliest
 	for name, t := range r.offsets {
 		source := r.image.Source(r.image.Topic(name))
 		for i := range t.partitions {
@@ -80,17 +84,19 @@ func ask(ctx context.Context, questions []question) {
 	// The channel has room for every question in flight, so an answer that comes after the timeout does not block.
 	answers := make(chan func(), min(len(questions), maxPending))
 	answer := func(store func()) { answers <- store }
-	// Each iteration starts as many questions as maxPending allows, and then waits for one answer.
-	for pending := 0; pending > 0 || len(questions) > 0; pending-- {
-		for ; pending < maxPending && len(questions) > 0; pending++ {
+	pending := 0 // the questions in flight
+	for pending > 0 || len(questions) > 0 {
+		for pending < maxPending && len(questions) > 0 {
 			questions[0](answer)
 			questions = questions[1:]
+			pending++
 		}
 		select {
 		case store := <-answers:
 			store()
+			pending--
 		case <-ctx.Done():
-			return
+			return // the remaining results stay as they are until the next round
 		}
 	}
 }
@@ -140,11 +146,19 @@ func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 // counted. It skips empty partitions, such as an idle queue's, where the position does not matter.
 func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
+		if !g.share {
+			continue
+		}
 		for _, t := range g.Topics {
-			for i := 0; g.share && i < len(t.positions); i++ {
-				// hidden.head is nil if the leader has not counted. The lag of the zero Position is the size of the partition.
-				if p := &t.positions[i]; p.hidden.head == nil && t.offsets.partitions[p.Partition].lag(Position{}) > 0 {
-					questions = append(questions, r.peek(sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}, p))
+			for i := range t.positions {
+				p := &t.positions[i]
+				if p.hidden.counted() {
+					continue
+				}
+				partitionSize := t.offsets.partitions[p.Partition].lag(Position{}) // the lag from offset 0
+				if partitionSize > 0 {
+					key := sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}
+					questions = append(questions, r.peek(key, p))
 				}
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"millrace/broker/meta"
 )
 
-// maxTimedPartitions bounds the tracks, of which there is one for each partition of each group. A track and its result take
-// about 300 bytes. If there are more partitions, the largest groups get no lag in time.
+// maxTimedPartitions bounds the partitions of all groups for which the lag in time is computed. Each needs a track (track.go)
+// and a result, about 300 bytes together. If there are more partitions, the largest groups get no lag in time.
 const maxTimedPartitions = 100_000
 
 type trackKey struct {
@@ -28,10 +28,13 @@ type timer struct {
 // measure sets the timing of each topic of the groups in r, whose lag in records must have been measured. It forgets the
 // history of all other groups and topics.
 func (t *timer) measure(r *round) {
-	// The history uses the monotonic nowMs. Commit times are compared with clusterMs.
-	nowMs, clusterMs := time.Since(t.started).Milliseconds(), r.opts.NowMs()
-	tracks, seen := map[trackKey][]track{}, map[meta.ID][]arrivals{} // the next t.tracks and t.arrivals
-	// needed has, by topic and partition, the lowest offset that any group has yet to finish.
+	nowMs := time.Since(t.started).Milliseconds() // monotonic; for the tracks and the arrivals
+	clusterMs := r.opts.NowMs()                   // the cluster's wall clock; for comparisons with commit times
+	// These two replace t.tracks and t.arrivals at the end.
+	tracks := map[trackKey][]track{}
+	seen := map[meta.ID][]arrivals{}
+	// needed has, by topic and partition, the lowest offset that any group has yet to finish. The arrivals below it are
+	// dropped at the end.
 	needed := map[meta.ID][]int64{}
 	for _, g := range smallestGroups(r.groups, maxTimedPartitions) {
 		for i := range g.Topics { // g is a copy, but shares its Topics with r.groups
@@ -39,7 +42,8 @@ func (t *timer) measure(r *round) {
 			id, partitions := r.image.Topic(topic.Name).ID, topic.offsets.partitions
 			// The first group that reads a topic adds this round's high watermarks to the topic's arrivals.
 			if seen[id] == nil {
-				seen[id], needed[id] = resized(t.arrivals[id], len(partitions)), make([]int64, len(partitions))
+				seen[id] = resized(t.arrivals[id], len(partitions))
+				needed[id] = make([]int64, len(partitions))
 				for j, o := range partitions {
 					if o.end != Unknown {
 						seen[id][j] = seen[id][j].add(o.end, nowMs)
@@ -49,20 +53,25 @@ func (t *timer) measure(r *round) {
 			}
 			key := trackKey{g.Name, id}
 			tracks[key] = resized(t.tracks[key], len(partitions))
-			topic.timed, topic.timing, topic.complete = make([]lagtime.Partition, 0, len(partitions)), lagtime.Empty, true
+			topic.timed = make([]lagtime.Partition, 0, len(partitions))
+			topic.timing = lagtime.Empty
+			topic.complete = true
 			for j, p := range topic.allPositions() {
+				// A consumer that assigns its partitions itself is not a member, and shows only by its commits.
+				committedRecently := p.commitMs > 0 && clusterMs-p.commitMs < lagtime.RecentCommit.Milliseconds()
 				o := observation{
 					nowMs: nowMs, committed: Unknown, end: partitions[j].end, lag: partitions[j].lag(p), share: g.share,
-					// A consumer that assigns its partitions itself is not a member, and shows only by its commits.
-					present: topic.subscribed || p.commitMs > 0 && clusterMs-p.commitMs < lagtime.RecentCommit.Milliseconds(),
+					present: topic.subscribed || committedRecently,
 				}
-				// Skip a partition whose lag is unknown, or is positive but was not counted by the leader (head is nil).
-				// Such a lag may be only a transaction marker. The needed offset 0 keeps all of the partition's arrivals.
-				if o.lag == Unknown || o.lag > 0 && p.hidden.head == nil {
-					topic.complete, needed[id][j] = false, 0
+				// A lag that the leader has not counted may be only a transaction marker, so it is skipped like an
+				// unknown one.
+				uncountedLag := o.lag > 0 && !p.hidden.counted()
+				if o.lag == Unknown || uncountedLag {
+					topic.complete = false
+					needed[id][j] = 0 // keeps all of the partition's arrivals
 					continue
 				}
-				if p.hidden.head != nil {
+				if p.hidden.counted() {
 					o.head = *p.hidden.head
 				}
 				if p.stored && !g.share {
@@ -74,7 +83,8 @@ func (t *timer) measure(r *round) {
 				var behindMs int64
 				if o.lag > 0 {
 					behindMs, out.Timing.LagAtLeast = seen[id][j].age(o.head.offset, o.head.ageMs, o.head.ageAtLeast, nowMs)
-					out.Timing.LagSeconds, needed[id][j] = behindMs/1000, min(needed[id][j], o.head.offset)
+					out.Timing.LagSeconds = behindMs / 1000
+					needed[id][j] = min(needed[id][j], o.head.offset)
 				}
 				if p.commitMs > 0 {
 					out.Timing.LastCommitSeconds = max(clusterMs-p.commitMs, 0) / 1000
@@ -84,7 +94,9 @@ func (t *timer) measure(r *round) {
 				topic.timing.Add(out.Timing)
 				topic.timed = append(topic.timed, out)
 			}
-			topic.timing.LagAtLeast = topic.timing.LagAtLeast || !topic.complete
+			if !topic.complete {
+				topic.timing.LagAtLeast = true // a skipped partition may be further behind
+			}
 		}
 	}
 	// Drop the arrivals of the records that every group has finished.

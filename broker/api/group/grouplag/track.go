@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// Rates are means over one to two windows, because commits come in steps. A track that spans less than minWindowMs
-	// gives no rate of its own and no trend.
-	windowMs, minWindowMs = 60_000, 10_000
+	// Commits come in steps, so a group's read rate is a mean over one to two windows of windowMs.
+	windowMs = 60_000
+	// A group that has been observed for less than minWindowMs gets no rate from its commits, and no trend of its lag.
+	minWindowMs = 10_000
 	// A group whose lag in time is below minBehindMs gets no estimate of when it will catch up, because such a lag rises
 	// and falls with the group's commits.
 	minBehindMs = 60_000
@@ -32,28 +33,29 @@ type observation struct {
 type checkpoint struct{ ms, committed, lag int64 }
 
 // track follows a group in one partition from round to round, to find its rate, its trend and whether it is stuck. The
-// group is stuck once it has been present for lagtime.StuckAfter with records waiting and without moving. A track takes its
-// times from the observations.
+// group is stuck once it has been present for lagtime.StuckAfter with records waiting and without moving. A track reads no
+// clock: its times come from the observations.
 type track struct {
 	begun        bool
 	position     int64      // the committed offset, or the first unfinished record of a share group
 	firstEnd     int64      // the high watermark when the track began
-	lastMs       int64      // the time of the previous observation
-	presentMs    int64      // when the group was last present
-	progressMs   int64      // when the group last moved, or had nothing to do
-	stalledMs    int64      // how long the group has been present since progressMs
+	observedAtMs int64      // the time of the previous observation
+	presentAtMs  int64      // when the group was last present
+	progressAtMs int64      // when the group last moved, or had nothing to do
+	stalledForMs int64      // how long the group has been present since progressAtMs
 	older, newer checkpoint // the starts of the previous and the current window
 }
 
 // observe updates the track with the observation of a new round.
 func (t *track) observe(o observation) {
-	// recordsWait says that there are records which the group should be finishing now.
-	position, recordsWait := o.committed, o.lag > 0
+	position := o.committed
+	recordsWait := o.lag > 0 // there are records that the group should be finishing now
 	switch {
 	case o.share:
 		// Records that are locked or in a back-off are being dealt with, and later records may finish before the first. So
 		// records wait only if some are ready and the group accepts none.
-		position, recordsWait = o.head.offset, o.head.ready && o.head.acceptRate == 0
+		position = o.head.offset
+		recordsWait = o.head.ready && o.head.acceptRate == 0
 	case o.committed == Unknown:
 		// A consumer that starts at the log end commits nothing until a record arrives, so older records do not count.
 		recordsWait = recordsWait && o.end > t.firstEnd
@@ -61,20 +63,24 @@ func (t *track) observe(o observation) {
 	now := checkpoint{o.nowMs, o.committed, o.lag}
 	offsetWasReset := !o.share && position < t.position
 	if !t.begun || offsetWasReset { // start over
-		*t = track{begun: true, position: position, firstEnd: o.end, lastMs: o.nowMs, presentMs: o.nowMs, progressMs: o.nowMs, older: now, newer: now}
+		*t = track{
+			begun: true, position: position, firstEnd: o.end, older: now, newer: now,
+			observedAtMs: o.nowMs, presentAtMs: o.nowMs, progressAtMs: o.nowMs,
+		}
 		return
 	}
 	// Count the time without progress. A short absence of the consumers neither adds to it nor resets it.
 	switch {
 	case !recordsWait || position != t.position:
-		t.progressMs, t.stalledMs = o.nowMs, 0
+		t.progressAtMs, t.stalledForMs = o.nowMs, 0
 	case o.present:
-		t.stalledMs += min(o.nowMs-t.lastMs, windowMs) // a longer gap is an outage, during which no progress was possible
-	case o.nowMs-t.presentMs > maxAbsenceMs:
-		t.stalledMs = 0
+		// A gap of more than windowMs is an outage, during which no progress was possible.
+		t.stalledForMs += min(o.nowMs-t.observedAtMs, windowMs)
+	case o.nowMs-t.presentAtMs > maxAbsenceMs:
+		t.stalledForMs = 0
 	}
 	if o.present {
-		t.presentMs = o.nowMs
+		t.presentAtMs = o.nowMs
 	}
 	// Advance the windows.
 	switch {
@@ -84,15 +90,17 @@ func (t *track) observe(o observation) {
 	case o.nowMs-t.newer.ms >= windowMs:
 		t.older, t.newer = t.newer, now
 	}
-	t.position, t.lastMs = position, o.nowMs
+	t.position, t.observedAtMs = position, o.nowMs
 }
 
 // describe sets in out whether the group is stuck, its read rate and its trend. o is the latest observation, and behindMs
 // is the lag in time.
 func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) {
-	if t.stalledMs >= lagtime.StuckAfter.Milliseconds() {
+	if t.stalledForMs >= lagtime.StuckAfter.Milliseconds() {
 		out.Timing.StuckPartitions = 1
-		out.Stuck = &lagtime.Stuck{Offset: o.head.offset, Seconds: (o.nowMs - t.progressMs) / 1000, OpenTransaction: o.head.inTransaction}
+		out.Stuck = &lagtime.Stuck{
+			Offset: o.head.offset, Seconds: (o.nowMs - t.progressAtMs) / 1000, OpenTransaction: o.head.inTransaction,
+		}
 	}
 	// The leader measures the rate of a share group. For other groups, the rate comes from the committed offsets below.
 	out.Timing.ReadRate = o.head.acceptRate
@@ -103,14 +111,22 @@ func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) 
 	if !o.share {
 		out.Timing.ReadRate = float64(o.committed-t.older.committed) / seconds
 	}
-	// The trend is a time to catch up, or NotCatchingUp. The first two cases report neither.
-	switch shrunk := t.older.lag - o.lag; {
-	case behindMs < minBehindMs:
-	case out.Stuck == nil && t.stalledMs > 0 && (out.Timing.ReadRate == 0 || t.stalledMs >= minBehindMs):
-		// It is not known yet whether the group is slow or stuck. An old commit does not tell: the consumers may have just started.
-	case shrunk > 0 && out.Timing.ReadRate > 0: // the rate is checked because retention also lowers a lag
+
+	// The rest sets the trend: either a time to catch up, or NotCatchingUp.
+	if behindMs < minBehindMs {
+		return
+	}
+	// A group has stalled if it has not moved in the last round and has no rate, or if it has not moved for a while.
+	stalled := t.stalledForMs > 0 && (out.Timing.ReadRate == 0 || t.stalledForMs >= minBehindMs)
+	if stalled && out.Stuck == nil {
+		// Report no trend until later rounds show whether the group is slow or stuck. The age of its last commit does not
+		// tell, because the consumers may have just started.
+		return
+	}
+	shrunk := t.older.lag - o.lag
+	if shrunk > 0 && out.Timing.ReadRate > 0 { // the rate is checked because retention also lowers a lag
 		out.Timing.CatchUpSeconds = int64(min(math.Ceil(float64(o.lag)*seconds/float64(shrunk)), math.MaxInt32))
-	default:
+	} else {
 		out.Timing.NotCatchingUp = true
 	}
 }

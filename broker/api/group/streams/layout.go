@@ -66,16 +66,19 @@ func (l *Layout) configure() *Status {
 	}
 	// A subtopology has as many tasks as its largest input has partitions. Its changelog topics get one partition for each
 	// task.
-	tasks, totalTasks, inputPartitions := map[string]int32{}, int64(0), int64(0)
+	tasks := map[string]int32{}
+	var totalTasks, inputPartitions int64
 	for i, s := range subs {
 		var n int32
 		for _, topic := range inputsOf(&subs[i]) {
-			n, inputPartitions = max(n, l.partitions(topic)), inputPartitions+int64(l.partitions(topic))
+			n = max(n, l.partitions(topic))
+			inputPartitions += int64(l.partitions(topic))
 		}
 		for _, c := range s.StateChangelogTopics {
 			l.planned[c.Topic] = n
 		}
-		tasks[s.SubtopologyID], totalTasks = n, totalTasks+int64(n)
+		tasks[s.SubtopologyID] = n
+		totalTasks += int64(n)
 	}
 	if totalTasks > maxTasks {
 		return NewStatus(IncorrectlyPartitionedTopics, "The topology has %d tasks, and the limit is %d.", totalTasks, maxTasks)
@@ -136,7 +139,8 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 		return true
 	}
 	// Sizing one subtopology's sinks can give another its first known input. Repeat until a pass sizes no further one.
-	for waiting := slices.Clone(t.Subtopologies); ; {
+	waiting := slices.Clone(t.Subtopologies)
+	for {
 		before := len(waiting)
 		waiting = slices.DeleteFunc(waiting, sizeSinks) // sizes what it can, and keeps the other subtopologies
 		if len(waiting) == before {
@@ -158,7 +162,7 @@ func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 	for _, i := range group.SourceTopics {
 		fixed[s.SourceTopics[i]] = l.partitions(s.SourceTopics[i])
 	}
-	var n int32
+	var n int32 // the count that the repartition topics get; at first the largest among them
 	for _, i := range group.RepartitionSourceTopics {
 		r := s.RepartitionSourceTopics[i]
 		n = max(n, l.partitions(r.Topic))
@@ -167,8 +171,8 @@ func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 		}
 	}
 	switch counts := slices.Compact(slices.Sorted(maps.Values(fixed))); len(counts) {
-	case 0: // n is the largest count
-	case 1:
+	case 0: // no count is fixed, so n stands
+	case 1: // the fixed counts agree
 		n = counts[0]
 	default:
 		var each []string

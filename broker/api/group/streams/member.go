@@ -64,7 +64,10 @@ func (in Instance) Updated(req *kmsg.StreamsGroupHeartbeatRequest) Instance {
 // SameEndpoint reports whether both instances have the same endpoint, or none.
 func (in Instance) SameEndpoint(other Instance) bool {
 	a, b := in.Endpoint, other.Endpoint
-	return a == b || a != nil && b != nil && a.Host == b.Host && a.Port == b.Port
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Host == b.Host && a.Port == b.Port
 }
 
 // SameForAssignor reports whether the instances are equal apart from their endpoints.
@@ -83,7 +86,7 @@ func (t *Topology) UpdatedOffsets(old Offsets, reported []kmsg.TaskOffset) Offse
 		return old
 	}
 	offsets := Offsets{}
-	for _, o := range reported[:min(len(reported), maxTasks)] { // no layout has more tasks
+	for _, o := range reported[:min(len(reported), maxTasks)] { // a group never has more than maxTasks tasks
 		if s := t.byID[o.SubtopologyID]; s != nil {
 			offsets[Task{s.SubtopologyID, o.Partition}] = o.Offset
 		}

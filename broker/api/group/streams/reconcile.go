@@ -43,7 +43,12 @@ func (hs Holders) Set(m *Member, assigned, revoking Tasks) {
 // member of m's process holds t in any role, or if role is Active and another member holds t as an active task.
 func (hs Holders) prevent(m *Member, t Task, role Role) bool {
 	return slices.ContainsFunc(hs[t], func(h holding) bool {
-		return h.member != m && (h.member.ProcessID == m.ProcessID || role == Active && h.role == Active)
+		if h.member == m {
+			return false
+		}
+		sameProcess := h.member.ProcessID == m.ProcessID
+		bothActive := role == Active && h.role == Active
+		return sameProcess || bothActive
 	})
 }
 
@@ -90,7 +95,7 @@ func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 			revoked[t] = held
 		case want.Role == Active:
 			kept[t] = held // a standby task stays one until Reconcile finds the active role free
-		default:
+		default: // the member takes a role other than Active at once
 			kept[t] = want
 			if held.Role == Active {
 				revoked[t] = held

@@ -103,10 +103,12 @@ func newAssignor(members []*Member) *assignor {
 		m := &assignee{process: byID[member.ProcessID], target: Tasks{}}
 		if m.process == nil {
 			m.process = &process{index: len(a.processes), least: m, tasks: map[Task]bool{}}
-			byID[member.ProcessID], a.processes = m.process, append(a.processes, m.process)
+			byID[member.ProcessID] = m.process
+			a.processes = append(a.processes, m.process)
 		}
 		m.index = len(m.process.members)
-		m.process.members, a.members = append(m.process.members, m), append(a.members, m)
+		m.process.members = append(m.process.members, m)
+		a.members = append(a.members, m)
 		// The member has the state of the tasks that it runs, and of any other task for which it reports an offset.
 		for t, g := range member.assigned {
 			a.copies[t] = append(a.copies[t], stateCopy{member: m, role: g.Role, offset: member.Offsets[t]})
@@ -118,7 +120,9 @@ func newAssignor(members []*Member) *assignor {
 		}
 	}
 	for _, copies := range a.copies {
-		slices.SortStableFunc(copies, func(a, b stateCopy) int { return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(b.offset, a.offset)) })
+		slices.SortStableFunc(copies, func(a, b stateCopy) int {
+			return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(b.offset, a.offset))
+		})
 	}
 	return a
 }
@@ -129,8 +133,7 @@ func (a *assignor) assignActive(tasks []Task) {
 	a.setQuota(len(tasks))
 	var moved, fresh []Task // the tasks that are left after the first and after the second pass
 	for _, t := range tasks {
-		// If the task has an active member, its copy comes first. A successful offer assigns the task.
-		if c := a.copies[t]; len(c) == 0 || c[0].role != Active || !a.offer(c[0].member, t, Active) {
+		if !a.offerToActiveMember(t) {
 			moved = append(moved, t)
 		}
 	}
@@ -171,22 +174,35 @@ func (a *assignor) setQuota(total int) {
 // whether the member got the task.
 func (a *assignor) offer(m *assignee, t Task, role Role) bool {
 	n := len(m.target)
-	if m.process.tasks[t] || n > a.quota.base || n == a.quota.base && a.quota.spare <= 0 {
+	atLimit := n > a.quota.base || n == a.quota.base && a.quota.spare <= 0
+	if m.process.tasks[t] || atLimit {
 		return false
 	}
-	if n == a.quota.base {
+	if n == a.quota.base { // the member gets one task more than base
 		a.quota.spare--
 	}
 	m.add(t, role)
 	return true
 }
 
+// offerToActiveMember offers a task to the member on which it is active now, if any. It reports whether that member got it.
+func (a *assignor) offerToActiveMember(t Task) bool {
+	copies := a.copies[t] // the copy of an active member sorts first
+	if len(copies) == 0 || copies[0].role != Active {
+		return false
+	}
+	return a.offer(copies[0].member, t, Active)
+}
+
 // offerToCopies offers a task to each member that has its state, and after each to the least loaded member of the same
 // process, which shares the state directory. It stops at the first member that takes the task, and reports whether one did.
 func (a *assignor) offerToCopies(t Task, role Role) bool {
-	return slices.ContainsFunc(a.copies[t], func(c stateCopy) bool {
-		return a.offer(c.member, t, role) || a.offer(c.member.process.least, t, role)
-	})
+	for _, c := range a.copies[t] {
+		if a.offer(c.member, t, role) || a.offer(c.member.process.least, t, role) {
+			return true
+		}
+	}
+	return false
 }
 
 // spread gives each task to the member with the fewest tasks whose process does not have it. It handles the tasks in
@@ -196,8 +212,9 @@ func (a *assignor) spread(tasks []Task, role Role) {
 	queue := byLoad(slices.Clone(a.processes))
 	heap.Init(&queue)
 	for _, t := range tasks {
+		// Set aside the processes that have the task. One process always remains, because Assign bounds the standby tasks.
 		var skipped []any
-		for queue[0].tasks[t] { // ends because a task has fewer standby tasks than there are processes
+		for queue[0].tasks[t] {
 			skipped = append(skipped, heap.Pop(&queue))
 		}
 		queue[0].least.add(t, role)
@@ -235,8 +252,9 @@ func (h *byLoad) Push(p any)   { *h = append(*h, p.(*process)) }
 
 func (h byLoad) Less(i, j int) bool {
 	a, b := h[i], h[j]
-	// The second term compares tasks per member, multiplied out to avoid a division.
-	return cmp.Or(len(a.least.target)-len(b.least.target), len(a.tasks)*len(b.members)-len(b.tasks)*len(a.members), a.index-b.index) < 0
+	byLeastLoaded := len(a.least.target) - len(b.least.target)
+	byTasksPerMember := len(a.tasks)*len(b.members) - len(b.tasks)*len(a.members) // multiplied out to avoid a division
+	return cmp.Or(byLeastLoaded, byTasksPerMember, a.index-b.index) < 0
 }
 
 func (h *byLoad) Pop() any {

@@ -124,10 +124,14 @@ func (l Lists) Differ(ts Tasks) bool {
 // revoked task must be gone from every list, because the member may still run it in a role that it had earlier.
 func (l Lists) released(revoked, kept Tasks) bool {
 	for t, role := range l.all {
-		held, isRevoked := revoked[t]
-		if _, isKept := kept[t]; isRevoked && (role == held.Role || !isKept) {
-			return false
+		old, isRevoked := revoked[t]
+		if !isRevoked {
+			continue
 		}
+		if _, onlyChangesRole := kept[t]; onlyChangesRole && role != old.Role {
+			continue
+		}
+		return false
 	}
 	return l.reported()
 }

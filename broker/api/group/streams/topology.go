@@ -23,7 +23,7 @@ const (
 	maxSubtopologyIDBytes = 64
 	maxTopicNames         = 10_000
 	maxTasks              = 50_000
-	maxInputPartitions    = 100_000 // the table of endpoints lists them all
+	maxInputPartitions    = 100_000 // the table of endpoints for interactive queries lists them all
 )
 
 // Topology is an application's topology as its members declare it. It is immutable.
@@ -58,7 +58,9 @@ func NewTopology(epoch int32, subs []Subtopology) *Topology {
 			t.topics = append(t.topics, c.Topic)
 		}
 	}
-	t.topics = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(t.topics, maps.Keys(t.reader)))))
+	// Add the input topics to the changelog topics, sort them, and drop the duplicates.
+	all := slices.AppendSeq(t.topics, maps.Keys(t.reader))
+	t.topics = slices.Compact(slices.Sorted(slices.Values(all)))
 	return t
 }
 
@@ -143,7 +145,8 @@ func validateSubtopology(s *Subtopology) error {
 // Names returns the name of every topic that the topology reads or writes, once for each mention.
 func (t *Topology) Names() (names []string) {
 	for i, s := range t.Subtopologies {
-		names = append(append(names, inputsOf(&t.Subtopologies[i])...), s.RepartitionSinkTopics...)
+		names = append(names, inputsOf(&t.Subtopologies[i])...)
+		names = append(names, s.RepartitionSinkTopics...)
 		for _, c := range s.StateChangelogTopics {
 			names = append(names, c.Topic)
 		}
