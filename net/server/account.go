@@ -86,19 +86,21 @@ func (s *accounts) largest(measure func(*account) int64) (u fair.User, bytes int
 func (l *loop) bindAccount(c *Conn) {
 	old, principal := c.account.Load(), c.principal.Load()
 	if old != nil && principal == c.accountOf {
-		return
+		return // c's account was chosen for this principal
 	}
-	// Answered requests that wait in c's queue are charged to the old account (chargeBacklog). Remove that charge. The
-	// next flush charges them to the new account.
+	// The exception is the small charge for each Request whose response waits in c's queue (chargeBacklog). Take it off the
+	// old account. The next flush puts it on the new one.
 	c.unchargeBacklog()
 	c.accountOf = principal
 	c.account.Store(l.s.accounts.join(c.User()))
 	l.s.accounts.leave(old)
 }
 
-// usage is how much of a budget is in use. Request and response memory are divided among users by the same rules. Above
-// the budget there is a reserve of the same size, and a user's share is a fixed fraction of what the other users leave of
-// the two together.
+// usage is how much of a budget is in use. Request memory and response memory each have a budget, and are divided among
+// users by the same rules.
+//
+// Above the budget there is a reserve of the same size. A user's share is a fixed fraction of the memory, in budget and
+// reserve together, that the other users do not hold.
 //
 //   - While the total is below the budget, any user may begin more work. A lone user can therefore use the whole budget.
 //   - The reserve serves the users who hold little, and work that has already begun.
@@ -114,7 +116,8 @@ func (u usage) free() int64 { return 2*u.budget - u.total }
 // less than a quarter of what is free.
 func (u usage) admits(own int64) bool { return u.total < u.budget || own < u.free()/4 }
 
-// readmits is admits with lower thresholds, so that a paused connection does not resume for every response.
+// readmits reports whether a paused connection may resume. Its thresholds are lower than those of admits, so that the
+// connection does not resume and pause again with every response.
 func (u usage) readmits(own int64) bool { return u.total < u.budget/4*3 || own < u.free()/8 }
 
 // share is a fraction, in sixteenths, of what the other users leave.

@@ -17,8 +17,8 @@ const (
 )
 
 // activity is what a connection has done recently: the rates and the topics that Server.Connections reports in a ConnInfo.
-// It is loop only, so counting needs no lock, and it uses the time that the loop has already read (loop.now). Its durations
-// are measured from the moment when the connection was opened.
+// Only the connection's event loop uses it, so counting needs no lock, and takes the time that the loop has already read
+// (loop.now). Its durations are measured from the moment when the connection was opened.
 type activity struct {
 	opened            time.Time
 	windowStart       time.Duration // a multiple of RateWindow
@@ -56,9 +56,9 @@ type Rates struct{ Requests, BytesIn, BytesOut float64 }
 
 func (a *activity) rates(now time.Time) Rates {
 	current := a.window(now)
-	// The counts cover the time since the previous window began, or since the connection was opened. The divisor is at
-	// least a second, because the first bytes of a new connection would otherwise be a huge rate.
-	seconds := max(now.Sub(a.opened)-max(a.windowStart-RateWindow, 0), time.Second).Seconds()
+	// The divisor is at least a second, because the first bytes of a new connection would otherwise be a huge rate.
+	countedSince := max(a.windowStart-RateWindow, 0) // the start of the previous window, or of the connection
+	seconds := max(now.Sub(a.opened)-countedSince, time.Second).Seconds()
 	return Rates{
 		Requests: float64(current.requests+a.previous.requests) / seconds,
 		BytesIn:  float64(current.bytesIn+a.previous.bytesIn) / seconds,
@@ -68,7 +68,8 @@ func (a *activity) rates(now time.Time) Rates {
 
 // useTopic records a use of a topic. A new topic replaces the one that was used least recently.
 func (a *activity) useTopic(now time.Time, name string, produced bool) {
-	// The entries fill from the front and are never cleared, so no match can follow an unused entry.
+	// Choose the entry of the same use, else an unused one, else the oldest. The entries fill from the front and are never
+	// cleared, so the search can stop at the first unused one.
 	entry := &a.topics[0]
 	for i := range a.topics {
 		t := &a.topics[i]
@@ -87,11 +88,12 @@ func (a *activity) useTopic(now time.Time, name string, produced bool) {
 
 func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 	for _, t := range a.topics {
-		switch {
-		case t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge: // unused or too old, and not reported
-		case t.produced:
+		if t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge {
+			continue // unused, or too old
+		}
+		if t.produced {
 			produced = append(produced, t.name)
-		default:
+		} else {
 			fetched = append(fetched, t.name)
 		}
 	}
@@ -122,7 +124,7 @@ func (l *loop) countRequest(r *Request) {
 	c := r.Conn
 	c.activity.window(l.now).requests++
 	if !c.unframed { // a bare SASL message has no header, and so no client ID
-		c.clientID(r.Header.ClientID) // stores it in c
+		c.clientID(r.Header.ClientID) // called for its side effect: it stores the ID in c
 	}
 }
 

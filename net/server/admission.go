@@ -44,8 +44,8 @@ var errOverLimit = errors.New("connection is over a limit")
 const (
 	PlainConnBytes = 8 << 10
 	tlsConnBytes   = 48 << 10
-	// usualHandshakeBytes is the most input of a TLS handshake that tlsConnBytes allows for. crypto/tls keeps memory from a
-	// larger handshake, so idleBytes adds to the estimate.
+	// tlsConnBytes assumes that the client has sent at most usualHandshakeBytes in its TLS handshake. crypto/tls keeps
+	// memory from a larger handshake, so Conn.idleBytes then adds to the estimate.
 	usualHandshakeBytes = 8 << 10
 )
 
@@ -85,13 +85,13 @@ type admission struct {
 // limits counts connections and enforces the limits on them.
 type limits struct {
 	s     *Server
-	open  atomic.Int64  // in any place
+	open  atomic.Int64  // connections from enter until leave, whatever their place
 	empty chan struct{} // receives a value whenever open drops to 0
 
 	mu            sync.Mutex
 	byAddress     map[netip.Addr]int
 	byListener    map[*Listener]int
-	count, memory fair.Limit // the connections and their idleBytes, by user
+	count, memory fair.Limit // the number of connections and their estimated memory (Conn.idleBytes), by user
 	largest       fair.User  // the user with the most connections at the time largestAt
 	largestAt     time.Time
 	reserve       fair.Pending[source, *Conn]
@@ -107,11 +107,7 @@ func (m *limits) init(s *Server) {
 // enter counts an accepted connection whose file descriptor is fd. It reports false if the connection must be closed.
 func (m *limits) enter(c *Conn, fd int) bool {
 	m.mu.Lock()
-	// The kernel assigns the lowest free descriptor, so a high one means that the process is near its open file limit.
-	err := errFileLimit // the result if fd is too high
-	if m.s.o.MaxFile == 0 || fd < m.s.o.MaxFile {
-		err = m.takeClientPlace(c)
-	}
+	err := m.admitAsClient(c, fd)
 	entered, displaced := m.fallBack(c, err)
 	if entered {
 		m.open.Add(1)
@@ -157,16 +153,14 @@ func (m *limits) leaveReserve(c *Conn) bool {
 	was := c.admission.place
 	if was == reservePlace {
 		m.release(c)
-		err = errFileLimit // the result if c.fd is too high
-		if m.s.o.MaxFile == 0 || c.fd < m.s.o.MaxFile {
-			err = m.takeClientPlace(c)
-		}
+		err = m.admitAsClient(c, c.fd)
 	}
 	m.mu.Unlock()
 	if err != nil {
 		m.s.refusedConn(c, err)
+		return false
 	}
-	return err == nil && was != evictedPlace
+	return was != evictedPlace
 }
 
 // leave frees the place of a connection that closes. It is called once for each connection that is counted in m.open.
@@ -177,6 +171,15 @@ func (m *limits) leave(c *Conn) {
 	if m.open.Add(-1) == 0 {
 		wait.Wake(m.empty)
 	}
+}
+
+// admitAsClient is takeClientPlace, but first checks c's file descriptor fd against Options.MaxFile. m.mu must be held.
+func (m *limits) admitAsClient(c *Conn, fd int) error {
+	// The kernel assigns the lowest free descriptor, so a high one means that the process is near its open file limit.
+	if m.s.o.MaxFile != 0 && fd >= m.s.o.MaxFile {
+		return errFileLimit
+	}
+	return m.takeClientPlace(c)
 }
 
 // takeClientPlace gives c a clientPlace, or returns the limit that prevents it. m.mu must be held.
@@ -233,8 +236,11 @@ func (m *limits) recharge(c *Conn) error {
 // must be held.
 func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
 	o := &m.s.o
-	if refusal == nil || o.ServesNodes == nil || !o.ServesNodes(c.listener) {
-		return refusal == nil, nil
+	if refusal == nil {
+		return true, nil
+	}
+	if o.ServesNodes == nil || !o.ServesNodes(c.listener) {
+		return false, nil
 	}
 	if m.reserve.Len() >= o.MaxReserve {
 		// The victim is the oldest connection of a source that has unusually many, or else the oldest of all.

@@ -13,8 +13,9 @@ import (
 // would retain memory for all of those sizes. A short list is enough, because a frame is freed as soon as its batches are
 // copied to the log, and so few large buffers are in use at once.
 const (
-	minClassBits = 9         // the smallest class has 1<<minClassBits bytes
-	pooledMax    = 256 << 10 // bytes
+	minClassBits  = 9 // the smallest class has 1<<minClassBits bytes
+	pooledMaxBits = 18
+	pooledMax     = 1 << pooledMaxBits // 256 KiB
 )
 
 // buffer is pooled memory for a frame or a part of one.
@@ -23,9 +24,11 @@ type buffer struct {
 	class int    // -1 for buffers above pooledMax
 }
 
-// bufferPools has a pool for each class: the smallest, and four for each doubling from there up to pooledMax, which is
-// 1<<18.
-var bufferPools [4*(18-minClassBits) + 1]sync.Pool
+// bufferPools has a pool for each class: the smallest, and four for each doubling from there up to pooledMax.
+var bufferPools [4*(pooledMaxBits-minClassBits) + 1]sync.Pool
+
+// freeLargeBuffers is the free list of the classes above pooledMax.
+var freeLargeBuffers largeBuffers
 
 // sizeClass returns the smallest class that holds n bytes and its size.
 func sizeClass(n int) (class, size int) {
@@ -42,7 +45,7 @@ func sizeClass(n int) (class, size int) {
 // getBuffer returns memory for at least n bytes, n > 0. The content is arbitrary.
 func getBuffer(n int) *buffer {
 	if n > pooledMax {
-		return large.get(n)
+		return freeLargeBuffers.get(n)
 	}
 	class, size := sizeClass(n)
 	if v := bufferPools[class].Get(); v != nil {
@@ -57,7 +60,7 @@ func (b *buffer) Release() {
 		return
 	}
 	if b.class < 0 {
-		large.put(b)
+		freeLargeBuffers.put(b)
 		return
 	}
 	bufferPools[b.class].Put(b)
@@ -73,10 +76,8 @@ type largeBuffers struct {
 // MaxFreeBufferBytes bounds the memory retained in free buffers for large requests. Set it before starting a server.
 var MaxFreeBufferBytes = 32 << 20
 
-var large largeBuffers
-
 // get returns a buffer of the smallest class that holds n bytes. It does not reuse a free buffer of a larger class, because
-// only n bytes count against the request memory of the client's user.
+// the limits on request memory count only n bytes for the buffer.
 func (l *largeBuffers) get(n int) *buffer {
 	_, size := sizeClass(n)
 	l.mu.Lock()
@@ -111,11 +112,11 @@ func (l *largeBuffers) remove(i int) {
 }
 
 // A frame's buffer grows in proportion to the bytes received, so a client cannot take much memory merely by claiming a large
-// length. Each growth copies the bytes received so far, which is why the factor is large: after a first read of 64 KiB, the
+// length. Each growth copies the bytes received so far, which is why growthFactor is large: after a first read of 64 KiB, the
 // buffer already has room for a typical produce request with 1 MiB of records.
 const (
-	firstBytes   = 4 << 10
-	growthFactor = 20
+	firstBytes   = 4 << 10 // the buffer size that a frame may have however little of it has arrived
+	growthFactor = 20      // the buffer size for each byte that has arrived
 )
 
 // frameCapacity returns the buffer size for a frame of need bytes, of which have bytes have arrived.

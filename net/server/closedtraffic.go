@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// maxClosedClients bounds the entries that a loop keeps for one window. A client is a combination of user, client ID and
-// host. The first maxClosedClients clients get an entry each. Later clients share one entry per user. Once there are
-// 2*maxClosedClients entries, all further users share a single one.
-const maxClosedClients = 256
-
-// Others is the ClientID and Host, and possibly the User, of a ClosedInfo that sums several clients; see maxClosedClients.
-const Others = "*"
-
-// ClosedInfo is the sum of some connections of one client that have closed in the last one or two RateWindows.
+// ClosedInfo sums the connections of one client that have closed recently, in the current or the previous RateWindow. A
+// client is a combination of user, client ID and host.
 type ClosedInfo struct {
 	User, ClientID, Host string // User is Principal.User
 	Connections          int
 	Rates                Rates
 }
 
+// maxClosedClients bounds the entries that a loop keeps for one RateWindow. The first maxClosedClients clients get an entry
+// each. Later clients share one entry per user. Once there are 2*maxClosedClients entries, all further users share a single
+// one.
+const maxClosedClients = 256
+
+// Others is the ClientID and Host, and possibly the User, of a ClosedInfo that sums several clients; see maxClosedClients.
+const Others = "*"
+
 // closedTraffic keeps the traffic of a loop's recently closed connections. A client that uses each connection only briefly
 // would otherwise be missing from the listing of connections, however much load it causes. Like the traffic of an open
-// connection (activity), it is kept for the current and the previous RateWindow. It is loop only.
+// connection (type activity), it is kept for the current and the previous RateWindow. Only the loop may access it.
 type closedTraffic struct {
 	windowStart       time.Time
 	current, previous map[closedClient]closedCounts
@@ -45,7 +46,7 @@ func (t *closedTraffic) advance(now time.Time) {
 	}
 }
 
-// add counts a connection that closes. The traffic of both windows of its activity a goes into the current window of t.
+// add counts a connection that closes, whose traffic is in a. Both of a's windows are added to the current window of t.
 func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 	t.advance(now)
 	if t.current == nil {
@@ -72,8 +73,8 @@ func (t *closedTraffic) lacksRoom(client closedClient, limit int) bool {
 	return !known && len(t.current) >= limit
 }
 
-// describe returns a ClosedInfo for each entry of each window. Every rate is a mean over both windows together, so the
-// rates of a client that is in both add up.
+// describe returns a ClosedInfo for each entry of each window. Every count is divided by the duration of both windows
+// together. If a client has an entry in each window, its rate is thus the sum of the two.
 func (t *closedTraffic) describe(now time.Time) (infos []ClosedInfo) {
 	t.advance(now)
 	seconds := (RateWindow + max(now.Sub(t.windowStart), 0)).Seconds()

@@ -32,7 +32,8 @@ type File interface {
 	Device() any
 }
 
-// file returns the part's File, or nil if the range is sent without checking the page cache.
+// file returns the part's Ref if it is a File, and otherwise nil. A range without a File is sent without checking the
+// page cache.
 func (p *Part) file() File {
 	f, _ := p.Ref.(File)
 	return f
@@ -191,7 +192,7 @@ func (p *readers) close() {
 // c.warm records up to which position the part is known to be in the page cache. readCold notes in c.warm.next where this
 // read ends, and readDone then advances c.warm.end to there.
 func (l *loop) readCold(c *Conn, r *Request, i, pos, n int) {
-	if c.warm.reading { // a connection has one demand read at a time
+	if c.warm.reading { // a connection has one demand read at a time; readDone resumes sending after it
 		return
 	}
 	p := &r.parts[i]
@@ -203,11 +204,10 @@ func (l *loop) readCold(c *Conn, r *Request, i, pos, n int) {
 	l.n.coldReads.Add(1)
 	c.head.Enter(PhaseDisk) // the request's time now counts as waiting for the disk
 	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(pos), n: n})
-	// Prefetch the following parts. c.cold records which ones have been requested.
 	if c.cold == nil {
 		c.cold = new(coldStreams)
 	}
-	l.readParts(c, r, i)
+	l.readParts(c, r, i) // prefetches the parts after i, and records in c.cold how far it has got
 }
 
 // readDone handles a completed demand read on the loop. After a disk error it closes the connection, because sendfile

@@ -66,13 +66,18 @@ type Conn struct {
 	firstInput []byte // input of a plaintext connection that was read before Adopt
 	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
 	head, tail *Request
-	inFlight   int        // length of the queue
-	inBytes    int        // bytes charged for unanswered requests
-	queued     int        // bytes of unsent in-memory responses
-	unsent     int        // answered requests in the queue
-	backlog    int        // bytes charged for the Request structs of those answered requests; see chargeBacklog
-	mayWait    int        // unanswered requests other than Produce, which may be long polls
-	accountOf  *Principal // the value of principal for which account was chosen
+	inFlight   int // the length of the queue
+
+	// The requests in the queue that have not been answered.
+	inBytes int // the bytes that are charged for them, and for a frame that is still arriving
+	mayWait int // the number of those that are not Produce requests, and so may be long polls
+
+	// The requests in the queue that have been answered, but whose responses have not been sent.
+	unsent  int // their number
+	queued  int // the bytes of their responses that are in memory
+	backlog int // the bytes that are charged for their Request structs; see chargeBacklog
+
+	accountOf *Principal // the value of principal for which account was chosen
 
 	warm    warmRange    // how much of the file range being sent is in the page cache
 	cold    *coldStreams // the state of read-ahead; nil until the first page cache miss
@@ -88,8 +93,8 @@ type Conn struct {
 
 	unframed         bool // frames have no request header; see SetUnframed
 	consuming        bool // input is being consumed, and a flush will follow
-	dirty            bool // in loop.dirty
-	requeued         bool // in loop.requeued
+	dirty            bool // in loop.dirty, the connections to flush
+	requeued         bool // in loop.requeued, the connections that continue in a later pass
 	armed            bool // waiting for the socket to be writable
 	inEpoll          bool // registered with the auxiliary epoll
 	paused           bool // read interest is removed
@@ -135,7 +140,9 @@ func (c *Conn) Post(t Task) { c.loop.postFor(c, t) }
 
 // PostShort is Post for a task that only completes a small reply. The task always runs in the loop's next pass, whereas a
 // task from Post may have to wait behind the long tasks of other users.
-func (c *Conn) PostShort(t Task) { c.loop.postFor(nil, t) } // without a connection, t waits for no user's turn
+func (c *Conn) PostShort(t Task) {
+	c.loop.postFor(nil, t) // a task without a connection has no user, and so does not wait for a user's turn
+}
 
 // SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {
@@ -208,7 +215,8 @@ func (c *Conn) clientID(view []byte) string {
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
 	r.account = c.account.Load()
-	r.connCharge = r.charge // kept apart, because Request.Hold later changes only r.charge
+	// The connection's counter gives back this amount at the reply. It is kept apart, because Request.Hold changes r.charge.
+	r.connCharge = r.charge
 	// Guard turns a panic of the parser into an error, so that a hostile header costs only its own connection.
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
@@ -299,8 +307,8 @@ func (c *Conn) pop() {
 	r.recycle()
 }
 
-// closed cleans up a connection on its loop, before the descriptor is closed. Answered requests are discarded now, and
-// the others when their replies arrive.
+// closed is called on the loop when c closes, before its descriptor is closed, and cleans up. Answered requests are
+// discarded now, and the others when their replies arrive.
 func (l *loop) closed(c *Conn) {
 	s := l.s
 	// Remove the connection from the lists, counters and timers of the loop.

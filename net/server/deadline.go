@@ -31,17 +31,18 @@ func (s *stall) wait(now time.Time) {
 	}
 }
 
-// slow reports whether the client reads too slowly. It does if no bytes have been sent for longer than limit. It also does
-// if, since the stall began, it has fallen more than limit behind a client that reads rate bytes per second.
+// slow reports whether the client reads too slowly, which it does in two cases:
+//   - No bytes have been sent for longer than limit.
+//   - Since the stall began, the client has fallen more than limit behind one that reads rate bytes per second.
 func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
 	if s.since.IsZero() {
 		return false
 	}
-	return now.Sub(s.moved) > limit || now.Sub(s.since) > limit+duration(s.sent, rate)
+	return now.Sub(s.moved) > limit || now.Sub(s.since) > limit+transferTime(s.sent, rate)
 }
 
-// duration returns how long n bytes take at rate bytes per second.
-func duration(n, rate int) time.Duration {
+// transferTime returns how long n bytes take at rate bytes per second.
+func transferTime(n, rate int) time.Duration {
 	return time.Duration(float64(n) / float64(rate) * float64(time.Second))
 }
 
@@ -75,8 +76,8 @@ func (l *loop) overdue(c *Conn) error {
 	o := &l.s.o
 	switch {
 	case !c.halfClosedAt.IsZero():
-		// Shutdown uses sweepDrained instead, so the reason for this half-close is a refused frame. c waits for its client
-		// to close.
+		// The server has refused a frame, has closed its side of c, and waits for the client to close. A shutdown also
+		// half-closes connections, but does not call overdue.
 		if l.canClose(c) {
 			return errRefused
 		}
@@ -89,6 +90,7 @@ func (l *loop) overdue(c *Conn) error {
 		// Memory is short, c holds much of it, and its client has stopped reading.
 		return l.shed(c, errOutputShed)
 	case c.armed && l.stalled(c):
+		// c waits for room in its socket, and its client reads too slowly.
 		l.n.slowReaders.Add(1)
 		return errSlowReader
 	case c.paused:
@@ -103,11 +105,12 @@ func (l *loop) overdue(c *Conn) error {
 		// The time allowed grows with the bytes received, including those that were dropped from an oversized Produce
 		// request.
 		received := c.in.fill + c.in.shortener.Dropped()
-		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(received, o.MinByteRate) {
+		if l.now.Sub(c.in.began) > o.FrameTimeout+transferTime(received, o.MinByteRate) {
 			l.n.slowSenders.Add(1)
 			return errSlowSender
 		}
 	case c.head == nil && l.now.Sub(c.lastActive) > o.MaxIdle:
+		// c has no request in progress.
 		l.n.idle.Add(1)
 		return errIdle
 	}
@@ -123,9 +126,9 @@ func (l *loop) overdue(c *Conn) error {
 //     poll, which could keep the connection paused for as long as the client has asked.
 func (l *loop) checkPaused(c *Conn) error {
 	switch {
-	case c.ctx.Err() != nil && c.mayWait > 0:
+	case c.ctx.Err() != nil && c.mayWait > 0: // step 2
 		return errEOF
-	case l.peerClosed(c):
+	case l.peerClosed(c): // step 1
 		c.cancel()
 	case l.resumable(c):
 		// Other connections of the same user have freed memory, which does not by itself wake c.
@@ -143,7 +146,8 @@ func (l *loop) blocksOthers(c *Conn) bool {
 }
 
 // stalled reports whether c should be closed for reading too slowly. A consumer that is busy processing records may
-// leave the next response unread for minutes, so unless memory is short it gets the full idle timeout.
+// leave the next response unread for minutes. So a slow client is closed only if it has read nothing for MaxIdle, or if
+// memory is short.
 func (l *loop) stalled(c *Conn) bool {
 	o := &l.s.o
 	if !c.stall.slow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
@@ -152,8 +156,7 @@ func (l *loop) stalled(c *Conn) bool {
 	if l.now.Sub(c.stall.moved) > o.MaxIdle {
 		return true
 	}
-	// Close c only if memory is short. Either request memory is short and the user of c holds much of it (userShort), or
-	// MemoryPressure reports a shortage. A nil MemoryPressure means that there is always pressure.
+	// userShort is about request memory. A nil MemoryPressure means that there is always pressure.
 	return l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 

@@ -40,18 +40,20 @@
 //
 // A TLS connection is served by the same loops and the same code as a plaintext one. Only the two ends differ:
 //
-//		socket -> decrypt -> frames -> Handler -> queue -> gather -> encrypt -> socket
+//	socket -> decrypt -> frames -> Handler -> queue -> gather -> encrypt -> socket
 //
-//	  - Handshake (handshake.go). crypto/tls cannot suspend a handshake, so each runs on a goroutine, with a deadline and a
-//	    charge to the budget of login.go. A semaphore limits the concurrent key exchanges. The connection then moves to
-//	    a loop.
-//	  - Session (tlssession.go). From there on the transport of the tls.Conn is a pair of memory buffers, so neither Read
-//	    nor Write blocks. A goroutine per connection would need its own framing, budgets and deadlines.
-//	  - Input (tlsinput.go). Everything read from the socket is decrypted at once, so that epoll remains the only source
-//	    of readiness.
-//	  - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB while socket memory is short.
-//	    File ranges are read from the page cache, and loaded by the same readers as for sendfile. Ciphertext that the socket
-//	    does not accept counts as memory of the socket.
+// TLS adds these parts:
+//
+//   - Handshake (handshake.go). crypto/tls cannot suspend a handshake, so each runs on a goroutine, with a deadline and a
+//     charge to the budget of login.go. A semaphore limits the concurrent key exchanges. The connection then moves to
+//     a loop.
+//   - Session (tlssession.go). From there on the transport of the tls.Conn is a pair of memory buffers, so neither Read
+//     nor Write blocks. A goroutine per connection would need its own framing, budgets and deadlines.
+//   - Input (tlsinput.go). Everything read from the socket is decrypted at once, so that epoll remains the only source
+//     of readiness.
+//   - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB while socket memory is short.
+//     File ranges are read from the page cache, and loaded by the same readers as for sendfile. Ciphertext that the socket
+//     does not accept counts as memory of the socket.
 //
 // # Waking a loop
 //

@@ -80,8 +80,9 @@ func (l *loop) sweepDrained() {
 	// Go backwards, because closing a connection moves the last one of l.conns to its index.
 	for i := len(l.conns) - 1; i >= 0; i-- {
 		c := l.conns[i]
-		if c.head != nil { // requests are still in flight
-			if c.armed && l.notReadingFor(c, l.s.closeGrace) {
+		if c.head != nil { // requests are still in flight, and the flush of the last response will half-close c
+			socketFull := c.armed // the loop waits for the socket to become writable
+			if socketFull && l.notReadingFor(c, l.s.closeGrace) {
 				l.close(c, errSlowReader) // do not let one client delay the restart
 			}
 			continue
@@ -105,7 +106,7 @@ func (l *loop) halfClose(c *Conn) error {
 		return errDrained
 	}
 	if !c.halfClosedAt.IsZero() {
-		return nil
+		return nil // already half-closed, and the wait goes on
 	}
 	c.halfClosedAt = l.now
 	c.in.discard(c) // these requests never began, so none of their records are in a log
@@ -122,7 +123,7 @@ func (l *loop) halfClose(c *Conn) error {
 // has expired. It also may, even before a half-close, if c is idle and its socket is empty, because then no response can be
 // lost.
 func (l *loop) canClose(c *Conn) bool {
-	grace := maxCloseGrace
+	grace := maxCloseGrace // for a connection with a refused frame
 	if l.draining {
 		grace = l.s.closeGrace
 	}

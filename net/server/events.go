@@ -13,9 +13,11 @@ import (
 	"millrace/net/handoff"
 )
 
-// events implements gnet's callbacks, which run on the event loops. The context of a gnet connection tells its kind. It is
-// a *Conn for a client. It is the *loop for that loop's wakeup socket, to which other goroutines write a byte when they
-// have work for the loop.
+// events implements gnet's callbacks, which run on the event loops. The type of a gnet connection's context tells what the
+// connection is:
+//
+//	*Conn  a client
+//	*loop  that loop's wakeup socket, to which other goroutines write a byte when they have work for the loop
 type events struct {
 	gnet.BuiltinEventEngine
 	s *Server
@@ -56,8 +58,8 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	return nil, gnet.None
 }
 
-// OnTraffic runs when gnet has read from a connection. The work runs in a handoff scope: the goroutines that get work
-// meanwhile are woken only by scope.Wake, and so only once each.
+// OnTraffic runs when gnet has read from a connection. Between handoff.Begin and scope.Wake, the wakeups of other
+// goroutines are held back, so that each of them is woken only once.
 func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *loop:
@@ -87,8 +89,8 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	return gnet.None
 }
 
-// socketPair returns a connected pair of sockets. Our end is kept out of the runtime's poller, which would otherwise
-// wake a thread for a writability event each time the other end reads a byte.
+// socketPair returns a connected pair of sockets. ours is a blocking os.File, which keeps it out of the runtime's poller.
+// The poller would wake a thread for a writability event each time the other end reads a byte.
 func socketPair() (ours *os.File, theirs net.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

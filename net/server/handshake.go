@@ -22,7 +22,7 @@ const (
 	keyExchangeMemory = 28 << 10 // in addition, once the key exchange has begun
 )
 
-// tlsMemory estimates the memory of a tls.Conn that has received n bytes. The estimate is a multiple of n, because
+// tlsMemory estimates the memory that a tls.Conn needs for n received bytes. The estimate is a multiple of n, because
 // crypto/tls keeps records, messages and their parsed form, in buffers that grow by doubling. It has a ceiling, because
 // crypto/tls limits the size of a message.
 func tlsMemory(n int) int { return min(4*n, 1<<20) }
@@ -79,12 +79,13 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	// limit (through c.ctx), and eviction from the login budget.
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
-	// Each AfterFunc below is registered now. Only the call that unregisters it is deferred.
-	defer time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) }).Stop()
+	timeout := time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) })
+	defer timeout.Stop()
 	// Calling keepOpen stops ctx from closing nc. It returns false if that is too late.
 	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer keepOpen()
-	defer context.AfterFunc(c.ctx, func() { cancel(errOverLimit) })()
+	stopWatchingLimits := context.AfterFunc(c.ctx, func() { cancel(errOverLimit) })
+	defer stopWatchingLimits()
 
 	h := &handshake{Conn: nc, s: s, ctx: ctx, user: fair.User{Name: c.listener.Name + " " + c.host}}
 	h.memory.source = c.source()
@@ -93,8 +94,10 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	defer s.logins.set(&h.memory, 0) // removes the charge
 
 	err := h.run(c)
-	if err == nil && keepOpen() {
-		return true
+	if err == nil {
+		if stillOpen := keepOpen(); stillOpen {
+			return true
+		}
 	}
 	// After an interruption, err says at most that nc was closed. The cause of ctx says why.
 	if ctx.Err() != nil {
@@ -108,6 +111,7 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	return false
 }
 
+// run runs the handshake, with h as its transport, and gives the TLS session to c.
 func (h *handshake) run(c *Conn) error {
 	defer h.endKeyExchange()
 	conn := tls.Server(&tlsconf.Socket{Conn: h}, c.listener.tlsConfig)
@@ -143,7 +147,8 @@ func serverConfig(c *tlsconf.Context) *tls.Config {
 	getConfig := config.GetConfigForClient
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		// hello.Conn is the transport that handshake.run has passed to tls.Server.
-		if err := hello.Conn.(*tlsconf.Socket).Conn.(*handshake).beginKeyExchange(); err != nil {
+		h := hello.Conn.(*tlsconf.Socket).Conn.(*handshake)
+		if err := h.beginKeyExchange(); err != nil {
 			return nil, err
 		}
 		return getConfig(hello)
@@ -197,8 +202,11 @@ func (h *handshake) Write(b []byte) (int, error) {
 	return h.Conn.Write(b)
 }
 
-// report counts and logs a failed handshake. It ignores three cases: a shutdown, a connection limit, which has its own
-// count and log, and a connection that closes without sending a byte, which is a port check.
+// report counts and logs a failed handshake. It ignores three cases:
+//
+//   - A shutdown.
+//   - A connection limit, which has its own count and log.
+//   - A port check, that is, a connection that closes without sending a byte.
 func (h *handshake) report(c *Conn, err error) {
 	s := h.s
 	interrupted := h.ctx.Err() != nil

@@ -2,8 +2,8 @@ package server
 
 import "millrace/net/handoff"
 
-// Other goroutines hand work to a loop by pushing it on one of the loop's two lists and calling notify. The list answers has
-// the requests that handlers have answered, and the list posted has tasks. The loop takes both in its next pass.
+// Other goroutines hand work to a loop by pushing it on one of the loop's two lists and calling notify. loop.answers has
+// the requests that handlers have answered, and loop.posted has tasks. The loop takes both in its next pass.
 
 // answered hands an answered request to the loop, from any goroutine.
 func (l *loop) answered(r *Request) {
@@ -13,14 +13,14 @@ func (l *loop) answered(r *Request) {
 	l.notify()
 }
 
-// wake makes the loop serve c again. It may be called from any goroutine.
+// wake makes the loop resume and flush c. It may be called from any goroutine. Wake, below, only starts a pass.
 func (l *loop) wake(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
 
 // post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) { l.postFor(nil, t) }
 
-// postFor is post for a task that works for c. If the loop has more such tasks than a pass has time for, the users of their
-// connections take turns. With a nil c, the task always runs in the next pass.
+// postFor is like post, but the task works for connection c. If the loop has more such tasks than a pass has time for, they
+// wait in l.backlog, where the users of their connections take turns. With a nil c, the task always runs in the next pass.
 func (l *loop) postFor(c *Conn, t Task) {
 	l.mu.Lock()
 	l.posted = append(l.posted, postedTask{t, c})
@@ -80,7 +80,7 @@ func (l *loop) runPosted() {
 	l.mu.Unlock()
 }
 
-// empty reports whether the loop's lists are empty.
+// empty reports whether no answer and no task waits for the loop, in its lists or in the backlog.
 func (l *loop) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,22 +13,24 @@ import (
 
 // This file turns the bytes of a connection into requests. The entry point is consume. A frame takes one of two paths:
 //
-//   - A frame that is complete within one read is copied once and begun (beginCopy).
+//   - A frame that is complete within one read is copied once, and its request is begun (beginCopy).
 //   - Any other frame is assembled in a buffer that grows as the bytes arrive (growFrame, frameFilled). If much of the
 //     frame is missing, the rest is read from the socket directly into that buffer (readDirect).
 //
 // Backpressure applies only between frames. If a budget is used up, the connection is paused and its remaining input is
 // held (hold). A frame in progress is never paused, because partial frames could then wait for each other's memory forever.
-// If such a frame takes its user beyond the user's share of the request memory, the connection is closed instead.
+// If such a frame takes its user beyond the user's share of the request memory, the connection is closed instead (shed).
 //
-// There are two such shares (account.go). controlShare applies to small requests, and frameShare to the rest. controlShare is
+// Memory is charged to the user, that is, counted against its share, for as long as a frame or its request holds it. There
+// are two shares (account.go). controlShare applies to small requests, and frameShare to the rest. controlShare is
 // the larger one, so that heartbeats and fetches still pass when the same user's producers have reached frameShare.
 
-// input is the state of a connection's partial frame, and the input that it holds while it is paused. Loop only.
+// input is the state of a connection's partial frame, and the input that it holds while it is paused. Only the
+// connection's loop uses it.
 type input struct {
-	prefix  [4]byte // the bytes of the length prefix received so far
-	prefixN int
-	need    int       // length of the frame being assembled; 0 between frames
+	prefix  [4]byte   // the length prefix
+	prefixN int       // bytes received into prefix; 0 again once it is complete
+	need    int       // length of the frame being assembled; 0 until the prefix is complete
 	fill    int       // bytes received into frame
 	frame   *buffer   // nil until the first byte after the prefix arrives
 	charged int       // bytes charged for frame
@@ -67,10 +69,11 @@ func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 // connection should be closed.
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
-	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
-		// An earlier read brought at most the length prefix of this frame. overBudget admitted the frame then, but nothing
-		// has been charged for it. Any number of one user's connections can be admitted in that way, and their frames
-		// together could exceed the user's share. The share is therefore checked again when more of the frame arrives.
+	// If an earlier read brought at most the length prefix of a frame, the frame has been admitted, but nothing has been
+	// charged for it. Any number of one user's connections can be admitted in that way, and their frames together could
+	// exceed the user's share. The share is therefore checked again now that more of the frame arrives.
+	admittedUncharged := !in.between() && in.charged == 0
+	if admittedUncharged && l.s.overShare(c, controlShare) {
 		return l.shed(c, errShed)
 	}
 	// The first input tells a client from another node, to which the connection limits do not apply.
@@ -79,7 +82,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 			return err
 		}
 	}
-	var turn beginTurn
+	var turn beginTurn // limits the time for which this call keeps the loop from other connections
 	for len(data) > 0 {
 		if in.between() {
 			// A new frame starts. A login may have changed the user since the previous frame.
@@ -87,7 +90,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 			// The first request of another node never waits. Any other frame waits for its budgets and for its turn.
 			if !c.awaitsHello() {
 				if l.overBudget(c, data) || turn.endsBefore(data) {
-					return l.hold(c, data)
+					return l.hold(c, data) // consumeHeld continues with data when c is resumed
 				}
 			}
 			in.began = l.now
@@ -97,7 +100,7 @@ func (l *loop) consume(c *Conn, data []byte) error {
 			in.prefixN += n
 			data = data[n:]
 			if in.prefixN < prefixBytes {
-				return nil
+				return nil // data is used up; the next read continues the prefix
 			}
 			if err := l.frameLength(c, data); err != nil {
 				return err
@@ -127,9 +130,9 @@ type beginTurn struct {
 	began    time.Time
 }
 
-// endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. It counts
-// and delays only the requests that isSmallControl accepts: those of up to 64 KiB, other than Produce. Produce requests are
-// exempt because they take little time for their size.
+// endsBefore reports whether the turn is over, so that the frame at the start of next must wait for another pass. It must be
+// called once for each frame, because it counts them. It counts and delays only the requests that isSmallControl accepts:
+// those of up to 64 KiB, other than Produce. Produce requests are exempt because they take little time for their size.
 func (t *beginTurn) endsBefore(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
@@ -151,7 +154,7 @@ func (in *input) wantsDirectRead() bool { return in.fill > 0 && in.need-in.fill 
 // responses, and a producer would resend records that are already in the log. In that case refuse returns nil, and c is
 // closed after the responses have been sent. In all other cases refuse returns err, which may be nil.
 func (l *loop) refuse(c *Conn, err error) error {
-	if c.head == nil {
+	if c.head == nil { // no earlier request is in flight
 		return err
 	}
 	if onlyNextFrame := errors.Is(err, errFrame) || errors.Is(err, errShed); !onlyNextFrame {
@@ -180,7 +183,7 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 		limit, configName = l.s.o.MaxLoginBytes, "sasl.server.max.receive.size, before authentication"
 	}
 	switch {
-	case n < 0, n == 0 && !c.unframed: // only a bare SASL message may be empty, as one of GSSAPI can be
+	case n < 0, n == 0 && !c.unframed: // only an unframed SASL message, which has no request header, may be empty (GSSAPI)
 		l.n.malformed.Add(1)
 	case n > limit:
 		l.n.tooLarge.Add(1)
@@ -188,7 +191,7 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 		in.need, in.fill = n, 0
 		in.prefixN = 0
 		in.shortener = nil
-		if n > l.s.o.MaxFrameBytes { // only Produce may be this large, which checkControlSize enforces later
+		if n > l.s.o.MaxFrameBytes { // checkControlSize later refuses the frame unless it is a Produce
 			in.shortener = &wire.ProduceShortener{Limit: l.s.o.MaxFrameBytes}
 		}
 		return nil
@@ -310,13 +313,14 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	if in.need <= smallControlBytes {
 		limit = controlShare
 	}
-	// The old buffer, of in.charged bytes, exists beside the new one until it has been copied, so it must fit as well.
+	// A frame in progress may exceed the server's input budget. It may use a reserve of the same size, which free includes,
+	// up to its user's share. The old buffer, of in.charged bytes, exists beside the new one until it has been copied, so
+	// it must fit as well.
 	lacksMemory := l.s.inputUsage().free() < int64(in.charged) || l.s.overShare(c, limit)
 	// The first buffer of a frame is always granted if it is small.
 	smallFirstBuffer := in.charged == 0 && want <= firstBytes
 	if lacksMemory && !smallFirstBuffer {
-		// A frame in progress may use the reserve above the input budget, up to its user's share. Beyond that, the
-		// connection is closed to protect other users.
+		// Undo the charge, and close the connection to protect other users.
 		l.s.charge(c, -more)
 		return l.shed(c, errShed)
 	}
@@ -345,9 +349,11 @@ func (l *loop) readDirect(c *Conn) error {
 			return err // nil if the socket is merely empty
 		}
 		total += n
-		// A short read means that the socket is empty.
-		if err := l.frameFilled(c, n); err != nil || n < len(into) {
+		if err := l.frameFilled(c, n); err != nil {
 			return err
+		}
+		if n < len(into) {
+			return nil // a short read means that the socket is empty
 		}
 	}
 	return nil
@@ -388,6 +394,9 @@ func (l *loop) frameSpace(c *Conn) ([]byte, error) {
 	return in.frame.b[in.fill:min(len(in.frame.b), in.need, in.fill+readPiece)], nil
 }
 
+// smallHeld is the size up to which held input is not charged. It is less than the memory of the connection itself.
+const smallHeld = 1 << 10
+
 // hold pauses c, and appends data, which is at most one gnet read, to the input that waits until c is resumed.
 //
 // gnet reads the data before any budget can be checked, so pausing does not bound the held input of a user with many
@@ -416,9 +425,6 @@ func (in *input) held() []byte {
 	}
 	return in.rest.b[:in.restN]
 }
-
-// smallHeld is the size up to which held input is not charged. It is less than the memory of the connection itself.
-const smallHeld = 1 << 10
 
 // chargeHeld adds the held input to the budgets of the user and the process if sign is 1, and subtracts it if sign is -1.
 func (c *Conn) chargeHeld(sign int) {

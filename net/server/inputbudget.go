@@ -13,9 +13,19 @@ import (
 //
 //   - While the total is below the budget, any user may begin requests.
 //   - Above the budget there is a reserve of the same size. A user who holds little may use it for any request (usage.admits).
-//     Other users may use it only for small requests other than Produce, until they reach controlShare.
+//     Other users may use it only for small requests other than Produce, until they hold the fraction controlShare of what
+//     the rest leave.
 //   - A connection that waits for this budget resumes at lower thresholds (usage.readmits), so that it does not pause and
 //     resume with every response.
+//
+// Several predicates tell whether this memory is short. All but the last are about one user:
+//
+//	usage.admits       the user may begin any request            decides whether a connection pauses
+//	readmits           the same, with lower thresholds           decides whether it resumes
+//	userShort          the opposite of readmits                  selects the stalled connections to close
+//	overShare          the user holds more than a given share    bounds the use of the reserve
+//	holdsHalfOfBudget  the user's requests hold half the budget  limits pipelining and long polls
+//	Conn.InputShort    all users hold more than half the budget  is for handlers
 
 // minRequestBytes is the least that a request is charged: the Request itself, and the state of its handler.
 const minRequestBytes = 2 << 10
@@ -29,7 +39,8 @@ func (s *Server) charge(c *Conn, n int) {
 	}
 }
 
-// uncharge subtracts a request from all budgets.
+// uncharge subtracts a request from all budgets. r.connCharge is its part of the connection's budget, and r.charge its part
+// of the budgets of the user and the process.
 func (s *Server) uncharge(r *Request) {
 	r.Conn.inBytes -= r.connCharge
 	r.connCharge = 0
@@ -75,7 +86,7 @@ func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 func (s *Server) inputLow() int64 { return s.o.MaxInputBytes / 4 * 3 }
 
 // readmits reports whether the connections of account a that wait for memory may resume. The input that they hold while
-// paused is not counted as the user's own, because only resuming can free it.
+// paused (a.held) is not counted as the user's own, because only resuming can free it.
 func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.input.Load()) }
 
 // hasResumableWaiters reports whether a has connections that wait for memory and may now resume.
@@ -101,7 +112,7 @@ func (l *loop) shed(c *Conn, err error) error {
 	return err
 }
 
-// smallControlBytes is the size limit of isSmallControl.
+// smallControlBytes is the size of the largest request that counts as small.
 const smallControlBytes = 64 << 10
 
 // isSmallControl reports whether next starts a small request other than Produce. It is false until the length prefix and
@@ -114,8 +125,12 @@ func isSmallControl(next []byte) bool {
 // isHandover reports whether next starts with a complete request of Options.NodeAPIKey, with which another node asks the
 // handler to detach the connection. Such a request need not wait for memory, because the handler ends it at once.
 func (s *Server) isHandover(next []byte) bool {
-	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.NodeAPIKey &&
-		int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
+	if !isSmallControl(next) {
+		return false
+	}
+	apiKey := int16(binary.BigEndian.Uint16(next[prefixBytes:]))
+	complete := int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
+	return apiKey == s.o.NodeAPIKey && complete
 }
 
 // overBudget reports whether c must pause before starting another frame. next is the received part of that frame. If the
@@ -160,8 +175,8 @@ func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 // holdsHalfOfBudget reports whether the requests of one user hold at least half of the input budget.
 func (s *Server) holdsHalfOfBudget(a *account) bool { return a.input.Load() >= s.o.MaxInputBytes/2 }
 
-// resumable reports whether the paused connection c may read again. Resuming at half of each budget keeps it from
-// pausing and resuming with every response.
+// resumable reports whether the paused connection c may read again. Resuming at half of each of its limits keeps it
+// from pausing and resuming with every response.
 func (l *loop) resumable(c *Conn) bool {
 	if l.draining || c.waitingForMemory || c.refused || c.outputBlocked.Load() || l.muted(c) {
 		return false
@@ -224,6 +239,7 @@ func (l *loop) resumeMemoryWaiters() {
 	}
 }
 
+// canResumeWaiters reports whether resumeMemoryWaiters would requeue any connection.
 func (l *loop) canResumeWaiters() bool {
 	for a := range l.memoryWaiters {
 		if l.s.readmits(a) {
@@ -240,7 +256,8 @@ func (c *Conn) InputShort() bool {
 	return s.inputBytes.Load() > s.o.MaxInputBytes/2
 }
 
-// maxWaitWhenShort is Kafka's default fetch.max.wait.ms.
+// maxWaitWhenShort is the longest wait of a long poll while request memory is short. It is Kafka's default
+// fetch.max.wait.ms.
 const maxWaitWhenShort = 500 * time.Millisecond
 
 // MaxWait returns how long a long poll may wait if its client asks for d. The result is d, but at most 500 ms while the

@@ -82,7 +82,7 @@ func onLoop[T any](ctx context.Context, l *loop, f func() T) (T, error) {
 	return wait.Result(ctx, func(done func(T, error)) { l.post(TaskFunc(func() { done(f(), nil) })) })
 }
 
-// copyConns returns a copy of l.conns, whose own order changes when a connection closes.
+// copyConns returns a copy of l.conns. The list itself cannot be read in batches, because closing a connection reorders it.
 func (l *loop) copyConns() []*Conn { return slices.Clone(l.conns) }
 
 func (l *loop) describeOpen(conns []*Conn) []ConnInfo {

@@ -39,9 +39,9 @@ func listen(c ListenerConfig) (*Listener, error) {
 	var err error
 	if ln == nil {
 		ln, err = new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
+		}
 	}
 	bound := unmapped(ln.Addr().(*net.TCPAddr).AddrPort())
 	l := ExternalListener(c) // copies the settings of c, and has no socket yet
@@ -110,7 +110,7 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 		return nil
 	}
 	c := newConn(ln, remote)
-	if !s.limits.enter(c, fileOf(nc)) {
+	if !s.limits.enter(c, fileOf(nc)) { // counts c, unless it exceeds a limit on connections
 		_ = nc.Close()
 		return nil
 	}

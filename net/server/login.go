@@ -46,7 +46,7 @@ func (l *loop) chargeLogin(c *Conn) {
 		l.endLogin(c)
 		return
 	}
-	n := c.inBytes + c.in.restN // unanswered requests, the partial frame, and held input
+	n := c.inBytes + c.in.restN // inBytes has the unanswered requests and the partial frame, and restN the held input
 	if c.tls != nil {
 		n += tlsMemory(c.tls.received)
 	}
@@ -67,14 +67,14 @@ func (l *loop) endLogin(c *Conn) {
 // The victim is chosen by three rules, in this order:
 //
 //  1. A connection that holds more than largeLogin goes before the others.
-//  2. A connection from an address that has unusually many goes before the others (fair.Pending.Victim).
+//  2. A connection from an address that has unusually many connections goes before the others (fair.Pending.Victim).
 //  3. The connection whose charge has been unchanged for the longest time goes first.
 type loginBudget struct {
 	limit int64
 
 	mu           sync.Mutex
 	used         int64
-	large, small fair.Pending[source, *loginCharge] // least recently changed first
+	large, small fair.Pending[source, *loginCharge] // the charges above largeLogin, and the others; least recently changed first
 	evictions    int64
 }
 

@@ -22,14 +22,16 @@ type loop struct {
 	ev    gnet.EventLoop
 	epoll int // gnet's epoll for this loop; see pause_linux.go
 
-	wakeupSocket     *os.File    // our end of the wakeup socket pair
-	wakeupPending    atomic.Bool // a wakeup byte has been sent or deferred, and its pass has not ended
-	mu               sync.Mutex
-	answers          []*Request                // guarded by mu; requests that were answered after Handler.Begin returned
-	posted           []postedTask              // guarded by mu
-	sparePosted      []postedTask              // guarded by mu; reused as the next posted
-	backlogged       bool                      // guarded by mu; backlog is not empty
-	ticked           atomic.Bool               // the next pass sweeps
+	wakeupSocket  *os.File    // our end of the wakeup socket pair
+	wakeupPending atomic.Bool // notify has asked for a pass, and that pass has not ended
+
+	mu          sync.Mutex   // guards the next four fields
+	answers     []*Request   // requests that were answered after Handler.Begin returned
+	posted      []postedTask // tasks to run on the loop
+	sparePosted []postedTask // reused as the next posted
+	backlogged  bool         // backlog is not empty
+
+	ticked           atomic.Bool               // the periodic timer has fired, so the next pass sweeps
 	hasConns         atomic.Bool               // conns is not empty
 	pinged           atomic.Bool               // Server.Ping awaits an answer
 	check            atomic.Pointer[loopCheck] // the task that Server.StuckLoops waits for, or nil
@@ -73,21 +75,36 @@ func (l *loop) pass() {
 	if ticked {
 		l.sweep()
 	}
-	if ticked || l.sockets.due {
+	if ticked || l.sockets.due { // due: so much has been sent that the sockets must be measured before the next tick
 		l.limitSockets()
 	}
 	l.resumeMemoryWaiters()
-	// Flush the connections that have something new to send. l.dirty may grow meanwhile.
+	// Send responses, and resume paused connections.
+	l.serveDirty()
+	l.serveRequeued()
+
+	// notify does nothing while wakeupPending is set. So clear it first, and then look for work that arrived during this pass.
+	l.wakeupPending.Store(false)
+	if l.hasPendingWork() {
+		l.notify()
+	}
+}
+
+// serveDirty serves the connections that markDirty has listed, including those that it lists meanwhile.
+func (l *loop) serveDirty() {
 	for i := 0; i < len(l.dirty); i++ {
 		c := l.dirty[i]
 		c.dirty = false
-		if !c.requeued { // otherwise it is served below
+		if !c.requeued { // otherwise serveRequeued serves it
 			l.serveInPass(c)
 		}
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
-	// Serve the requeued connections. A connection that is requeued from here on waits for the next pass.
+}
+
+// serveRequeued serves the connections that requeue has listed. One that is requeued meanwhile waits for the next pass.
+func (l *loop) serveRequeued() {
 	again := l.requeued
 	l.requeued = l.spareRequeued[:0]
 	for _, c := range again {
@@ -96,12 +113,6 @@ func (l *loop) pass() {
 	}
 	clear(again)
 	l.spareRequeued = again
-
-	// notify does nothing while wakeupPending is set. So clear it first, and then look for work that arrived during this pass.
-	l.wakeupPending.Store(false)
-	if l.hasPendingWork() {
-		l.notify()
-	}
 }
 
 // hasPendingWork reports whether another pass is needed. notify has no effect during a pass, so hasPendingWork must cover
@@ -114,7 +125,10 @@ func (l *loop) hasPendingWork() bool {
 // by then, so this only releases references and runs late callbacks. One goroutine does it at a time and repeats until
 // the lists are empty.
 func (l *loop) runAfterStop() {
-	for !l.empty() && l.runningAfterStop.CompareAndSwap(false, true) {
+	for !l.empty() {
+		if !l.runningAfterStop.CompareAndSwap(false, true) {
+			return // the goroutine that is running checks the lists again when it has finished
+		}
 		l.runPosted()
 		l.takeAnswers()
 		l.runningAfterStop.Store(false)
@@ -156,11 +170,10 @@ func (l *loop) serveInPass(c *Conn) {
 // resumeAndFlush resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
-		// resume consumes the held input, so its result goes through refuse, as in consumeAndFlush.
-		c.consuming = true
+		c.consuming = true // resume consumes the held input
 		err = l.resume(c)
 		c.consuming = false
-		err = l.refuse(c, err)
+		err = l.refuse(c, err) // nil unless c must be closed at once; see consumeAndFlush
 		if err != nil {
 			return err
 		}
@@ -177,7 +190,7 @@ func (l *loop) traffic(c *Conn) gnet.Action {
 	c.activity.window(l.now).bytesIn += int64(len(data))
 	c.lastActive = l.now
 	if l.draining || !c.halfClosedAt.IsZero() {
-		return gnet.None // discard the input; see halfClose
+		return gnet.None // c is about to be closed and begins no more requests, so discard the input
 	}
 	return l.receive(c, data)
 }
@@ -214,7 +227,7 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 
 // consumeOrHold consumes data unless earlier input is held. gnet may deliver one more read after c was paused.
 func (l *loop) consumeOrHold(c *Conn, data []byte) error {
-	if c.in.rest != nil {
+	if isHolding := c.in.rest != nil; isHolding {
 		return l.hold(c, data)
 	}
 	return l.consume(c, data)

@@ -47,14 +47,15 @@ func (c *Conn) Mute(d time.Duration) {
 			return
 		}
 		if c.mute.until.CompareAndSwap(old, until) {
-			// If an earlier mute is still running, only the extension is new.
-			c.mute.total.Add(min(until-old, int64(d)))
+			// The total grows by d, or only by the extension if an earlier mute is still running.
+			extension := until - old
+			c.mute.total.Add(min(extension, int64(d)))
 			return
 		}
 	}
 }
 
-// muted reports whether c is muted, and if so makes sure that the loop looks at c again when the mute ends.
+// muted reports whether c is muted. If it is, muted also sets a timer, which wakes c when the mute ends.
 func (l *loop) muted(c *Conn) bool {
 	left := c.mute.left(l.now)
 	switch {
@@ -75,8 +76,8 @@ func (s *Server) Unmute() {
 		l.post(TaskFunc(func() {
 			for _, c := range l.conns {
 				c.mute.total.Add(-int64(c.mute.left(l.now))) // the rest of the mute does not happen
-				if c.mute.until.Swap(0) != 0 {
-					l.markDirty(c)
+				if wasMuted := c.mute.until.Swap(0) != 0; wasMuted {
+					l.markDirty(c) // resumes c
 				}
 			}
 		}))
@@ -97,11 +98,11 @@ func (r *Request) ThrottleMs(clientWaits bool) int32 {
 		return 0
 	}
 	left := r.Conn.mute.left(time.Now())
-	if !clientWaits {
-		r.DelayReply(left)
-	} else {
+	if clientWaits {
 		// If the handler has called DelayReply, that much of the mute is over when the response is sent.
 		left = max(left-r.delay, 0)
+	} else {
+		r.DelayReply(left)
 	}
 	return int32(min((left+time.Millisecond-1)/time.Millisecond, math.MaxInt32))
 }

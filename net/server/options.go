@@ -37,9 +37,9 @@ type Options struct {
 	Readers   int          // goroutines per disk that load file ranges into the page cache; default DefaultReaders
 
 	MaxFrameBytes int // socket.request.max.bytes; default 100 MiB
-	// MaxProduceBytes, if it exceeds MaxFrameBytes, is the size up to which a Produce request is still accepted. The batches
-	// that do not fit into MaxFrameBytes lose their records while they arrive (Request.Shortened), so that the handler can
-	// answer the producer. A closed connection would only make the producer send the request again.
+	// MaxProduceBytes, if it exceeds MaxFrameBytes, is the size up to which a Produce request is still accepted, in a
+	// shortened form. Of the batches that do not fit into MaxFrameBytes, only the headers are kept (Request.Shortened). The
+	// handler can then answer the producer, whereas a closed connection would only make it send the request again.
 	MaxProduceBytes int
 	MaxControlBytes int // the size limit for requests other than Produce; default 16 MiB
 
@@ -53,21 +53,26 @@ type Options struct {
 	HandshakeRefused func(Client, error)
 
 	// NodeAPIKey, if not 0, is the API key of the request with which another node of the cluster opens a connection. Such a
-	// request is admitted even if clients have used up the request memory. In return, the handler must end it within Begin,
-	// as Request.Detach does.
+	// request is admitted even if clients have used up the request memory. The handler must therefore end it before Begin
+	// returns, as Request.Detach does.
 	NodeAPIKey int16
 
-	// A connection that reaches MaxConnBytes, MaxConnRequests or MaxConnQueued is paused.
-	//
-	// MaxInputBytes and MaxOutputBytes each have a reserve of the same size on top, so twice as much memory may be in use.
-	// The reserve is for users who hold little, and for work that has begun.
-	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
-	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
-	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
-	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB
-	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB
-	MaxSocketBytes  int64 // total bytes in the kernel's queues of the sockets, and of ciphertext that waits for them; default unlimited
-	MaxFile         int   // connections whose file descriptor is this or higher are refused; default unlimited
+	// The limits of one connection. A connection that reaches any of them is paused.
+	MaxConnBytes    int // unanswered request bytes; default 32 MiB; one frame is always admitted
+	MaxConnRequests int // requests whose response has not been sent; default 1,000
+	MaxConnQueued   int // unsent in-memory response bytes; default 8 MiB
+
+	// The budgets of all connections together. Each has a reserve of the same size on top, so twice as much memory may be
+	// in use. The reserve is for users who hold little, and for work that has begun.
+	MaxInputBytes  int64 // unanswered request bytes; default 256 MiB
+	MaxOutputBytes int64 // unsent in-memory response bytes, excluding log data; default 256 MiB
+
+	// MaxSocketBytes bounds the bytes in the kernel's queues of all sockets, plus the ciphertext that waits for room in
+	// those queues; default unlimited.
+	MaxSocketBytes int64
+	// MaxFile is the lowest file descriptor number with which a new connection is refused; default unlimited. The kernel
+	// assigns the lowest free number, so a high one means that the process is near its open file limit.
+	MaxFile int
 
 	// Limits returns the maximum number of connections, in total and from the given address. It is called for every new
 	// connection. Nil means no limits.
@@ -158,16 +163,16 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// Bounds of the tick that drives sweep. Each connection is checked once every sweepParts ticks.
+// At every tick, a sweep checks the deadlines of some of a loop's connections (deadline.go).
 const (
 	maxTick    = 250 * time.Millisecond
 	minTick    = 5 * time.Millisecond
-	sweepParts = 4
+	sweepParts = 4 // how many sweeps it takes to check every connection
 )
 
-// tick returns the interval between sweeps, which check the deadlines of connections (deadline.go). Within the bounds
-// above, each connection is checked four times during the shortest timeout.
+// tick returns the interval between sweeps, which lies between minTick and maxTick.
 func (o *Options) tick() time.Duration {
+	const checksPerTimeout = 4 // how often each connection should be checked during the shortest timeout
 	shortest := min(o.FrameTimeout, o.SlowReaderTimeout, o.MaxIdle, o.LoginTimeout)
-	return min(max(shortest/(4*sweepParts), minTick), maxTick)
+	return min(max(shortest/(checksPerTimeout*sweepParts), minTick), maxTick)
 }

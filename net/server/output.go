@@ -68,8 +68,8 @@ func (g *gather) add(b []byte) {
 // range must be loaded first, or turnBytes have been sent; in the last three cases another flush is scheduled. An error
 // means that c should be closed.
 func (l *loop) flush(c *Conn) error {
-	// While c is armed, its socket is full and nothing can be sent.
-	for left := turnBytes; !c.armed; {
+	left := turnBytes
+	for !c.armed { // while c is armed, its socket is full and nothing can be sent
 		l.popSent(c)
 		r := c.head
 		if r == nil || !r.ready {
@@ -100,7 +100,7 @@ func (l *loop) flush(c *Conn) error {
 		}
 		left -= n
 		if wait {
-			break
+			break // c is flushed again when its socket has room or the range is loaded
 		}
 	}
 	return l.afterFlush(c)
@@ -142,13 +142,13 @@ func (l *loop) sendSome(c *Conn, left int) (n int, wait bool, err error) {
 	}
 	g := &l.gather
 	defer g.reset()
-	err = l.collect(c, left)
-	if err == nil && g.n > 0 {
-		n, wait, err = l.sendGathered(c)
-	} else if err == nil {
-		wait = true // nothing was gathered, because the first piece is a small range that is being loaded
+	if err := l.collect(c, left); err != nil {
+		return 0, false, err
 	}
-	return n, wait, err
+	if g.n == 0 {
+		return 0, true, nil // the first piece is a small range that is being loaded
+	}
+	return l.sendGathered(c)
 }
 
 // collect fills the gather with about left bytes from the head of c's queue: memory, and small file ranges that are in the
@@ -165,7 +165,7 @@ func (l *loop) collect(c *Conn, left int) error {
 				return nil
 			}
 			switch {
-			case p.Fd == 0:
+			case p.Fd == 0: // memory
 				b := p.Bytes[sent:]
 				b = b[:min(len(b), left-g.bytes)]
 				if len(b) > 0 {
@@ -205,15 +205,10 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 		return false, nil
 	}
 	into := g.space(n)
-	// The read may block if the range was recently loaded or found in the page cache, or if it has no File with which a
-	// reader goroutine could load it.
+	// An ordinary, blocking read is allowed in two cases. The range was recently loaded or found in the page cache (c.warm),
+	// or it has no File with which a reader goroutine could load it.
 	mayBlock := c.warm.covers(p, sent, n) || p.file() == nil
-	// Any other range gets a non-blocking read, which fails with EAGAIN if the data is not cached. If the system call
-	// cachestat (prober.has) already shows that pages are missing, the read is skipped, with the same result.
-	got, err := 0, error(unix.EAGAIN)
-	if off := p.Off + int64(sent); mayBlock || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
-		got, err = l.prober.readNow(p.Fd, into, off, mayBlock)
-	}
+	got, err := l.readSmallRange(p.Fd, into, p.Off+int64(sent), mayBlock)
 	notCached := err == unix.EAGAIN
 	partlyCached := err == nil && got > 0 && got < n && !mayBlock
 	switch {
@@ -233,6 +228,17 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	g.used += n
 	g.add(into)
 	return true, nil
+}
+
+// readSmallRange reads into b from position off of a file. Unless mayBlock is set, it does not wait for the disk: it returns
+// EAGAIN, or fewer bytes, if data is not in the page cache.
+func (l *loop) readSmallRange(fd int, b []byte, off int64, mayBlock bool) (int, error) {
+	// Where the system call cachestat is available, it shows missing pages without an attempt to read them.
+	asksCachestat := !mayBlock && !l.prober.noCachestat
+	if asksCachestat && !l.prober.has(fd, off, len(b)) {
+		return 0, unix.EAGAIN
+	}
+	return l.prober.readNow(fd, b, off, mayBlock)
 }
 
 // sendGathered sends the gather and advances c's queue by the bytes that the socket accepted.
@@ -319,7 +325,7 @@ func (l *loop) popSent(c *Conn) {
 			return
 		}
 		if c.cold != nil {
-			c.cold.parts = 0 // no part of the next response has been prefetched
+			c.cold.parts = 0 // no file range of the next response has been loaded ahead yet
 		}
 		c.pop()
 	}

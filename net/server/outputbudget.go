@@ -15,14 +15,17 @@ import (
 // Waiting alone does not bound a user with many connections: each connection may always have one response, and handlers
 // that reply later do not wait. The connections of a user that exceeds its share are therefore closed (overOutputShare).
 //
-// The type usage (account.go) divides the budget of the process among users. usage.admits is true while the total is below
-// the budget or the user holds little. usage.exceeds is true if the user holds most of what the other users leave.
+// There are two shares. A user's share comes from the type usage (account.go), which divides the budget of the process:
+// usage.admits is true while the total is below the budget or the user holds little, and usage.exceeds is true if the user
+// holds most of what the other users leave. A connection's fair share is an equal part of three quarters of the budget
+// (exceedsFairShare).
 
 const (
-	// smallOutput is the size up to which the bytes of a response are not charged. They take less memory than the Request
-	// struct, which chargeBacklog accounts for.
+	// smallOutput is the size up to which the bytes of a response are not charged. They take less memory than their
+	// Request struct, which is charged instead.
 	smallOutput = inlineFrame
-	// backlogStep is the number of unsent responses that chargeBacklog charges at a time.
+	// A connection's backlog is its Request structs whose responses are unsent. backlogStep is how many of them
+	// chargeBacklog charges at a time.
 	backlogStep = 4
 	// shedTimeout is how long a client may read nothing while memory is short.
 	shedTimeout = 5 * time.Second
@@ -51,10 +54,14 @@ func (r *Request) chargeOutput() {
 // chargeBacklog charges the user and the process for the backlog of c: the Request structs whose responses are still
 // unsent, at minRequestBytes each. Their number is rounded down to a multiple of backlogStep. chargeBacklog runs after a
 // flush, so that a response that is sent at once touches no shared counter.
-func (c *Conn) chargeBacklog() { c.setBacklog(c.unsent / backlogStep * backlogStep * minRequestBytes) }
+func (c *Conn) chargeBacklog() {
+	charged := c.unsent / backlogStep * backlogStep
+	c.setBacklog(charged * minRequestBytes)
+}
 
 func (c *Conn) unchargeBacklog() { c.setBacklog(0) }
 
+// setBacklog changes the charge for the backlog of c to n bytes.
 func (c *Conn) setBacklog(n int) {
 	if n != c.backlog {
 		c.account.Load().output.Add(int64(n - c.backlog))
@@ -162,8 +169,8 @@ func (l *loop) shouldShed(c *Conn) bool {
 		c.readProgress = readProgress{}
 		return false
 	}
-	// A full socket shows that the client is at fault, so it gets less time. If the socket has room, the responses wait behind
-	// a request that is still unanswered, which may be the server's fault.
+	// A full socket (c.armed) shows that the client is at fault, so it gets less time. If the socket has room, the responses
+	// wait behind a request that is still unanswered, which may be the server's fault.
 	limit := l.s.o.SlowReaderTimeout
 	if c.armed {
 		limit = min(limit, shedTimeout)
@@ -192,8 +199,12 @@ func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
 func (l *loop) exceedsFairShare(c *Conn) bool {
 	s := l.s
 	threshold := s.o.MaxOutputBytes / 4 * 3
-	if s.outBytes.Load() >= threshold && c.outBytes.Load() >= max(threshold/max(s.limits.open.Load(), 1), minFairShare) {
-		return true
+	if s.outBytes.Load() >= threshold {
+		own := c.outBytes.Load()
+		connections := max(s.limits.open.Load(), 1)
+		if own >= max(threshold/connections, minFairShare) {
+			return true
+		}
 	}
 	return c.outputBlocked.Load() && s.userShort(c)
 }

@@ -56,8 +56,8 @@ func (l *loop) pause(c *Conn) error {
 	return nil
 }
 
-// resume restores the read interest of c and consumes its held input, which may pause it again. The caller must flush c
-// afterwards.
+// resume restores the read interest of c. It then processes the input that had been read before the pause, which may pause c
+// again. The caller must flush c afterwards.
 func (l *loop) resume(c *Conn) error {
 	c.paused = false
 	l.n.paused.Add(-1)

@@ -52,8 +52,9 @@ func (r *Request) EnterAt(p Phase, age time.Duration) {
 // timed reports whether the phases of r are recorded. The conversion to uint16 excludes negative API keys.
 func (r *Request) timed() bool { return uint16(r.Header.APIKey) < timedAPIs && !r.failed }
 
-// beginSend is called when r becomes the head of its connection's queue. If r is already answered, its send phase starts
-// now. The time that it waited for earlier responses is left out, because the earlier requests have recorded it.
+// beginSend is called when r becomes the head of its connection's queue. If r is already answered, it has been in PhaseSend
+// since its reply, and beginSend moves the start of that phase to now. The time that r waited for earlier responses is thus
+// left out, because the earlier requests have recorded it.
 func (r *Request) beginSend(now time.Time) {
 	if r.ready && r.timed() {
 		r.timer.since = max(r.timer.since, now.Sub(r.Arrived))
@@ -67,7 +68,7 @@ func (l *loop) endSend(r *Request) {
 		age := time.Since(r.Arrived)
 		r.EnterAt(PhaseIdle, age) // ends the send phase
 		l.recordPhases(r)
-		now = r.Arrived.Add(age)
+		now = r.Arrived.Add(age) // more recent than l.now, and needs no further clock read
 	}
 	if r.next != nil {
 		r.next.beginSend(now)
@@ -77,7 +78,7 @@ func (l *loop) endSend(r *Request) {
 // recordPhases adds the phases of r to the loop's histograms. It includes the phases that took no time, so that the means
 // of the phases add up. Only Produce has a replication phase.
 func (l *loop) recordPhases(r *Request) {
-	for p := range PhaseIdle {
+	for p := range PhaseIdle { // all phases but PhaseIdle, which is the last
 		if p != PhaseReplication || r.Header.APIKey == wire.KeyProduce {
 			l.phases[r.Header.APIKey][p].Record(r.timer.spent[p], firstDurationBound)
 		}

@@ -43,7 +43,8 @@ func (c *Conn) Principal() Principal {
 // share of the connections. It may be called from any goroutine.
 func (c *Conn) SetPrincipal(p Principal) {
 	c.principal.Store(&p)
-	if c.opened.Load() { // false for the call from Connect, whose connections the limits do not apply to
+	// Connect calls SetPrincipal before a loop has taken the connection. The limits do not apply to such a connection.
+	if c.opened.Load() {
 		c.loop.s.limits.loggedIn(c)
 	}
 }

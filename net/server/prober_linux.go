@@ -11,11 +11,11 @@ import (
 // them. It has two means: the system call cachestat, which counts cached pages, and a trial read with RWF_NOWAIT. The
 // arguments of the system calls are fields, so that a check does not allocate. A prober is not safe for concurrent use.
 type prober struct {
-	one         [1]unix.Iovec
-	byte1       [1]byte
-	rng         unix.CachestatRange
-	stat        unix.Cachestat_t
-	noCachestat bool // cachestat is unavailable or not permitted
+	iovec       [1]unix.Iovec       // the argument of preadv2
+	trialByte   [1]byte             // the destination of a trial read
+	statRange   unix.CachestatRange // the argument of cachestat
+	stat        unix.Cachestat_t    // the result of cachestat
+	noCachestat bool                // cachestat is unavailable or not permitted
 }
 
 var pageSize = int64(os.Getpagesize())
@@ -28,7 +28,7 @@ var pageSize = int64(os.Getpagesize())
 // Without cachestat, it tries to read the first and the last byte. That is less reliable, because those two pages may be
 // cached only from reading a batch header.
 func (p *prober) resident(fd int, off int64, n int) bool {
-	cached := p.has(fd, off, n)
+	cached := p.has(fd, off, n) // sets noCachestat if it finds cachestat unavailable
 	if !cached && p.noCachestat {
 		cached = p.readable(fd, off)
 	}
@@ -41,8 +41,9 @@ func (p *prober) has(fd int, off int64, n int) bool {
 	if p.noCachestat {
 		return false
 	}
-	p.rng = unix.CachestatRange{Off: uint64(off), Len: uint64(n)}
-	_, _, errno := unix.RawSyscall6(unix.SYS_CACHESTAT, uintptr(fd), uintptr(unsafe.Pointer(&p.rng)), uintptr(unsafe.Pointer(&p.stat)), 0, 0, 0)
+	p.statRange = unix.CachestatRange{Off: uint64(off), Len: uint64(n)}
+	_, _, errno := unix.RawSyscall6(unix.SYS_CACHESTAT, uintptr(fd),
+		uintptr(unsafe.Pointer(&p.statRange)), uintptr(unsafe.Pointer(&p.stat)), 0, 0, 0)
 	switch errno {
 	case 0:
 		pagesInRange := (off+int64(n)-1)/pageSize - off/pageSize + 1
@@ -53,25 +54,27 @@ func (p *prober) has(fd int, off int64, n int) bool {
 	return false
 }
 
-// readable reports whether the byte at off can be read without blocking. The end of the file counts as readable, and
-// sendfile then reports it. On a file system without RWF_NOWAIT, such as tmpfs, no byte counts as readable, so all
-// ranges go through the reader goroutines.
+// readable makes a trial read, and reports whether the byte at off can be read without blocking. The end of the file
+// counts as readable, so that sendfile gets to report a file that is too short. On a file system without RWF_NOWAIT, such
+// as tmpfs, no byte counts as readable, so all ranges go to the goroutines that read from disk for the loops.
 func (p *prober) readable(fd int, off int64) bool {
-	_, err := p.readNow(fd, p.byte1[:], off, false)
+	const wait = false
+	_, err := p.readNow(fd, p.trialByte[:], off, wait)
 	return err == nil
 }
 
-// readNow reads into b without blocking on the disk, unless wait is set. It returns EAGAIN if no data is cached or the
-// file system does not support non-blocking reads.
+// readNow reads into b. If wait is set, that is an ordinary read, which may block on the disk. Otherwise readNow returns
+// EAGAIN if no data is cached or the file system does not support non-blocking reads.
 func (p *prober) readNow(fd int, b []byte, off int64, wait bool) (int, error) {
-	p.one[0].Base = unsafe.SliceData(b)
-	p.one[0].SetLen(len(b))
+	p.iovec[0].Base = unsafe.SliceData(b)
+	p.iovec[0].SetLen(len(b))
 	var flags uintptr = unix.RWF_NOWAIT
 	if wait {
 		flags = 0
 	}
 	for {
-		n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&p.one[0])), 1, uintptr(off), 0, flags)
+		n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd),
+			uintptr(unsafe.Pointer(&p.iovec[0])), 1, uintptr(off), 0, flags)
 		switch errno {
 		case 0:
 			return int(n), nil

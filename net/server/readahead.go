@@ -1,8 +1,10 @@
 package server
 
 // This file reads ahead for consumers whose data is not in the page cache. It begins after a connection's first cache miss,
-// which sets Conn.cold. A prefetch asks a reader goroutine to load a range, and nothing waits for it. It is refused if the
-// readers' queue is full, and a later call then tries again.
+// which sets Conn.cold. The loop asks l.prober whether a range is cached, and prefetches it if not.
+//
+// A prefetch asks a reader goroutine to load a range, and nothing waits for it. It is refused if the readers' queue is full.
+// The range is then not noted as requested, so a later call tries it again.
 
 const (
 	// aheadBlock is the size and alignment of one read-ahead, in bytes. It equals a huge page, which is cheap for the
@@ -18,11 +20,11 @@ const (
 func blockAfter(off int64) int64 { return off&^(aheadBlock-1) + aheadBlock }
 
 // coldStreams tracks the files that a connection reads sequentially from disk, so that the next blocks can be read
-// while the current one is sent and processed by the client. Loop only.
+// while the current one is sent and processed by the client. Only the connection's event loop uses it.
 type coldStreams struct {
 	files     [128]coldStream
 	nextEvict int // index of the next entry to be reused
-	parts     int // parts of the head response below this index have been prefetched
+	parts     int // in the response that is being sent, the parts below this index have been prefetched
 }
 
 // coldStream is the read position in one file. f is only compared, never used: it may have been closed.
@@ -57,30 +59,34 @@ func (l *loop) readAhead(c *Conn, p *Part, sent int) {
 	off := p.Off + int64(sent)
 	t, sequential := c.cold.find(f, off)
 	t.at = off
-	at := blockAfter(off)
-	until := at + aheadBlocks*aheadBlock
+	nextBlock := blockAfter(off)
+	until := nextBlock + aheadBlocks*aheadBlock
 	if !sequential {
 		until = min(until, p.Off+int64(p.Len))
 	}
-	for at = max(at, t.asked); at < until; at += aheadBlock {
-		if !l.prober.has(p.Fd, at, aheadBlock) && !l.s.readers.of(f).prefetch(f, at, aheadBlock) {
-			return // the block is not cached, and the prefetch was refused
+	for at := max(nextBlock, t.asked); at < until; at += aheadBlock {
+		if cached := l.prober.has(p.Fd, at, aheadBlock); !cached {
+			if queued := l.s.readers.of(f).prefetch(f, at, aheadBlock); !queued {
+				return
+			}
 		}
 		t.asked = at + aheadBlock
 	}
 }
 
-// readParts prefetches the first block of up to aheadParts file ranges after part i of r, for which the connection is
-// waiting. A response with many partitions then does not wait for the disk once for each.
+// readParts is called while c waits for the disk to load part i of the response r. It prefetches the first block of each file
+// range among the next aheadParts parts. A response with many partitions then does not wait for the disk once for each.
 func (l *loop) readParts(c *Conn, r *Request, i int) {
 	s := c.cold
 	for k := max(s.parts, i+1); k < min(len(r.parts), i+1+aheadParts); k++ {
 		p := &r.parts[k]
-		n := min(p.Len, int(blockAfter(p.Off)-p.Off))
+		n := min(p.Len, int(blockAfter(p.Off)-p.Off)) // the bytes of p in its first block
 		f := p.file()
 		needsLoading := f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n)
-		if needsLoading && !l.s.readers.of(f).prefetch(f, p.Off, n) {
-			return // the prefetch was refused
+		if needsLoading {
+			if queued := l.s.readers.of(f).prefetch(f, p.Off, n); !queued {
+				return
+			}
 		}
 		s.parts = k + 1
 	}

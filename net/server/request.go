@@ -47,9 +47,9 @@ type Request struct {
 
 	topics requestTopics // written by the handler until the reply, and then read by the loop
 
-	// The fields below are loop only once the loop has received the reply. Until then, frame and charge belong to the
-	// handler, and the replying goroutine writes parts, output, delay, failed, last and reason. The other fields are always
-	// loop only.
+	// Once the loop has received the reply, all fields below are loop only. Before that, there are two exceptions:
+	//   - frame and charge belong to the handler.
+	//   - The replying goroutine writes parts, output, delay, failed, last and reason.
 	next       *Request // the request after this one on the connection
 	frame      *buffer  // nil if the frame is inline or freed
 	account    *account
@@ -60,7 +60,7 @@ type Request struct {
 	parts      []Part
 	part       int           // the part being sent
 	sent       int           // bytes of that part already sent
-	delay      time.Duration // how long the response is held back; see ThrottleMs
+	delay      time.Duration // how long the response is held back; set by DelayReply
 	ready      bool          // the loop has accepted the reply
 	failed     bool          // the connection closes when this request reaches the head of the queue
 	last       bool          // set by ReplyAndClose: the request becomes failed once its parts are sent
@@ -102,7 +102,8 @@ func (r *Request) ReplyCopy(b []byte) {
 		return
 	}
 	into := getBuffer(len(b))
-	r.Reply(Part{Bytes: into.b[:copy(into.b, b)], Ref: into})
+	n := copy(into.b, b)
+	r.Reply(Part{Bytes: into.b[:n], Ref: into})
 }
 
 // ReplyNothing ends the request without a response (acks=0). It keeps its place in the order.
@@ -120,6 +121,13 @@ func (r *Request) ReplyAndClose(b []byte, reason string) {
 	r.ReplyBytes(b, nil)
 }
 
+// Three methods free the frame before the reply. They differ in what the input budgets of the user and the process are
+// charged afterwards:
+//
+//	FreeFrame    still the whole frame
+//	Hold         the number of bytes that the handler names
+//	ReplaceBody  the size of the new body
+
 // FreeFrame frees the frame before the reply, so that a handler that has copied what it needs does not hold the memory
 // while it waits for the disk. Body and Header.ClientID become invalid. The frame stays charged to the budgets until
 // the reply, because the copy uses memory too.
@@ -136,7 +144,8 @@ func (r *Request) FreeFrame() {
 func (r *Request) Hold(n int) {
 	if r.frame != nil {
 		// ClientID aliases the frame. inline is unused when there is a separate frame, so it can take the copy.
-		r.Header.ClientID = r.inline[:copy(r.inline[:], r.Header.ClientID)]
+		idBytes := copy(r.inline[:], r.Header.ClientID)
+		r.Header.ClientID = r.inline[:idBytes]
 		r.frame.Release()
 		r.frame = nil
 	}

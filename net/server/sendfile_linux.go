@@ -24,6 +24,7 @@ type warmRange struct {
 	next    int  // the value of end once the reader has finished
 }
 
+// covers reports whether the next n bytes of p are known to be in the page cache.
 func (w *warmRange) covers(p *Part, sent, n int) bool { return w.part == p && sent+n <= w.end }
 
 // sendFile sends at most left bytes of the file range p, which is the current part of the response at the head of c's
@@ -33,7 +34,7 @@ func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error
 	r := c.head
 	want := l.cachedBytes(c, p, r.sent, left)
 	if want == 0 {
-		l.loadBlock(c)
+		l.loadBlock(c) // readDone resumes sending
 		return 0, true, nil
 	}
 	off := p.Off + int64(r.sent)
@@ -44,7 +45,7 @@ func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error
 		}
 	}
 	switch {
-	case err == unix.EAGAIN:
+	case err == unix.EAGAIN: // the socket is full
 		return 0, true, l.s.writable.arm(c)
 	case err != nil:
 		p.reportDiskError(err)
@@ -98,7 +99,7 @@ func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 			return true
 		}
 		if c.warm.reading {
-			return false
+			return false // a reader goroutine is loading this piece
 		}
 	}
 	off := p.Off + int64(sent)

@@ -28,7 +28,7 @@ type Server struct {
 	gnet       *gnet.Client // gnet's loops without its acceptor; see the package comment
 	loops      []*loop
 	listeners  []*Listener
-	writable   *writable     // the auxiliary epoll, which waits for full sockets
+	writable   *writable     // the auxiliary epoll, which waits until full sockets can be written again
 	readers    *readerPools  // the goroutines that load file ranges into the page cache
 	limits     limits        // counts the connections and enforces their limits
 	logins     loginBudget   // bounds the memory of clients that have not authenticated
@@ -46,10 +46,10 @@ type Server struct {
 
 	acceptLog, refuseLog, badFrameLog, shedLog onceAMinute
 
-	stop      chan struct{}  // closed when shutdown begins
-	acceptors sync.WaitGroup // the goroutines that accept, and those of TLS handshakes
-	wg        sync.WaitGroup // the goroutine of tickLoops
-	down      sync.Mutex     // serializes Shutdown
+	stop       chan struct{}  // closed when shutdown begins
+	acceptors  sync.WaitGroup // the goroutines that accept, and those of TLS handshakes
+	ticking    sync.WaitGroup // the goroutine of tickLoops
+	shutdownMu sync.Mutex     // serializes Shutdown
 
 	closeGrace time.Duration // how long clients get to close their side at shutdown; set before the loops drain
 }
@@ -85,9 +85,9 @@ func Start(o Options) (*Server, error) {
 	// Allow half as many concurrent TLS key exchanges as there are loops, so that they leave processors for the loops. One
 	// address may use all of them while no other waits.
 	exchanges := int64(max(o.Loops/2, 1))
-	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges)
+	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges /* perUser */)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
-	s.wg.Go(s.tickLoops)
+	s.ticking.Go(s.tickLoops)
 	for _, ln := range s.listeners {
 		s.acceptors.Go(func() { s.accept(ln) })
 	}
@@ -98,7 +98,8 @@ func Start(o Options) (*Server, error) {
 // second. This package does not need the pool. Only a program that has no other use for gnet may call StopGnetPool.
 func StopGnetPool() { goroutine.DefaultWorkerPool.Release() }
 
-// startLoops starts gnet's loops and gives each one a wakeup socket.
+// startLoops starts gnet's loops, and wraps each in a loop. Each gets one end of a socket pair, its wakeup socket, through
+// which other goroutines can wake it.
 func (s *Server) startLoops() error {
 	client, err := gnet.NewClient(&events{s: s}, gnet.WithNumEventLoop(s.o.Loops), gnet.WithReadBufferCap(readBuffer),
 		gnet.WithLogger(gnetLog{s.log}))
@@ -122,8 +123,8 @@ func (s *Server) startLoops() error {
 		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
-		// OnOpen has set l.ev to the gnet loop that got the socket. If loopOf finds an earlier loop with the same value,
-		// gnet has put two wakeup sockets on one of its loops.
+		// During the enrollment, events.OnOpen has set l.ev to the gnet loop that got the socket. If loopOf finds an earlier
+		// loop with the same value, gnet has put two wakeup sockets on one of its loops.
 		if l.ev == nil || s.loopOf(l.ev) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
@@ -158,8 +159,8 @@ func (s *Server) closeListeners() {
 // goroutine of the server is running and later replies are dropped. It returns ctx's error if it had to close
 // connections early.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.down.Lock()
-	defer s.down.Unlock()
+	s.shutdownMu.Lock()
+	defer s.shutdownMu.Unlock()
 	if wait.IsClosed(s.stop) {
 		return nil // an earlier call has done the work
 	}
@@ -174,12 +175,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		l.post(TaskFunc(l.drain))
 	}
 	err := s.awaitDrained(ctx)
-	s.wg.Wait() // for tickLoops, which ends once s.stop is closed
-	s.stopAll() // also closes the connections that are still open because ctx has ended
+	s.ticking.Wait() // tickLoops ends once s.stop is closed
+	s.stopAll()      // also closes the connections that are still open because ctx has ended
 	return err
 }
 
-// stopAll stops the loops, the readers and the auxiliary epoll, and then does the work left in the loops' lists.
+// stopAll stops the loops, the readers and the auxiliary epoll, and then does the work that the loops have not done.
 func (s *Server) stopAll() {
 	if s.gnet != nil {
 		s.stopping.Store(true) // from here on, a failure to wake a loop is expected

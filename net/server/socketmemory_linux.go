@@ -39,7 +39,7 @@ type socketMemory struct {
 // socketWatch is the state with which one loop enforces Options.MaxSocketBytes. Loop only.
 type socketWatch struct {
 	sent  int64 // bytes sent since the loop last measured all of its sockets
-	due   bool  // the next pass measures them
+	due   bool  // the loop's next pass (iteration) measures them
 	short bool  // socket memory is short, so each socket gets TCP_NOTSENT_LOWAT before its next write
 }
 
@@ -153,16 +153,18 @@ func (l *loop) shedSockets() {
 		if l.s.socketBytes.Load() <= l.s.o.MaxSocketBytes {
 			return
 		}
-		l.close(c, l.shed(c, errSocketMemory)) // shed only counts and logs
+		reason := l.shed(c, errSocketMemory) // counts and logs the closing, and returns its error
+		l.close(c, reason)
 	}
 }
 
 // releaseSocket ends the charge for a connection that is being closed. If the client has left responses unread, the
 // connection is reset, so that the kernel frees them.
 func (l *loop) releaseSocket(c *Conn) {
-	// The first condition saves the system call for a socket that cannot hold much. A detached socket is still in use by
-	// its new owner (Request.Detach), and at shutdown clients must still get their responses, so neither is reset.
-	if c.socket.bytes+int64(c.socket.sent) > maxOrphanBytes && !c.detached && !l.draining {
+	mayHoldMuch := c.socket.bytes+int64(c.socket.sent) > maxOrphanBytes // otherwise the system call is not needed
+	// A detached socket is still in use by its new owner (Request.Detach). At shutdown, clients must get their responses.
+	mustStayIntact := c.detached || l.draining
+	if mayHoldMuch && !mustStayIntact {
 		unsent, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQNSD)
 		if err == nil && unsent > maxOrphanBytes {
 			// With a linger time of zero, close resets the connection.

@@ -97,6 +97,6 @@ func (o *onceAMinute) allow(now time.Time) bool {
 	if last != nil && now.Sub(*last) < time.Minute {
 		return false
 	}
-	this := now // a copy, so that the calls that return above do not allocate
-	return o.last.CompareAndSwap(last, &this)
+	escaping := now // &now would move now to the heap in every call, including those that return above
+	return o.last.CompareAndSwap(last, &escaping)
 }

@@ -14,17 +14,20 @@ import (
 func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 	t := c.tls
 	defer func() { t.buffers.in = nil }()
-	for bytesRead := 0; ; {
+	bytesRead := 0
+	for {
 		t.buffers.in = ciphertext
 		t.received += len(ciphertext)
 		bytesRead += len(ciphertext)
 		if err := l.decryptBuffered(c); err != nil {
 			return err
 		}
+		if c.detached || t.ended {
+			return nil // the handler has taken the socket, or the client has sent close_notify
+		}
 		socketDrained := len(ciphertext) < readBuffer // the last read did not fill its buffer
-		sessionOver := c.detached || t.ended          // the handler has taken the socket, or the client has sent close_notify
-		if socketDrained || bytesRead >= readTurn || !c.in.wantsDirectRead() || sessionOver {
-			return nil
+		if socketDrained || bytesRead >= readTurn || !c.in.wantsDirectRead() {
+			return nil // gnet reports any further input
 		}
 		ciphertext = l.tlsScratch().cipherIn[:]
 		n, err := l.readSocket(c, ciphertext)
@@ -40,7 +43,7 @@ func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 // plaintext goes straight into the frame's buffer. Otherwise it goes through the loop's scratch memory.
 func (l *loop) decryptBuffered(c *Conn) (err error) {
 	t := c.tls
-	for more := true; more && err == nil && !c.detached; {
+	for !c.detached {
 		into := l.tlsScratch().plainIn[:]
 		direct := c.in.wantsDirectRead()
 		if direct {
@@ -55,12 +58,17 @@ func (l *loop) decryptBuffered(c *Conn) (err error) {
 		} else {
 			err = l.consumeOrHold(c, into[:n])
 		}
-		if err == nil {
-			err = readErr
+		if err != nil {
+			return err
 		}
-		more = n == len(into) // a full buffer may have left plaintext behind
+		if readErr != nil {
+			return readErr
+		}
+		if n < len(into) { // only a full buffer can have left plaintext behind
+			return nil
+		}
 	}
-	return err
+	return nil
 }
 
 // read decrypts the TLS records received so far into b, until b is full or no complete record is left.

@@ -26,8 +26,11 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 	if t.sealed == 0 { // no piece is under way
 		g := &l.gather
 		defer g.reset()
-		if err := l.collect(c, min(left, c.sealBytes())); err != nil || g.n == 0 {
-			return 0, true, err // if err is nil, the next bytes are being loaded from the disk
+		if err := l.collect(c, min(left, c.sealBytes())); err != nil {
+			return 0, true, err
+		}
+		if g.n == 0 {
+			return 0, true, nil // the next bytes are being loaded from the disk, and sending resumes when they are there
 		}
 		if err := t.seal(g, l.tlsScratch()); err != nil {
 			t.buffers.out = nil // it points into the scratch memory, which the next connection overwrites
@@ -64,7 +67,7 @@ func (c *Conn) sealBytes() int {
 }
 
 // collectPiece copies the next bytes of the large file range p from the page cache into the gather, because TLS cannot use
-// sendfile. It skips the first sent bytes of p, and copies at most left bytes.
+// sendfile. sent is the number of bytes of p that have been sent already. It copies at most left bytes.
 //
 // If the bytes are not cached, collectPiece copies nothing. If the gather is also empty, so that there is nothing else to
 // send, collectPiece starts to load the bytes.
@@ -95,7 +98,7 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 
 // unsentExceeds reports whether more than n bytes of the response remain to be sent.
 func (r *Request) unsentExceeds(n int) bool {
-	n += r.sent // r.sent bytes of the current part, r.part, have been sent
+	n += r.sent // count from the start of the current part, r.part, of which r.sent bytes have been sent
 	for i := r.part; i < len(r.parts) && n >= 0; i++ {
 		n -= r.parts[i].size()
 	}
@@ -112,7 +115,7 @@ func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
 	m.out = append(scratch.cipherOut[:0], m.out...) // what crypto/tls has already written, such as a key update, comes first
 	m.sealing = true
-	m.control = 0 // the alerts and key updates leave with this piece, so their limit starts anew
+	m.control = 0 // the alerts and key updates leave with this piece, so the count of their bytes starts anew
 	defer func() { m.sealing = false }()
 	t.sealed = g.bytes
 	scratch.plainOut.Reset(t.conn)
@@ -133,16 +136,18 @@ func (t *tlsSession) transmit(fd int, more bool) (n int, err error) {
 	}
 	out := t.buffers.out
 	// Make one call of sendto, and repeat it only if it is interrupted.
-	for errno := unix.EINTR; errno == unix.EINTR; {
-		var sent uintptr
-		sent, _, errno = unix.Syscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(out))), uintptr(len(out)), uintptr(flags), 0, 0)
-		switch errno {
-		case 0:
-			n, out = int(sent), out[sent:]
-		case unix.EINTR, unix.EAGAIN:
-		default:
-			out, err = nil, fmt.Errorf("send: %w", errno)
-		}
+	var sent uintptr
+	errno := unix.EINTR
+	for errno == unix.EINTR {
+		sent, _, errno = unix.Syscall6(unix.SYS_SENDTO,
+			uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(out))), uintptr(len(out)), uintptr(flags), 0, 0)
+	}
+	switch errno {
+	case 0:
+		n, out = int(sent), out[sent:]
+	case unix.EAGAIN: // the socket is full, so all of out remains
+	default:
+		out, err = nil, fmt.Errorf("send: %w", errno)
 	}
 	// Keep the rest for the next call.
 	switch {
@@ -175,7 +180,7 @@ func (t *tlsSession) dropOutput() {
 // end tries to send the alert close_notify, and frees the session's output. OpenSSL reports a connection that ends without
 // the alert as an error. No alert is sent if the socket is full, or in the middle of a piece. end may be called twice.
 func (t *tlsSession) end(fd int) {
-	if t.sealed == 0 {
+	if t.sealed == 0 { // no piece is under way
 		_ = t.conn.CloseWrite() // queues the alert; if it fails, an earlier alert is in the buffer and is sent instead
 		if len(t.buffers.out) > 0 {
 			const more = false

@@ -14,11 +14,11 @@ import (
 const (
 	// recordHandshake is the first byte of a TLS record that holds handshake messages.
 	recordHandshake = 0x16
-	// Responses are encrypted ("sealed") in pieces, one for each system call. A piece has at most maxSealBytes. What the
-	// socket does not accept stays in memory, so the limit is restrictedSealBytes while socket memory is short; see
-	// restrictIfShort.
+	// Responses are encrypted ("sealed") in pieces, one for each system call. maxSealBytes is the largest piece.
+	maxSealBytes = scratchSize
+	// restrictedSealBytes is the largest piece while socket memory is short (socketmemory_linux.go). It is smaller because
+	// the part of a piece that the socket does not accept stays in memory.
 	restrictedSealBytes = 2 * tlsconf.RecordBytes
-	maxSealBytes        = scratchSize
 	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
 	maxControlOutput = 4 << 10
 	// maxWithoutData bounds the ciphertext that a client may send without yielding plaintext. It is more than the largest
@@ -30,7 +30,7 @@ const (
 // and the loop moves the ciphertext between those and the socket (tlsinput.go, tlsoutput.go). Loop only.
 type tlsSession struct {
 	conn    *tls.Conn
-	socket  *tlsconf.Socket // the transport of conn; it wraps the field buffers, or a real socket after Detach
+	socket  *tlsconf.Socket // the transport of conn; it forwards to buffers, or to a real socket after detach
 	buffers memoryConn
 	unread  []byte // plaintext that another component read from conn before Server.Adopt; it is the first input
 
@@ -38,12 +38,12 @@ type tlsSession struct {
 	// They count as sent only when the socket has all of that ciphertext. So, as on a plaintext connection, an empty queue
 	// means that the socket has accepted every response.
 	sealed int
-	held   *buffer // the memory of buffers.out while the socket is full
+	held   *buffer // takes the place of the loop's scratch memory for buffers.out while the socket is full
 
 	handshakeBytes int // bytes received during the handshake, to estimate the session's memory
 	withoutData    int // bytes that crypto/tls has taken since it last returned plaintext
 
-	received int  // bytes of ciphertext since the connection was opened
+	received int  // bytes of ciphertext since the connection was opened, to estimate the memory of a login
 	ended    bool // the client has sent close_notify
 }
 
@@ -54,6 +54,7 @@ type tlsScratch struct {
 	cipherOut         [maxSealBytes + tlsconf.RecordBytes]byte // with room for the headers and tags of the records
 }
 
+// tlsScratch returns the loop's scratch memory, which is allocated on first use.
 func (l *loop) tlsScratch() *tlsScratch {
 	if l.scratch == nil {
 		l.scratch = &tlsScratch{plainOut: bufio.NewWriterSize(nil, tlsconf.RecordBytes)}
@@ -64,7 +65,7 @@ func (l *loop) tlsScratch() *tlsScratch {
 // memoryConn is a transport that never blocks: the loop provides the input and takes the output.
 type memoryConn struct {
 	in, out []byte // ciphertext that has yet to be decrypted, and to be sent
-	sealing bool   // seal is running, so the writes are responses
+	sealing bool   // tlsSession.seal is encrypting responses; any other write is an alert or a key update
 	control int    // bytes of alerts and key updates written since the last piece of responses
 }
 
@@ -85,8 +86,8 @@ func (m *memoryConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Write appends to m.out. The caller of seal bounds the responses. Other output is bounded here, because a client could
-// otherwise grow the buffer without limit by requesting key updates.
+// Write appends to m.out. Responses are already bounded by the size of a piece. Other output is bounded here, because a
+// client could otherwise grow the buffer without limit by requesting key updates.
 func (m *memoryConn) Write(b []byte) (int, error) {
 	if !m.sealing {
 		m.control += len(b)

@@ -74,7 +74,7 @@ func (w *writable) run() {
 // 64 bits of user data.
 func eventID(e *unix.EpollEvent) uint64 { return uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32 }
 
-// arm requests one wakeup for c when its socket becomes writable. Loop only.
+// arm requests one wakeup for c when its socket becomes writable. It must run on c's event loop.
 func (w *writable) arm(c *Conn) error {
 	ev := unix.EpollEvent{Events: unix.EPOLLOUT | unix.EPOLLONESHOT, Fd: int32(uint32(c.id)), Pad: int32(uint32(c.id >> 32))}
 	op := unix.EPOLL_CTL_MOD
@@ -93,7 +93,7 @@ func (w *writable) arm(c *Conn) error {
 	return nil
 }
 
-// forget removes a connection whose descriptor is about to be closed. Loop only.
+// forget removes a connection whose descriptor is about to be closed. It must run on c's event loop.
 func (w *writable) forget(c *Conn) {
 	if !c.inEpoll {
 		return
