@@ -21,8 +21,8 @@ type ackQueue struct{ acks wait.Queue[pendingAck] }
 func (q *ackQueue) push(a pendingAck) {
 	q.acks.Push(a)
 	waiting := q.acks.Items()
-	// Move a back to its place. Only a duplicate from an idempotent producer has to move, because it has the offsets of
-	// its original.
+	// Move the new append towards the front until the order holds. Only a duplicate from an idempotent producer has to move,
+	// because it has the offsets of its original.
 	for i := len(waiting) - 1; i > 0 && waiting[i-1].end > a.end; i-- {
 		waiting[i], waiting[i-1] = waiting[i-1], waiting[i]
 	}

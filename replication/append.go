@@ -34,7 +34,7 @@ func (p *Partition) AppendAsLeader(
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
-	// wait is what the acknowledgement waits for. It differs from acks for acks=0, and with durability=async.
+	// wait is what the acknowledgement waits for: isr.AcksAll for the high watermark, or isr.AcksLeader for the leader's log.
 	epoch, wait, err := p.replica.CheckAppend(acks)
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
@@ -77,7 +77,7 @@ func (p *Partition) append(
 	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, pending pendingAck,
 ) (segment.AppendInfo, error) {
 	if p.swapping {
-		return segment.AppendInfo{}, segment.ErrWouldBlock
+		return segment.AppendInfo{}, segment.ErrWouldBlock // a Swap is replacing the log; the caller retries after Await
 	}
 	// The log may call OnDurable from within the append, while p.mu is held. From here to endAppend, that callback does
 	// not take the lock, and leaves its work to endAppend.
@@ -86,7 +86,7 @@ func (p *Partition) append(
 	if err == nil && pending.ack != nil {
 		pending.end = info.LastOffset + 1
 		p.waiters.queue(wait).push(pending)
-		// The original batch may be acknowledged already, and then no later event would end this wait.
+		// If a duplicate's original batch is acknowledged already, no later event would end this wait. So check now.
 		if info.Duplicate {
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
 		}
@@ -124,12 +124,12 @@ func (p *Partition) Await(err error, timeout time.Duration) bool {
 	was := p.loadStatus()
 	p.Watch(changed)
 	defer p.Unwatch(changed)
-	unblocked := p.changes.unblocked.start(p)
-	for p.loadStatus() == was {
+	unblocked := p.changes.unblocked.start(p) // see unblockWait
+	for p.loadStatus() == was {               // the status is the role and the leader epoch
 		select {
 		case <-unblocked:
 			return true
-		case <-changed:
+		case <-changed: // check the status again
 		case <-expired.C:
 			return false
 		}

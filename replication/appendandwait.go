@@ -27,16 +27,19 @@ type AppendOptions struct {
 }
 
 // AppendAndWait appends a batch that the broker has made, such as a coordinator's records or a transaction marker, and
-// calls done when the batch is acknowledged or has failed. Only done waits: AppendAndWait does not block, and retries run
-// on another goroutine.
+// calls done when the batch is acknowledged or has failed. Despite its name, AppendAndWait does not block. If the log cannot
+// take the batch now, the retries run on another goroutine.
 //
 // done is called once, on any goroutine, and must not block. baseOffset is -1 if nothing was appended. After an error with
 // another baseOffset, the batch is in the log and may still be committed.
 func (p *Partition) AppendAndWait(b batch.Batch, o AppendOptions, done func(baseOffset int64, err error)) {
 	a := &waitingAppend{partition: p, batch: b, opts: o, done: done}
-	if o.Backlog.has(p) { // earlier appends are waiting, and this one must not overtake them
+	if o.Backlog.has(p) {
+		// Earlier appends are waiting, and this one must not overtake them. So even the first attempt is queued.
 		o.Backlog.run(p, func() { a.retry(a.try()) })
-	} else if blocked := a.try(); blocked != nil {
+		return
+	}
+	if blocked := a.try(); blocked != nil {
 		o.Backlog.run(p, func() { a.retry(blocked) })
 	}
 }
@@ -49,19 +52,20 @@ type waitingAppend struct {
 	opts      AppendOptions
 	done      func(int64, error)
 
-	info    segment.AppendInfo // the first input; set together with timeout
-	err     error              // the second input
-	timeout *time.Timer
-	inputs  atomic.Int32 // how many of the two inputs have arrived
+	info    segment.AppendInfo // the input from the append
+	err     error              // the input from the acknowledgement
+	timeout *time.Timer        // started when the append has succeeded
+	inputs  atomic.Int32       // how many of the two inputs have arrived
 }
 
 // try makes one attempt to append. It returns an error only if the caller has to wait for the log and try again. done gets
-// any other result. a is the Acker of this one append, so the token is always 0.
+// any other result.
 func (a *waitingAppend) try() (err error) {
+	const token = 0 // a token tells the appends of one Acker apart, and a has only one
 	if a.opts.InEpoch {
-		a.info, err = a.partition.AppendInEpoch(a.batch, a.opts.Rules, a.opts.Epoch, a, 0)
+		a.info, err = a.partition.AppendInEpoch(a.batch, a.opts.Rules, a.opts.Epoch, a, token)
 	} else {
-		a.info, err = a.partition.AppendAsLeader(a.batch, a.opts.Rules, AcksAll, a, 0)
+		a.info, err = a.partition.AppendAsLeader(a.batch, a.opts.Rules, AcksAll, a, token)
 	}
 	switch {
 	case MustWait(err):
@@ -69,7 +73,7 @@ func (a *waitingAppend) try() (err error) {
 	case err != nil:
 		a.done(-1, err)
 	default:
-		a.timeout = time.AfterFunc(a.opts.CommitTimeout, func() { a.partition.TimeOutAck(a, 0) })
+		a.timeout = time.AfterFunc(a.opts.CommitTimeout, func() { a.partition.TimeOutAck(a, token) })
 		a.inputArrived()
 	}
 	return nil

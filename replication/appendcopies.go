@@ -19,7 +19,8 @@ const copyRunBytes = 256 << 10
 // AppendCopies waits for files and memory, and gives up when it has made no progress for the timeout. It does not wait for
 // the high watermark. After an error, LogEndOffset tells how far it got.
 func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Duration) error {
-	for deadline := time.Now().Add(timeout); len(batches) > 0; {
+	deadline := time.Now().Add(timeout)
+	for len(batches) > 0 {
 		// Take the next run of whole batches, n bytes in all.
 		n := 0
 		for n < len(batches) && n < copyRunBytes {
@@ -40,8 +41,10 @@ func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Durat
 		}
 		// Try again if the log only had to wait, and becomes ready in time.
 		left := time.Until(deadline)
-		mayWait := MustWait(err) && left > 0
-		if !mayWait || !p.Await(err, left) {
+		if !MustWait(err) || left <= 0 {
+			return err
+		}
+		if ready := p.Await(err, left); !ready {
 			return err
 		}
 	}
@@ -55,11 +58,12 @@ func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, e
 	if err := p.checkCommits(epoch); err != nil {
 		return batches, err
 	}
-	// The failback of a mirror is discarding the records from CutTo on. Nothing may be appended until it has finished.
+	// In a failback, a topic goes back to copying from another cluster, and first discards its records from CutTo on.
+	// Nothing may be appended until that has finished.
 	if p.replica.State().CutTo != nil {
 		return batches, isr.ErrNotLeader
 	}
-	if p.swapping {
+	if p.swapping { // the log is being replaced by its copy in another log dir
 		return batches, segment.ErrWouldBlock
 	}
 	p.appending.begin() // until endAppend, the log's OnDurable callback does not take p.mu
@@ -78,7 +82,8 @@ func (p *Partition) FollowersMatch(epoch int32) bool {
 		return false
 	}
 	var buffer [4]isr.FollowerStatus
-	for _, f := range p.replica.Followers(buffer[:0], 0) { // the time 0 affects only Lag, which is not used
+	const anyTime = 0 // the time affects only FollowerStatus.Lag, which is not used
+	for _, f := range p.replica.Followers(buffer[:0], anyTime) {
 		if f.InSync && f.Offset != p.LogEndOffset() {
 			return false
 		}

@@ -27,7 +27,8 @@ import (
 const (
 	// copyChunkBytes is roughly how much of a log one request reads.
 	copyChunkBytes = 1 << 20
-	// copyTimeout bounds one request. The serving broker allows twice as much, for a request and the pause before it.
+	// copyTimeout bounds one request. The serving broker's deadline is twice as long, because it also covers the wait for
+	// the request.
 	copyTimeout = 10 * time.Second
 )
 
@@ -87,20 +88,21 @@ func (n *Node) readCopy(q copyRequest) (body []byte, next int64, err error) {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
 	log := p.Log()
-	// Only a leader may supply the producer state and the epochs. checkReplicates runs after they have been read, and if it
-	// fails, serveCopies sends its error instead of the body.
+	// Only a leader may supply the producer state and the epochs. The role is checked after they have been read. If the
+	// check fails, serveCopies sends the error and drops the body.
 	switch q.Want {
 	case wantProducers:
-		return log.ProducersBelow(q.Offset), q.Offset, p.checkReplicates()
+		producers := log.ProducersBelow(q.Offset)
+		return producers, q.Offset, p.checkLeaderRole()
 	case wantEpochs:
 		epochs := log.Epochs()
 		if q.Offset < log.LogStartOffset() { // the epochs may no longer reach back to q.Offset
 			return nil, 0, segment.ErrOffsetOutOfRange
 		}
-		return epochs, q.Offset, p.checkReplicates()
+		return epochs, q.Offset, p.checkLeaderRole()
 	}
-	// Read one chunk of the part of the range that this log has. Batches verifies the CRCs and leaves the batches at the
-	// start of buf, so the callback only has to measure them.
+	// For wantBatches and wantNothing, read one chunk of the range, as far as this log has it. log.Batches verifies the
+	// CRCs and leaves the batches at the start of buf, so the callback only has to measure them.
 	offset, end := max(q.Offset, log.LogStartOffset()), min(q.End, log.LogEndOffset())
 	if offset >= end {
 		return nil, end, nil
@@ -117,9 +119,9 @@ func (n *Node) readCopy(q copyRequest) (body []byte, next int64, err error) {
 	return buf.Bytes[:size], next, err
 }
 
-// checkReplicates returns nil if the replica leads. That includes a suspended leader, which cannot prove that it still
+// checkLeaderRole returns nil if the replica leads. That includes a suspended leader, which cannot prove that it still
 // leads: it refuses clients, but goes on serving its followers.
-func (p *Partition) checkReplicates() error {
+func (p *Partition) checkLeaderRole() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.replica.Role() != isr.Leader {
@@ -163,11 +165,16 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 		batches, next, err := requestCopy(c, copyRequest{
 			Topic: p.ID().Topic, Partition: p.ID().Index, Offset: offset, End: end, Want: want,
 		})
-		if err == nil && each != nil {
-			err = each(batches)
-		}
-		if err != nil || next <= offset { // without an error, the other log ends here
+		if err != nil {
 			return offset, err
+		}
+		if each != nil {
+			if err := each(batches); err != nil {
+				return offset, err
+			}
+		}
+		if next <= offset {
+			break // the other log ends here
 		}
 		offset = next
 	}

@@ -11,12 +11,12 @@ import (
 	"millrace/replication/isr"
 )
 
-// A follower discards records in order to copy them from the leader again. Its replica asks for that with one of three
-// actions:
+// A follower sometimes discards records in order to copy them from the leader again. Its state machine, the isr.Replica,
+// asks for that with one of three actions:
 //
 //   - DiscardDamaged: recovery has found that the log may lack records.
-//   - DiscardCorrupt: the log has an unreadable range that no patch can repair.
-//   - DiscardCopy: the log is compacted, and would end up with other keys than the leader's if it were continued.
+//   - DiscardCorrupt: the log has an unreadable range, which cannot be repaired with another replica's batches.
+//   - DiscardCopy: the log is intact but compacted. If it were continued, it could end up with other keys than the leader's.
 //
 // The follower may have the last good copy of the records, so it discards nothing until the leader has verified its own.
 
@@ -25,7 +25,7 @@ import (
 // the truncation itself. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
-	c := cut{kind: kind, leader: s.Leader} // describes the truncation; prepareDiscard supplies its offset
+	c := cut{kind: kind, leader: s.Leader} // the truncation to carry out; its offset is set below
 	following := newStatus(isr.Follower, s.LeaderEpoch)
 	go func() {
 		ctx, cancel := p.whileStatus(following)
@@ -56,7 +56,8 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 // prepareDiscard returns the offset from which to discard the log, once that is safe.
 func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, leader int32) (int64, error) {
 	log := p.Log()
-	offset, _ := log.FirstDamagedOffset() // math.MaxInt64 if the log is not damaged
+	// The offset for DiscardDamaged. It is math.MaxInt64 if the log is not damaged. The other two actions change it below.
+	offset, _ := log.FirstDamagedOffset()
 	if kind == isr.DiscardCorrupt {
 		ranges := log.CorruptRanges()
 		if len(ranges) == 0 {
@@ -87,6 +88,7 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 // giveUpEligibility has the controller remove the replica from the ISR and from the eligible leader replicas (ELR), if
 // another replica is in sync. It returns when the metadata shows the controller's decision.
 func (p *Partition) giveUpEligibility(ctx context.Context) error {
+	// Damaged together with Repairable is how a corrupt log is reported.
 	return p.node.opts.ReportFaults(ctx, []election.ReplicaFault{{Partition: p.ID(), Damaged: true, Repairable: true}})
 }
 

@@ -61,16 +61,17 @@
 // # State that batches do not carry
 //
 // A follower derives its producer state and its leader epochs from the batches that it appends. Deleted and compacted
-// batches never reach it, so it asks the leader instead (copies.go). It asks for the producer state when it restarts
-// its log, which means that it discards all records and begins at a new offset. It asks for the leader epochs when
-// compaction may have removed the first records of a new epoch.
+// batches never reach it, so it asks the leader instead (copies.go):
+//
+//   - for the producer state, when it restarts its log. To restart is to discard all records and begin at a new offset.
+//   - for the leader epochs, when compaction may have removed the first records of a new epoch.
 //
 // # Tiered storage
 //
 // With tiered storage (isr.Tier), the oldest records may exist only in the remote store, so the local log may begin
 // above the partition's log start offset. The methods of Partition cover both places (tier.go), while those of its Log
-// cover only the local log. Replication copies only local logs. A replica never needs the remote store to follow. It
-// needs the store to lead only if its log lacks tiered records that must be local (restore.go).
+// cover only the local log. Replication copies only local logs. A replica never needs the remote store to follow. If its
+// log lacks tiered records that must be local, it restores them from the store before it leads (restore.go).
 //
 // # Moving a log
 //
@@ -102,8 +103,8 @@
 //
 // Watchers, Ackers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, so these
 // callbacks may call the partition. They must not block, because they run on a goroutine that brought an event, such as the
-// log dir's writer or an event loop. The callbacks that a partition's events cause run one at a time. TimeOutAck is not an
-// event, so it may call an Acker while another callback is running.
+// log dir's writer or an event loop. The callbacks that a partition's events cause run one at a time. The exception is
+// TimeOutAck, which is not an event and may call an Acker while another callback is running.
 //
 // The lock order is logChanges.startMu, logChanges.endMu, Partition.mu, and then the locks of the log, the transport,
 // the timers, the workers and the clock. The first two are held across disk I/O, so event loops never take them.

@@ -20,7 +20,7 @@ import (
 type event struct {
 	actions []isr.Action // an empty buffer, to which the replica appends its actions
 	now     time.Duration
-	cause   isr.MessageKind // the kind of the message that is passed to Step, or 0; for the log message of a truncation
+	cause   isr.MessageKind // the kind of the message that caused the event, or 0; a truncation logs it
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
@@ -33,8 +33,9 @@ func (p *Partition) newEvent() *event {
 	return e
 }
 
-// act carries out the actions of an event, or starts them, and recycles e. It reports whether the actions include Append,
-// a follower's append of a frame. That is left to the caller, which has the batches. p.mu must be held.
+// act carries out the actions of an event, or starts them, and recycles e. The exception is isr.Append, with which a
+// follower appends the batches that its leader has sent. Only the caller has those, so act reports that the caller must
+// append them. p.mu must be held.
 func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	// The loop can grow actions: BeginEpoch finishes at once, and the replica answers its result with further actions.
 	for i := 0; i < len(actions); i++ {
@@ -68,7 +69,7 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 	switch a.Kind {
 	case isr.AcknowledgeLocal:
 		p.waiters.acknowledge(isr.AcksLeader, a.Offset)
-		// Appends with acks=all go on waiting, but learn that only the followers are missing now.
+		// Appends with acks=all go on waiting for the followers. Their StoreObservers learn that the leader has stored them.
 		if !p.replica.LeadsAlone() {
 			p.waiters.committed.reportStored(a.Offset)
 		}
@@ -104,9 +105,10 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 	}
 }
 
-// beginEpoch starts a leader epoch in the log. After an error the replica tries again. If the log already has records of a
-// newer epoch, the replica refuses to lead, unless it is the only replica: then it leads, so that the records can at least
-// be read. p.mu must be held.
+// beginEpoch starts a leader epoch in the log. After an error the replica tries again. p.mu must be held.
+//
+// If the log already has records of a newer epoch, the replica refuses to lead. A partition's only replica leads even then,
+// so that the records can at least be read.
 func (p *Partition) beginEpoch(epoch int32) error {
 	log := p.Log()
 	if epoch == log.LeaderEpoch() {
@@ -144,8 +146,8 @@ func (p *Partition) refuseToLead(err error) {
 }
 
 func (p *Partition) setHighWatermark(offset int64) {
-	// The log is told before the offset is published, because it derives the last stable offset from it. A fetch that has
-	// seen the new high watermark is not woken again, so that fetch must not find the log's old state.
+	// Tell the log first, because it derives the last stable offset from the high watermark. Otherwise a fetch could see the
+	// new high watermark with the old last stable offset, and would not be woken again.
 	p.Log().SetHighWatermark(offset)
 	p.highWatermark.Store(offset)
 	p.waiters.acknowledge(isr.AcksAll, offset)

@@ -8,12 +8,12 @@ import (
 	"millrace/segment"
 )
 
-// partitionLog is the partition's log in one log dir. During a Swap a partition has two, so onDurable, onFailed and
-// onCorrupt check that their log is the current one.
+// partitionLog is the partition's log in one log dir. While a replica moves to another log dir (Swap), the partition has two.
+// So onDurable, onFailed and onCorrupt check that their log is the current one.
 type partitionLog struct {
 	Log *segment.Log // not embedded: every importer would compile a wrapper for each of its methods
-	// reported is the highest offset that the log has passed to OnDurable, its report that records count as written. With
-	// durability=async, that can be ahead of what is on disk. A truncation lowers it.
+	// reported is the highest offset that the log has passed to its callback OnDurable. The records below it count as written.
+	// With durability=async, that can be ahead of what is on disk. A truncation lowers it.
 	reported atomic.Int64
 }
 
@@ -36,8 +36,9 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 	return l, nil
 }
 
-// appendState tells the log's OnDurable callback whether an append is in progress. The callback needs the partition's lock
-// to tell the replica, and an append holds that lock. Taking the lock would be a problem for either caller of OnDurable:
+// appendState tells the log's OnDurable callback whether an append is in progress. The callback must tell the isr.Replica
+// that the log has advanced. That needs the partition's lock, which an append holds. OnDurable has two callers, and neither
+// may take the lock during an append:
 //
 //   - With durability=async, the append itself calls OnDurable, and would deadlock.
 //   - The log dir's writer calls OnDurable after a flush, and would have to wait for the append.
@@ -67,10 +68,15 @@ func (s *appendState) deferReport() bool {
 // onDurable raises l.reported to offset, and tells the replica unless an append in progress will do so.
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
 	// Calls may be concurrent and out of order, so l.reported becomes the maximum of their offsets.
-	for seen := l.reported.Load(); offset > seen && !l.reported.CompareAndSwap(seen, offset); {
-		seen = l.reported.Load()
+	for seen := l.reported.Load(); offset > seen; seen = l.reported.Load() {
+		if l.reported.CompareAndSwap(seen, offset) {
+			break
+		}
 	}
-	if !p.appending.deferReport() && p.log.Load() == l {
+	if deferred := p.appending.deferReport(); deferred {
+		return // the append in progress tells the replica when it ends
+	}
+	if p.log.Load() == l {
 		p.logAdvanced()
 	}
 }

@@ -21,7 +21,7 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 		offset = p.HighWatermark()
 	}
 	if offset > p.HighWatermark() {
-		// A replica that does not lead reports that instead, because its high watermark may be behind.
+		// The high watermark of a replica that does not lead may be behind, so an error about the role takes precedence.
 		return -1, cmp.Or(p.CheckLeaderEpoch(anyEpoch), segment.ErrOffsetOutOfRange)
 	}
 	const allHolds = ""
@@ -44,11 +44,12 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 // waits up to a second for their flush, which a full disk can block. If the second passes, it deletes only the flushed
 // records and returns context.DeadlineExceeded.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
-	// Do not wait for an offset above the high watermark, which commitStart or advanceLocalStart will refuse.
+	// An offset above the high watermark ends the wait at once. It is refused further down.
 	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
 	const flushTimeout, pollInterval = time.Second, time.Millisecond
 	if !wait.ForTrue(flushTimeout, pollInterval, flushedOrOutOfRange) {
-		err := p.AdvanceLogStart(min(offset, p.Log().DurableOffset()), epoch)
+		flushed := min(offset, p.Log().DurableOffset())
+		err := p.AdvanceLogStart(flushed, epoch) // this call has no flush to wait for
 		return cmp.Or(err, fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded))
 	}
 	// With tiered storage, the log start offset is in the metadata, and must be raised there first. Without tiered
@@ -81,7 +82,7 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 
 // KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64 if
 // there is no such follower. Automatic deletion (by retention, queues and mirrors) must stop there, but a user's request
-// need not. The limit ends if the follower lags by twice replica.lag.time.max.ms. KeptFrom takes no lock.
+// need not. A follower that has lagged for twice replica.lag.time.max.ms no longer counts. KeptFrom takes no lock.
 func (p *Partition) KeptFrom() int64 { return p.keptFrom.Load() }
 
 // AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
@@ -93,7 +94,8 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low in
 	var followers []isr.FollowerStatus
 	err = p.awaitAsLeader(ctx, p.LeaderEpoch(), func() bool {
 		low = p.Log().LogStartOffset()
-		followers = p.replica.Followers(followers[:0], 0) // the time 0 affects only Lag, which is not used
+		const anyTime = 0 // the time affects only FollowerStatus.Lag, which is not used here
+		followers = p.replica.Followers(followers[:0], anyTime)
 		for _, f := range followers {
 			if f.InSync {
 				low = min(low, f.LogStartOffset)
@@ -127,7 +129,8 @@ type startSync struct {
 // followLogStart raises the log start offset in memory, and writes it in the background. p.mu must be held.
 //
 // Its main caller is a follower that adopts its leader's offset. The leader acknowledges DeleteRecords once its followers
-// have reported the new offset, and no crash may undo that. The follower therefore reports the offset only after the write.
+// have reported the new offset, and no crash may undo that. Until the write has ended, the follower therefore reports the
+// earlier offset, which p.unsyncedStart holds.
 func (p *Partition) followLogStart(offset int64) {
 	before := p.Log().LogStartOffset()
 	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {

@@ -29,7 +29,7 @@ type Memory struct {
 type NodeOptions struct {
 	ID int32
 	// Cluster tells the replicas which brokers are registered, and the state of this broker's lease from the controller.
-	// It is called under the lock of a partition, so it must not take a lock whose holder may call a partition.
+	// It is called under the lock of a partition. It must therefore not take any lock that is held during calls of a Partition.
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
@@ -97,8 +97,8 @@ func NewNode(o NodeOptions) *Node {
 	n := &Node{
 		opts:   o,
 		config: isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},
-		// The clock counts a pause of the process as at most SlowFollower/4. A pause of the leader thus cannot make a
-		// follower look slow, even where package isr applies the stricter limit of SlowFollower/2.
+		// A pause of the leader's process must not make a follower look slow. Package isr no longer counts a follower as
+		// keeping up at a lag of SlowFollower/2, so the clock counts a pause as at most half of that.
 		clock:      newClock(o.Timeouts.SlowFollower / 4),
 		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
 		repairs:    newRepairs(o.Memory.Repairs),
@@ -132,7 +132,7 @@ func (n *Node) StandingChanged() {
 
 // Accept takes over a connection that another broker has opened for replication. It does not block.
 func (n *Node) Accept(c *peer.Conn) {
-	if c.Purpose == peer.Repair { // single requests (copies.go), not the replication stream
+	if c.Purpose == peer.Repair { // requests for batches to repair a log (copies.go), not the replication stream
 		go n.serveCopies(c)
 	} else {
 		n.transport.Accept(c)
@@ -177,7 +177,7 @@ func (n *Node) allPartitions() []*Partition {
 	return slices.AppendSeq(make([]*Partition, 0, len(n.partitions)), maps.Values(n.partitions))
 }
 
-// remove forgets a partition that has stopped, and whose newest subscription had the given number.
+// remove forgets a partition that has stopped, and raises n.subscriptions to the number of its newest subscription.
 func (n *Node) remove(p *Partition, subscriptions uint64) {
 	n.timers.cancel(p)
 	n.mu.Lock()

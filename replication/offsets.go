@@ -16,12 +16,12 @@ func (p *Partition) Offsets() Offsets {
 	highWatermark := p.highWatermark.Load()
 	end := p.LogEndOffset()
 
-	// Clamp the offsets, so that they are in order even after a truncation. Only committed records are deleted from the
-	// local log, so its start is a lower bound for the high watermark and the last stable offset.
-	localStart = min(max(start, localStart), end)
+	// Clamp the offsets, so that they are in order even after a truncation. Only committed records are deleted, so both
+	// start offsets are lower bounds for the high watermark and the last stable offset.
+	lowest := min(max(start, localStart), end)
 	start = min(start, end)
-	highWatermark = min(max(highWatermark, localStart), end)
-	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), localStart)
+	highWatermark = min(max(highWatermark, lowest), end)
+	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), lowest)
 	return Offsets{LogStart: start, LastStable: lastStable, HighWatermark: highWatermark, LogEnd: end}
 }
 

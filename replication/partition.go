@@ -12,7 +12,8 @@ import (
 	"millrace/segment/invariant"
 )
 
-// Partition is this broker's replica of one partition.
+// Partition is this broker's replica of one partition. It joins a log to an isr.Replica, the state machine of the
+// replication protocol. An event is one call of that state machine. A Swap replaces the log with a copy in another log dir.
 type Partition struct {
 	Topic   string
 	TopicID [16]byte
@@ -23,7 +24,7 @@ type Partition struct {
 
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap
-	offlineErr    atomic.Pointer[error]        // the reason, once life is offline
+	offlineErr    atomic.Pointer[error]        // the reason, set when the field life becomes offline
 	status        atomic.Uint64                // the role and the leader epoch; see type status
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the log is corrupt, and the goroutine of repair.go is running
@@ -89,7 +90,7 @@ func (p *Partition) start(l *partitionLog, lastSubscription uint64) {
 	}
 	p.setHighWatermark(p.replica.HighWatermark())
 	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
-	// The log's callbacks are ignored until it is the current log, so look for a failure or corruption that came earlier.
+	// The log's callbacks were ignored before it was stored in p.log, so look for a failure or corruption from that time.
 	p.stopIfLogFailed()
 	p.startRepair() // does nothing unless the log is corrupt
 }
@@ -140,7 +141,7 @@ func Delete(ps []*Partition) []error {
 	// logs first (BeginDelete), then wait, and then delete them (finish).
 	finish := segment.BeginDelete(logs)
 	for _, p := range ps {
-		p.settledLog() // called only to wait
+		p.settledLog() // called only to wait for the truncation or append
 	}
 	return finish()
 }

@@ -29,8 +29,8 @@ func (p *Partition) readBound(iso Isolation) int64 {
 	return p.HighWatermark()
 }
 
-// ReadFor reads for a consumer, like segment.Log.Read: it appends the locations of batches to dst. The isolation level
-// sets o.Committed and o.UpTo, which becomes the high watermark or the last stable offset. o.Mode defaults to ForConsumer.
+// ReadFor reads for a consumer, like segment.Log.Read: it appends the locations of batches to dst. It overwrites o.Committed
+// and o.UpTo according to iso; o.UpTo becomes the high watermark or the last stable offset. o.Mode defaults to ForConsumer.
 // An offset between o.UpTo and the log end offset yields no ranges and no error. The caller must release the returned
 // ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
 //
@@ -44,12 +44,12 @@ func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o s
 	for {
 		log := p.Log()
 		// Offsets below the local log can only be in the remote store. readTier refuses them if there is no store.
-		if local := log.LogStartOffset(); o.Offset < local {
-			out, aborted, next, err := p.readTier(u, dst, o, local)
-			if next < 0 { // readTier has the answer, which may be an error
+		if localStart := log.LogStartOffset(); o.Offset < localStart {
+			out, aborted, continueAt, err := p.readTier(u, dst, o, localStart)
+			if continueAt < 0 { // readTier has the answer, which may be an error
 				return out, aborted, err
 			}
-			o.Offset = next // the store has nothing from o.Offset on, so continue in the local log
+			o.Offset = continueAt // the store has nothing from o.Offset on, so continue in the local log
 		}
 		if o.Offset > log.LogEndOffset() {
 			return dst, nil, segment.ErrOffsetOutOfRange
@@ -62,7 +62,7 @@ func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o s
 			return dst, nil, nil
 		}
 		out, info, err := log.Read(dst, o)
-		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
+		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // the replica has moved to another log dir; see Swap
 			dst = out
 			continue
 		}
@@ -96,7 +96,8 @@ func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) e
 // Aborted returns the aborted transactions that overlap the offsets [from, upTo). With tiered storage it waits like
 // Batches, and may return a transaction twice: once from the remote store and once from the local log.
 func (p *Partition) Aborted(from, upTo int64) ([]segment.AbortedTxn, error) {
-	found, err := p.Log().Aborted(nil, from, upTo, true) // true: wait for the disk
+	const waitForDisk = true
+	found, err := p.Log().Aborted(nil, from, upTo, waitForDisk)
 	local := p.Log().LogStartOffset()
 	t := p.Tier()
 	beginsInStore := from < local && t != nil && t.Serves // without Serves, the store is only a backup

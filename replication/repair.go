@@ -33,15 +33,16 @@ const (
 // repairBackoff is the growing pause between two attempts to repair a log.
 var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// repairs is what the repairs of a node share, and its other background work that fetches from elsewhere.
+// repairs holds the limits and the context that all repairs of a node share. Two other kinds of background fetch use it too:
+// restores from tiered storage, and requests for producer state.
 type repairs struct {
-	restores         *semaphore.Weighted // admits maxRestores restores from tiered storage at a time
-	producerRequests *semaphore.Weighted // admits maxProducerRequests requests for producer state at a time
-	patchBytes       int64               // maxPatchBytes, or less under a memory limit
-
 	ctx    context.Context // ends when the node is closed
 	cancel context.CancelFunc
-	slots  *semaphore.Weighted // admits maxPatches patches at a time
+
+	patchSlots       *semaphore.Weighted // admits maxPatches patches at a time
+	restores         *semaphore.Weighted // admits maxRestores restores at a time
+	producerRequests *semaphore.Weighted // admits maxProducerRequests requests at a time
+	patchBytes       int64               // the largest patch: maxPatchBytes, or less under a memory limit
 
 	patched, discarded atomic.Int64 // for Stats
 }
@@ -49,14 +50,14 @@ type repairs struct {
 // newRepairs returns repairs whose patches take at most memory bytes together. If memory is 0, only maxPatchBytes limits
 // them.
 func newRepairs(memory int64) *repairs {
-	r := &repairs{slots: semaphore.NewWeighted(maxPatches), restores: semaphore.NewWeighted(maxRestores)}
+	r := &repairs{patchSlots: semaphore.NewWeighted(maxPatches), restores: semaphore.NewWeighted(maxRestores)}
 	r.producerRequests = semaphore.NewWeighted(maxProducerRequests)
 	r.patchBytes = min(cmp.Or(memory/maxPatches, maxPatchBytes), maxPatchBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
 
-// Corrupt reports whether the log has records that it cannot read, and is not repaired yet. It takes no lock.
+// Corrupt reports whether a repair is under way, because the log has records that it cannot read. It takes no lock.
 func (p *Partition) Corrupt() bool { return p.corrupt.Load() }
 
 // onCorrupt is called by a log that has become corrupt. It ignores a log that is not the current one, as during a Swap.
@@ -70,7 +71,7 @@ func (p *Partition) onCorrupt(l *partitionLog) {
 
 // startRepair starts the repair of a corrupt log, unless that is under way. p.mu must be held.
 func (p *Partition) startRepair() {
-	underWay := p.Corrupt() // unlike the log's Corrupt, this is true only once a repair has started
+	underWay := p.Corrupt()
 	if underWay || !p.Log().Corrupt() {
 		return
 	}
@@ -101,8 +102,11 @@ func (p *Partition) repair() {
 			logged = err.Error()
 			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
 		}
-		if p.endAttempt(state) || !wait.Sleep(p.node.repairs.ctx.Done(), pause) {
+		if over := p.endAttempt(state); over {
 			return
+		}
+		if !wait.Sleep(p.node.repairs.ctx.Done(), pause) {
+			return // the node is closed
 		}
 	}
 }
@@ -140,31 +144,34 @@ func (p *Partition) patchAll() (state isr.Corruption, firstErr error) {
 			sources = append(sources, id)
 		}
 	}
-	// For each range, try the sources until one succeeds. If all fail, the leader's failure decides whether the range is
-	// unpatchable, because the leader is where a follower would copy the records from.
 	for _, r := range log.CorruptRanges() {
-		var failures []error
-		unpatchable := false
-		for _, source := range sources {
-			err := p.patch(log, r, source)
-			if err == nil {
-				failures = nil
-				unpatchable = false
-				break
-			}
-			failures = append(failures, fmt.Errorf("offsets %d to %d from broker %d: %w", r.FromOffset, r.ToOffset-1, source, err))
-			if source == s.Leader && cannotPatch(err) {
-				unpatchable = true
-			}
-		}
+		unpatchable, err := p.patchFromAny(log, r, sources, s.Leader)
 		if unpatchable {
 			state = isr.Unpatchable
 		}
 		if firstErr == nil {
-			firstErr = errors.Join(failures...)
+			firstErr = err
 		}
 	}
 	return state, firstErr
+}
+
+// patchFromAny tries to patch r from each of the sources, until one succeeds. If all fail, it reports whether r is
+// unpatchable, and returns their errors. The leader's error decides, because a follower would copy the records from the leader.
+func (p *Partition) patchFromAny(log *segment.Log, r segment.CorruptRange, sources []int32, leader int32) (bool, error) {
+	var failures []error
+	unpatchable := false
+	for _, source := range sources {
+		err := p.patch(log, r, source)
+		if err == nil {
+			return false, nil
+		}
+		failures = append(failures, fmt.Errorf("offsets %d to %d from broker %d: %w", r.FromOffset, r.ToOffset-1, source, err))
+		if source == leader && cannotPatch(err) {
+			unpatchable = true
+		}
+	}
+	return unpatchable, errors.Join(failures...)
 }
 
 // cannotPatch reports whether another attempt with the same source would fail too. That includes EIO: a disk that
@@ -181,10 +188,10 @@ func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32
 	if size > repairs.patchBytes {
 		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
 	}
-	if err := repairs.slots.Acquire(repairs.ctx, 1); err != nil {
+	if err := repairs.patchSlots.Acquire(repairs.ctx, 1); err != nil {
 		return err
 	}
-	defer repairs.slots.Release(1)
+	defer repairs.patchSlots.Release(1)
 	var batches []byte
 	reached, err := p.readReplica(repairs.ctx, source, r.FromOffset, r.ToOffset, func(more []byte) error {
 		batches = append(batches, more...)

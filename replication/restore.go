@@ -15,8 +15,10 @@ import (
 )
 
 // This file belongs to tiered storage. Before an elected replica leads, a restore fills its log from the remote store.
-// That is needed in two cases: the partition is created from a backup (isr.Tier.Restoring), or the replica lacks tiered
-// records, for example after an unclean election. In this file, t.Restoring tells the first case from the second.
+// The partition's isr.Tier, always named t here, describes that store. There are two kinds of restore:
+//
+//   - t.Restoring is true: the partition is created from a backup.
+//   - t.Restoring is false: the replica lacks tiered records, for example after an unclean election.
 //
 // A restore has three steps. It restarts the log at t.LocalFrom, the first offset that must be local. It downloads the
 // records from there to t.End, the end of the store. It then ends the transactions that are still open.
@@ -82,7 +84,7 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	maySkipLost := t.SkipsLost || !t.Restoring
 	lostAt := int64(-1) // the offset at which the store last reported a missing or corrupt object
 	for offset := p.LogEndOffset(); offset < t.End; {
-		// Read the next batches into buffer. The callback only checks and measures them.
+		// Read the next batches into buffer. The callback only checks and measures them. next is the offset after them.
 		size := 0
 		next, err := p.tierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
 			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
@@ -98,12 +100,13 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 			wait.Sleep(ctx.Done(), time.Second)
 			continue
 		}
+		if err == nil && next == offset {
+			return nil // the store has no further batch; endRestore makes the log reach the end of the store
+		}
 		// Extend the log to next: past the lost records, or with the batches that were read.
 		if skip {
 			next = min(lost.Next, t.End)
 			err = p.skipLost(ctx, t, next, lost)
-		} else if err == nil && next == offset {
-			break // the store has no further batch
 		} else if err == nil {
 			err = p.appendRestored(ctx, buffer.Bytes[:size])
 		}
@@ -155,9 +158,8 @@ func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause
 	}
 	const commit = false
 	for _, x := range p.Log().Producers() {
-		// A start offset of -1 means no open transaction. Each marker takes one of the lost offsets, as long as any is
-		// left.
-		if x.CurrentTxnStartOffset >= 0 && r.next < next {
+		inTransaction := x.CurrentTxnStartOffset >= 0
+		if inTransaction && r.next < next { // each marker takes one of the lost offsets, as long as any is left
 			r.endTransaction(x, commit)
 		}
 	}
@@ -183,26 +185,28 @@ func (p *Partition) RestoreFailure() error {
 // endRestore writes markers for the transactions that are still open at the end of the restored records.
 //
 // In a backup, those transactions had not ended, so endRestore aborts them. It then adds a reset marker, at which the log
-// forgets its producers, because those go on writing to the original topic.
+// forgets its producers. Those producers go on writing to the topic from which the backup was made, not to this one.
 //
 // In any other restore, the remote store knows whether each transaction was committed or aborted.
 func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	end := max(t.End, t.TailEnd)
 	r := restoredBatches{next: max(p.LogEndOffset(), end), epoch: epoch}
 	for _, x := range p.Log().Producers() {
-		switch first := x.CurrentTxnStartOffset; {
-		case first < 0 || first >= end: // no transaction is open in the restored records
-		case t.Restoring:
-			const commit = false
-			r.endTransaction(x, commit)
-		default: // ask the store which aborted transactions include this transaction's first record
+		first := x.CurrentTxnStartOffset
+		if first < 0 || first >= end {
+			continue // x has no open transaction in the restored records
+		}
+		commit := false
+		if !t.Restoring {
+			// Ask the store which aborted transactions include this transaction's first record.
 			aborted, err := p.tierAborted(t, first, first+1)
 			if err != nil {
 				return err
 			}
 			wasAborted := slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == x.ProducerID })
-			r.endTransaction(x, !wasAborted)
+			commit = !wasAborted
 		}
+		r.endTransaction(x, commit)
 	}
 	// The reset marker is needed only if some producer's last batch is among the restored records.
 	isRestoredProducer := func(last segment.LastRecord) bool { return 0 <= last.LastOffset && last.LastOffset < end }

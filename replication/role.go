@@ -32,8 +32,8 @@ func (s status) checkEpoch(known int32) error {
 
 func (p *Partition) loadStatus() status { return status(p.status.Load()) }
 
-// publishStatus runs at the end of each event. If the role or the leader epoch has changed, it stores the new status,
-// wakes the watchers and queues the calls of OnLeadership. p.mu must be held.
+// publishStatus makes a change of the role or the leader epoch visible: it stores the new status, wakes the watchers and
+// queues the calls of OnLeadership. It runs after each input to the replica's state machine (see act). p.mu must be held.
 func (p *Partition) publishStatus() {
 	// A follower can become unfit for consumers without a change of its status, for example by leaving the ISR.
 	serves := p.replica.ServesAsFollower()
@@ -79,10 +79,12 @@ func (p *Partition) Update(s isr.PartitionState) {
 	// A replicated log verifies what it reads. It must know that before the new role lets anyone read.
 	p.Log().SetReplicated(len(s.Replicas) > 1)
 	p.setTier(s.Tier)
+	// Pass s to the state machine, and carry out the actions that it returns.
 	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))
 	// Count the changes of the ISR, but only within one leadership.
-	if was.role() != isr.Leader || was != p.loadStatus() {
+	sameLeadership := was.role() == isr.Leader && was == p.loadStatus()
+	if !sameLeadership {
 		return
 	}
 	members := p.replica.State().ISR
@@ -118,7 +120,10 @@ func (p *Partition) State() isr.PartitionState {
 
 // CheckLeaderEpoch returns nil if the replica may serve a client as the leader. known is the leader epoch that the
 // client knows, or negative if it sent none (KIP-320). The errors are those of isr.Replica.CheckLeader, and that of Err
-// if the log has failed. It checks the broker's lease, so it can refuse before Role and OnLeadership show a suspension.
+// if the log has failed.
+//
+// CheckLeaderEpoch checks the broker's lease at the time of the call. It can therefore refuse a client before Role and
+// OnLeadership show that the leader is suspended.
 func (p *Partition) CheckLeaderEpoch(known int32) error {
 	s := p.loadStatus()
 	// The common case needs no lock: the replica leads in the client's epoch, and the broker's lease is valid.

@@ -10,7 +10,7 @@ import (
 // Stats describes the replicas of a node. The numbers about the ISR cover the partitions that the node leads.
 type Stats struct {
 	Leaders, Followers int
-	UnderReplicated    int // the ISR is smaller than the replication factor, without the replicas that a reassignment adds
+	UnderReplicated    int // the ISR is smaller than the replication factor, which excludes replicas that are being added
 	UnderMinISR        int // the ISR is smaller than min.insync.replicas
 	AtMinISR           int // the ISR has exactly min.insync.replicas members
 
@@ -28,8 +28,8 @@ type Stats struct {
 
 	// MaxLastStableLag is the most offsets by which a leader's last stable offset is below its high watermark.
 	MaxLastStableLag int64
-	// IdleTxnSinceMs has one entry for each leader with an open transaction: the time of the last append to the
-	// transaction that has been idle longest.
+	// IdleTxnSinceMs has one entry for each leader with an open transaction. The entry is the time of the last append to
+	// that leader's longest idle transaction.
 	IdleTxnSinceMs []int64
 	// Conflicting names the followers that keep committed records which their leaders lack.
 	Conflicting []string

@@ -16,9 +16,10 @@ var ErrLogTruncated = errors.New("the log was truncated while it was being copie
 // logChanges coordinates the changes to a partition's log that wait for the disk. Event loops never take its locks.
 type logChanges struct {
 	// startMu is held while a leader raises its log start offset, and endMu while a follower or a restore appends. A
-	// truncation and a Swap hold both.
+	// truncation holds both, and so does a Swap, which replaces the log.
 	startMu, endMu sync.Mutex
-	// truncations is incremented at the end of each truncation or restart, under both locks.
+	// truncations is incremented under both locks, at the end of each truncation or restart. A restart discards all records
+	// and makes the log begin at a given offset.
 	truncations atomic.Uint64
 	// unblocked lets the callers of Partition.Await share one wait for the end of these changes.
 	unblocked unblockWait
@@ -75,7 +76,7 @@ func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
 	defer p.mu.Unlock()
 	var err error
 	switch {
-	case p.life == closed || p.life == offline:
+	case p.life == closed || p.life == offline: // but not logFailed: a Swap may replace a log that has failed
 		err = p.refusal(isr.ErrNotLeader)
 	case truncations != p.Truncations():
 		err = ErrLogTruncated
@@ -142,7 +143,7 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.
 		_ = p.beginEpoch(p.LeaderEpoch())
 	}
-	// If the old log had failed, the new one lets the replica work again.
+	// Tell the replica of the new log. If the old one had failed, the replica can now work again.
 	e := p.newEvent()
 	if p.life == logFailed {
 		lifecycleTransitions.Move(&p.life, running)

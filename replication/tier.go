@@ -74,13 +74,17 @@ func (p *Partition) setTier(t *isr.Tier) {
 // limitRetention tells the log the offset from which retention must keep records, for tiered storage and for followers
 // that are catching up. p.mu must be held.
 func (p *Partition) limitRetention() {
-	limit := int64(math.MaxInt64) // no limit
-	if t := p.Tier(); t != nil && t.Serves && !p.storeIntact.Load() {
-		limit = 0 // keep everything; see SetStoreIntact
-	} else if t != nil {
+	var limit int64
+	switch t := p.Tier(); {
+	case t == nil:
+		limit = math.MaxInt64 // no limit
+	case t.Serves && !p.storeIntact.Load():
+		limit = 0 // keep everything, because the store may have lost records; see SetStoreIntact
+	default:
 		limit = t.KeepFrom // the first offset that tiered storage wants kept locally
 	}
-	p.Log().LimitRetention(min(limit, p.KeptFrom()))
+	forFollowers := p.KeptFrom()
+	p.Log().LimitRetention(min(limit, forFollowers))
 }
 
 // SetStoreIntact says whether the remote store is known to still have everything that was uploaded. While that is not
@@ -274,13 +278,14 @@ func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.Ab
 			return err
 		})
 		all = append(all, aborted...)
-		// Continue after the last batch, or end the loop if there is none. The batches were verified, so EachHeader cannot fail.
-		from = math.MaxInt64
-		const block = true // may wait for the disk
+		// Continue after the last batch. The batches were verified, so EachHeader cannot fail.
+		next := int64(math.MaxInt64) // ends the loop if there is no batch
+		const block = true           // may wait for the disk
 		_ = segment.EachHeader(ranges, block, func(h batch.Batch) bool {
-			from = h.NextOffset()
+			next = h.NextOffset()
 			return true
 		})
+		from = next
 		segment.Trim(ranges, 0, 0) // releases all ranges
 	}
 	return all, err
@@ -305,6 +310,7 @@ func (p *Partition) findEpochEnd(epoch int32) (found int32, end int64, err error
 	}
 	err = p.awaitTier(nil, func() error {
 		tiered, tieredEnd, err := p.node.opts.Tier.EndOfEpoch(p, t, epoch)
+		// The store's answer replaces the local one if the store knows an epoch, and that epoch ends within the store.
 		if err == nil && tiered >= 0 && tieredEnd <= t.End {
 			found, end = tiered, tieredEnd
 		}
@@ -320,7 +326,8 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	if t == nil || offset <= t.Start {
 		return nil
 	}
-	currentEpoch := p.LeaderEpoch() // CommitStart needs a definite epoch, and the parameter may be -1 for any
+	// The caller's epoch may be -1, which accepts any epoch. CommitStart needs a definite one.
+	currentEpoch := p.LeaderEpoch()
 	if err := p.CheckLeaderEpoch(epoch); err != nil {
 		return err
 	}
@@ -330,7 +337,7 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	if err := p.node.opts.CommitStart(p, currentEpoch, offset); err != nil {
 		return err
 	}
-	// CommitStart has no effect if the leader epoch has ended.
+	// CommitStart has no effect if the leader epoch has ended. The start in the metadata is then still below offset.
 	t = p.Tier()
 	if t != nil && t.Start < offset {
 		return isr.ErrNotLeader
@@ -339,7 +346,8 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 }
 
 // DropTiered deletes this replica's local records below offset, for tiered storage. It works on leaders and followers, and
-// does not block. It deletes a record only if all of these are true:
+// does not block. It does nothing in any other role, or while a Swap is replacing the log. It deletes a record only if
+// all of these are true:
 //
 //   - The record is committed and flushed.
 //   - The remote store has the record, and Tier.KeepFrom does not keep it.
@@ -357,8 +365,9 @@ func (p *Partition) DropTiered(offset int64) {
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())
 	const allHolds = ""
 	if held, _ := p.Log().Held(allHolds); offset > held {
-		// Stop at the hold or at t.Start, whichever is higher. LimitToHolds also tells the hold's owner the wanted offset.
-		offset = max(p.Log().LimitToHolds(offset), min(offset, t.Start))
+		upToHold := p.Log().LimitToHolds(offset) // also tells the hold's owner the wanted offset
+		belowLogStart := min(offset, t.Start)    // no hold keeps these records
+		offset = max(upToHold, belowLogStart)
 	}
 	if offset > p.Log().LogStartOffset() {
 		p.followLogStart(offset) // raises the start of the local log, and writes it in the background

@@ -30,7 +30,7 @@ func (t *timers) close() {
 	<-t.done
 }
 
-// set arranges for p.tick to be called at the given running time, in place of any earlier request.
+// set arranges for p.tick to be called at the given running time, and replaces the timer that p had.
 func (t *timers) set(p *Partition, at time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,8 +57,8 @@ func (t *timers) run() {
 			p.tick()
 			continue
 		case left > 0:
-			// Wake up at least once in each interval of the clock, which would take a longer sleep for a pause of the
-			// process.
+			// The clock counts a long gap between two readings as a pause of the process. So wake up at least once in
+			// each of its intervals, and let next read it.
 			sleep.Reset(min(left, wait.UntilTick(t.clock.interval())))
 		default: // no timer is set
 			sleep.Stop()

@@ -24,7 +24,7 @@ func (p *Partition) TimeSearch(slot batch.Slot) TimeSearch { return TimeSearch{p
 
 // OffsetForTimestamp finds the first record whose timestamp is at least the given one.
 func (s TimeSearch) OffsetForTimestamp(timestamp int64) (segment.TimestampOffset, error) {
-	return s.combine(func(l segment.TimeSearch) (segment.TimestampOffset, int64, error) {
+	return s.combine(func(l segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
 		found, err := l.OffsetForTimestamp(timestamp)
 		return found, timestamp, err
 	})
@@ -32,15 +32,16 @@ func (s TimeSearch) OffsetForTimestamp(timestamp int64) (segment.TimestampOffset
 
 // MaxTimestamp finds the first record with the largest timestamp.
 func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
-	return s.combine(func(l segment.TimeSearch) (segment.TimestampOffset, int64, error) {
+	// storeTimestamp is the largest timestamp of the log and the store together.
+	return s.combine(func(l segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
 		found, err := l.MaxTimestamp()
 		t := s.p.Tier()
-		// The second result is the largest timestamp of both places, for which combine then searches the store. It is at
-		// least 0, because found.Timestamp is -1 if no local record has a timestamp.
-		if err != nil || t == nil || !t.Serves || t.MaxTimestamp <= found.Timestamp {
-			return found, max(found.Timestamp, 0), err
+		localMax := max(found.Timestamp, 0) // found.Timestamp is -1 if no local record has a timestamp
+		storeMayHaveLarger := t != nil && t.Serves && t.MaxTimestamp > found.Timestamp
+		if err != nil || !storeMayHaveLarger {
+			return found, localMax, err
 		}
-		timestamp, err := s.maxTiered(l, t, max(found.Timestamp, 0))
+		timestamp, err := s.maxTiered(l, t, localMax)
 		if errors.Is(err, segment.ErrOffsetOutOfRange) { // the tiered records were deleted during the search
 			err = ErrTierBusy // makes the caller try again
 		}
@@ -72,19 +73,20 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 // combine searches the local log and then the remote store. Records move from the log to the store meanwhile, so the
 // opposite order could miss a record in both places.
 //
-// The function local searches the log. It returns its result, and the timestamp to look for in the store. If the store has
-// a record with at least that timestamp below the local log, that record comes first and replaces the local result.
+// The function local searches the log. It returns its result, and storeTimestamp, the timestamp to look for in the store. If
+// the store has a record with at least that timestamp below the local log, that record comes first and replaces the result.
 func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
 	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
-	found, timestamp, err := local(search)
+	found, storeTimestamp, err := local(search)
 	localStart := search.LogStartOffset()
 	t := s.p.Tier()
-	if err != nil || t == nil || !t.Serves || t.MaxTimestamp < timestamp {
+	storeMayHaveIt := t != nil && t.Serves && t.MaxTimestamp >= storeTimestamp
+	if err != nil || !storeMayHaveIt {
 		return found, err
 	}
 	// Search the store only below the local log, because the first search has covered the rest.
 	const exact = true
-	earlier, err := s.findTiered(search, t, min(t.End, localStart), timestamp, exact)
+	earlier, err := s.findTiered(search, t, min(t.End, localStart), storeTimestamp, exact)
 	switch {
 	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > t.Start:
 		return s.combine(local) // records were deleted during the search, so start again
@@ -95,9 +97,10 @@ func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOff
 }
 
 // findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there is
-// none. The store is searched in chunks, the runs of batches that it indexes, and only the chunks that begin below end
-// count. If exact is false, the caller only asks whether such a record exists, and the offset may be that of its chunk,
-// which saves reading the chunk. l is used only to search within a batch.
+// none. l is used only to search within a batch.
+//
+// The store indexes its batches in runs, called chunks. Only the chunks that begin below end are searched. If exact is false,
+// the caller only asks whether such a record exists. The offset may then be that of the chunk, which saves reading the chunk.
 func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp int64, exact bool) (segment.TimestampOffset, error) {
 	found := segment.TimestampOffset{Offset: -1}
 	for offset := t.Start; offset < end; {
@@ -107,8 +110,11 @@ func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp
 			from, upTo, err = s.p.node.opts.Tier.FindTime(s.p, userOf(s.slot), t, offset, timestamp)
 			return err
 		})
-		if err != nil || from >= min(upTo, end) { // without an error, there is no such chunk below end
+		if err != nil {
 			return found, err
+		}
+		if from >= min(upTo, end) {
+			return found, nil // there is no such chunk below end
 		}
 		if !exact && from >= t.Start { // no record of the chunk is deleted
 			return segment.TimestampOffset{Offset: from}, nil

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"slices"
@@ -86,9 +85,10 @@ func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, blo
 	for {
 		log := r.p.Log()
 		out, info, err := log.Read(dst, segment.ReadOptions{Offset: offset, MaxBytes: maxBytes, Block: block, Mode: segment.ForReplica})
-		if !errors.Is(err, segment.ErrClosed) || log == r.p.Log() { // otherwise a Swap has replaced the log
-			return out, info.NextOffset, err
+		if errors.Is(err, segment.ErrClosed) && log != r.p.Log() {
+			continue // a Swap has replaced the log, so read the new one
 		}
+		return out, info.NextOffset, err
 	}
 }
 
@@ -99,7 +99,8 @@ func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end in
 	return r.p.replica.Frame(to, s, offset, end)
 }
 
-// Throttle returns the limits for a follower that is catching up. A follower for which the high watermark waits has none.
+// Throttle returns the limits for a follower that is catching up, or false if there are none. A follower is never
+// throttled while the high watermark waits for it.
 func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
 	r.p.mu.Lock()
 	inSync := r.p.replica.WaitsFor(follower)
@@ -124,8 +125,8 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	if lastEpoch > int32(frame.Subscription.LeaderEpoch) {
 		return nil, errStaleFrame
 	}
-	// A Swap or a truncation holds the lock. Waiting for it would hold up all the other partitions that this goroutine
-	// serves.
+	// If a Swap or a truncation holds the lock, the append fails. Waiting would hold up all the other partitions that this
+	// goroutine serves.
 	if !p.changes.endMu.TryLock() {
 		return nil, segment.ErrWouldBlock
 	}
@@ -134,12 +135,17 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 		// The frame begins a new leader epoch, and compaction may have removed the first records of that epoch. Only the
 		// leader knows where the epoch begins, and asking it has to wait.
 		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
-		return func(b []byte) error { return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b)) }, nil
+		return func(b []byte) error {
+			return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b))
+		}, nil
 	}
 	left, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
 		// left is the suffix of batches that is not appended yet. b may be a copy, so only the length of left is used.
-		return func(b []byte) error { return p.endFollowerAppend(end, p.Log().AppendAsFollower(b[len(b)-len(left):])) }, nil
+		return func(b []byte) error {
+			suffix := b[len(b)-len(left):]
+			return p.endFollowerAppend(end, p.Log().AppendAsFollower(suffix))
+		}, nil
 	}
 	return nil, p.endFollowerAppend(end, err)
 }
@@ -189,7 +195,7 @@ func scanHeaders(batches []byte, expectedOffset int64) (epoch int32, hasGap bool
 //  3. This replica becomes the leader. A follower subscribes that has uncommitted records of epoch 4 up to offset 105.
 //  4. The follower's log would seem to match, and the follower would keep those records.
 func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
-	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
+	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
 	defer cancel()
 	encodedEpochs, err := p.askLeader(ctx, leader, p.LogEndOffset(), wantEpochs)
 	if err != nil {
@@ -199,8 +205,11 @@ func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, 
 		return p.Log().AppendAsFollower(batches)
 	}
 	epochs, err := epochcache.Parse(encodedEpochs)
-	if err != nil || epochs.Latest() != int32(epoch) { // the answer must be from the frame's leader epoch
-		return cmp.Or(err, errStaleFrame)
+	if err != nil {
+		return err
+	}
+	if epochs.Latest() != int32(epoch) { // the answer must be from the frame's leader epoch
+		return errStaleFrame
 	}
 	return p.Log().AppendWithEpochs(batches, epochs.Entries())
 }

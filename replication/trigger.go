@@ -2,10 +2,11 @@ package replication
 
 import "sync/atomic"
 
-// A Trigger reports the next change of a partition: a new high watermark, role, leader epoch or log start offset, or
-// anything else that a Watcher is notified of. Unlike a Watcher, which is called at every change, it fires once and must
-// then be armed again. So later appends do no work for a reader that has gone away. The zero value is disarmed. Only one
-// goroutine at a time may call its methods.
+// A Trigger reports the next change of a partition, such as a new high watermark, role, leader epoch or log start offset.
+// A Watcher is called at every such change, but a Trigger fires once and must then be armed again. A reader that has gone
+// away therefore costs later appends nothing.
+//
+// The zero value is disarmed. Only one goroutine at a time may call its methods.
 type Trigger struct {
 	partition atomic.Pointer[Partition] // nil while disarmed; written under that partition's lock
 	target    TriggerTarget
@@ -13,7 +14,8 @@ type Trigger struct {
 }
 
 // A TriggerTarget records that a Trigger has fired. Triggered runs under the partition's lock, so the change is recorded
-// before any append is acknowledged. It must not block or use a partition. It returns a Watcher to notify outside the lock, or nil.
+// before any append is acknowledged. It must not block or use a partition. It returns a Watcher to notify
+// outside the lock, or nil.
 type TriggerTarget interface {
 	Triggered() Watcher
 }
@@ -59,8 +61,10 @@ func (t *Trigger) Disarm() {
 	all := &p.waiters.triggers
 	// Move the last trigger into the place of t.
 	last := len(all.armed) - 1
-	all.armed[last].position = t.position
-	all.armed[t.position], all.armed[last] = all.armed[last], nil
+	moved := all.armed[last]
+	moved.position = t.position
+	all.armed[t.position] = moved
+	all.armed[last] = nil
 	all.armed = all.armed[:last]
 }
 

@@ -16,10 +16,10 @@ import (
 // maxProducerRequests bounds the connections on which a node asks leaders for their producer state.
 const maxProducerRequests = 16
 
-// cut is a truncation or a restart of a log whose replica does not lead. A restart discards all records, and makes the
-// log begin at offset.
+// cut is a truncation or a restart of a log whose replica does not lead. A truncation removes the records from offset on.
+// A restart discards all records, and makes the log begin at offset.
 type cut struct {
-	kind   isr.ActionKind // Truncate, Restart, or one of the discards
+	kind   isr.ActionKind // Truncate, Restart, DiscardDamaged, DiscardCorrupt or DiscardCopy
 	offset int64
 	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any; only for the log message
 	leader int32           // the broker that leads
@@ -47,10 +47,10 @@ func (p *Partition) startCut(a *isr.Action, e *event) {
 }
 
 // restartAsFollower restarts a follower's log at c.offset. It first asks the leader for the producer state below that
-// offset, without which the replica could not recognize the retries of those producers. It takes a worker only after
-// the answer.
+// offset, without which the replica could not recognize the retries of those producers. It runs on its own
+// goroutine, so that none of the node's workers waits for the answer.
 func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
-	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch))
+	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
 	defer cancel()
 	err := p.node.repairs.producerRequests.Acquire(ctx, 1)
 	if err == nil {
@@ -114,13 +114,13 @@ func (p *Partition) cutLog(c cut) (err error) {
 	case isr.Restart:
 		err = log.RestartWith(c.offset, c.producers)
 	case isr.DiscardDamaged, isr.DiscardCorrupt:
-		log.MarkDamaged(c.offset) // DiscardDamaged removes the records from the first damaged offset on
+		log.MarkDamaged(c.offset) // tells the next call where to cut, which is at the first damaged offset
 		err = log.DiscardDamaged()
 	default: // Truncate and DiscardCopy
 		err = log.Truncate(c.offset)
 	}
-	// Correct the state that refers to the removed records. That is done even after an error, which may have left a partial
-	// cut. reported is the offset up to which the log has reported records as written.
+	// Correct the state that refers to the removed records, even after an error, which may have left a partial cut. The
+	// first is current.reported, the offset up to which the log has reported records as written.
 	if newEnd := log.LogEndOffset(); current.reported.Load() > newEnd {
 		current.reported.Store(newEnd)
 	}
@@ -133,14 +133,18 @@ func (p *Partition) cutLog(c cut) (err error) {
 	if newEnd := log.LogEndOffset(); p.purged.Load() > newEnd {
 		p.purged.Store(newEnd)
 	}
-	// Log the outcome, unless the cut has only moved an empty log forward, or a restore logs it.
-	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
-	if err == nil && !c.restores && !onlyAdvancesEmptyLog {
-		p.logCut(c, start, end)
-	} else if err != nil && p.Role() != isr.Stopped {
-		p.logFailure(slog.LevelWarn, "failed to truncate the log; retrying", err)
+	if err != nil {
+		if p.Role() != isr.Stopped {
+			p.logFailure(slog.LevelWarn, "failed to truncate the log; retrying", err)
+		}
+		return err
 	}
-	return err
+	// Log the cut, unless it has only moved an empty log forward, or a restore logs it.
+	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
+	if !onlyAdvancesEmptyLog && !c.restores {
+		p.logCut(c, start, end)
+	}
+	return nil
 }
 
 // logCut writes the log message for a cut. start and end are the log's offsets before the cut. The message is an error if

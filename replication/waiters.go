@@ -13,7 +13,7 @@ import (
 
 // This file notifies those who wait for a partition: Ackers, which wait for the outcome of one append, and Watchers,
 // which wait for any change. Both may call the partition again, so they must not be called under Partition.mu. An event
-// therefore only collects the calls that are due, and Partition.unlock makes them after it has released the lock.
+// (event.go) therefore only collects the calls that are due. Partition.unlock makes them once it has released the lock.
 
 // ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
 var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
@@ -43,8 +43,8 @@ type Watcher interface {
 // waiters holds everything that waits for a partition. Guarded by Partition.mu. Its methods only collect notifications;
 // Partition.unlock delivers them.
 type waiters struct {
-	local     ackQueue // wait for the leader's own log
-	committed ackQueue // wait for the high watermark
+	local     ackQueue // the appends that wait for the leader's own log
+	committed ackQueue // the appends with acks=all, which wait for the high watermark
 	watchers  []Watcher
 	triggers  triggers // like watchers, but each fires only once; see trigger.go
 	// awaitingFollowers counts the calls of AwaitLowWatermark in progress. They wait for the reports of followers, so
@@ -61,8 +61,8 @@ type waiters struct {
 type notifications struct {
 	outcomes []outcome
 	calls    []func()
-	wake     bool      // the watchers must be notified
-	watchers []Watcher // the watchers of fired triggers; if wake is set, unlock adds waiters.watchers
+	watchers []Watcher // the watchers to notify; at first only those of fired triggers
+	wake     bool      // unlock must add all of waiters.watchers to watchers
 }
 
 // outcome holds the receiver and the arguments of one call to Acker.Appended.
@@ -118,8 +118,8 @@ func (w *waiters) callLater(f func()) {
 	n.calls = append(n.calls, f)
 }
 
-// unlock releases p.mu and delivers the notifications that are due, unless another call is already doing so. Code that
-// may have added notifications must use it instead of p.mu.Unlock.
+// unlock releases p.mu and delivers the notifications that are due. If another call is already delivering, that call
+// delivers these too. Code that may have added notifications must use unlock instead of p.mu.Unlock.
 func (p *Partition) unlock() {
 	w := &p.waiters
 	for w.pending != nil && !w.delivering {

@@ -7,9 +7,9 @@ import (
 	"millrace/replication/isr"
 )
 
-// This file has the events of a broker's life cycle: registration, heartbeats and unregistration. Each event first
-// changes the broker in a draft of its Decision, and then reviews the partitions that have a replica on the broker
-// (draft.affected).
+// This file has the events of a broker's life cycle: registration, heartbeats and unregistration. Each event builds its
+// Decision in a draft. It first changes the broker there. It then edits each partition that has a replica on the broker
+// (draft.affected). draft.review completes an edit: it updates the ISR, elects a leader if there is none, and adds the record.
 
 // Reasons for the changes that a broker's life cycle causes.
 const (
@@ -59,13 +59,11 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	switch {
 	case !known:
 		old.ID = r.ID // old is otherwise zero, like an unregistered broker; onLogDirs needs the ID
-	case old.Incarnation == r.Incarnation:
+	case old.Incarnation == r.Incarnation: // a repeated request
 		return old.Epoch, Decision{}, nil
 	case old.Epoch != r.Replaces:
 		return isr.NoBrokerEpoch, Decision{}, ErrStaleBrokerEpoch
-	case old.Status.Running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
-		// The new process holds the locks on its log dirs. If the old process had one of those dirs, it would have to be dead.
-		// The two have no log dir in common, so the old process may be alive.
+	case mayStillRun(old, r):
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
 	d := c.draft(st, now)
@@ -93,15 +91,16 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	for p := range d.affected() {
 		e := newEdit(p, reasonRegistered)
 		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
-		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed {
-			// The replica may have lost records, so it must be in neither the ISR nor the ELR.
+		mayLackRecords := damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed
+		isOneOfSeveral := len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID)
+		if mayLackRecords {
+			// The replica must be in neither the ISR nor the ELR.
 			d.removeUnavailable(&e) // first, so that the brokers that have failed together leave the ISR in one step
 			e.disqualify(r.ID)
-		} else if !cleanShutdown && len(p.Replicas) > 1 &&
-			slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
+		} else if !cleanShutdown && isOneOfSeveral && !slices.Contains(p.Unverified, r.ID) {
 			// The replica should have survived the crash, but a disk that was rolled back would look the same. It may
-			// stay eligible, but its log must be compared with others before it is elected.
-			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review keeps only the members of the ELR
+			// stay eligible, but as Unverified: its log must be compared with others before it is elected.
+			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review drops it again unless it is in the ELR
 		}
 		d.review(&e)
 	}
@@ -111,6 +110,16 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
 	*d.session(r.ID) = session{lastHeartbeat: now, heard: true} // the registration counts as a heartbeat
 	return b.Epoch, d.finish(), nil
+}
+
+// mayStillRun reports whether the process of the registration old may be running beside the one that has sent r.
+func mayStillRun(old Broker, r Registration) bool {
+	if !old.Status.Running() || r.PredecessorExited {
+		return false
+	}
+	// The new process holds the locks on its log dirs. If the old process had one of those dirs, it must be dead.
+	sharesLogDir := slices.ContainsFunc(old.LogDirs, func(dir UUID) bool { return slices.Contains(r.LogDirs, dir) })
+	return !sharesLogDir
 }
 
 // staysActive reports whether a broker is registered as active instead of fenced. That is so when a single node
@@ -204,7 +213,8 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	case h.WantShutdown && b.Status == Active:
 		d.changeBroker(b, Stopping, sameLogDirs, reasonShutdown)
 		d.reviewEach(d.affected(), reasonShutdown)
-	case h.WantShutdown && b.Status == Fenced, b.Status == Stopping && caughtUp:
+	case h.WantShutdown && b.Status == Fenced, // it is in no ISR, so it need not be Stopping first
+		b.Status == Stopping && caughtUp:
 		d.changeBroker(b, Stopped, sameLogDirs, reasonShutdown)
 	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
 		// The lag must be well below the limit at which Tick would fence the broker again.

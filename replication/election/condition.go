@@ -51,8 +51,9 @@ type connectivity struct {
 	// each other, which transactions and share groups need.
 	demoted []isr.BrokerID
 
-	newSince   time.Duration // when collecting was set
-	collecting bool          // some reported link does not count as cut yet
+	// A newly reported link counts as cut only after a wait, in which further reports are collected (updateConnectivity).
+	collecting bool          // that wait is in progress
+	newSince   time.Duration // when it began
 }
 
 // reportedLinks returns the links between active brokers that one of their ends reports as cut.
@@ -61,9 +62,13 @@ func (d *draft) reportedLinks() map[link]bool {
 	for b := range d.st.Brokers() {
 		s := d.session(b.ID)
 		for _, id := range s.condition.Unreachable {
-			// The last condition skips an outdated report: b had not yet applied the metadata log up to the latest change
-			// to the other broker's registration, so the report may be about the time before that broker became active.
-			if b.Status != Active || id == b.ID || d.broker(id).Status != Active || s.nextOffset < d.session(id).changedBefore {
+			bothActive := b.Status == Active && id != b.ID && d.broker(id).Status == Active
+			if !bothActive {
+				continue
+			}
+			// Skip an outdated report. If b had not yet applied the latest change to the other broker's registration, the
+			// report may be about the time before that broker became active.
+			if s.nextOffset < d.session(id).changedBefore {
 				continue
 			}
 			if reported == nil {
@@ -135,7 +140,11 @@ func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 // partitions.
 func (c *Controller) Unwritable(b Broker) bool {
 	s := c.sessions[b.ID]
-	return s != nil && len(s.condition.UnwritableDirs) > 0 && len(without(b.LogDirs, s.condition.UnwritableDirs...)) == 0
+	if s == nil || len(s.condition.UnwritableDirs) == 0 {
+		return false
+	}
+	writable := without(b.LogDirs, s.condition.UnwritableDirs...)
+	return len(writable) == 0
 }
 
 // lagsAlone reports whether b must be fenced because its metadata has stood still for too long while at least half of
@@ -148,11 +157,12 @@ func (d *draft) lagsAlone(b Broker) bool {
 	}
 	balance := 0 // the active brokers that keep up, minus those that lag
 	for other := range d.st.Brokers() {
-		switch {
-		case other.Status != Active:
-		case d.session(other.ID).condition.MetadataLag < limit/2:
+		if other.Status != Active {
+			continue
+		}
+		if d.session(other.ID).condition.MetadataLag < limit/2 {
 			balance++
-		default:
+		} else {
 			balance--
 		}
 	}

@@ -25,7 +25,8 @@ var (
 	ErrOriginalReplicasBehind      = errors.New("too few of the original replicas are in sync") // INVALID_REPLICA_ASSIGNMENT
 )
 
-// ErrAwaitingBrokers refuses a registration until the controller knows which other brokers have failed at the same time.
+// ErrAwaitingBrokers refuses the registration of a restarted broker until the controller knows which other brokers have
+// failed together with its previous process.
 var ErrAwaitingBrokers = errors.New("the controller is waiting to hear from other brokers")
 
 // Timeouts are the controller's time limits. All must be positive.
@@ -33,8 +34,8 @@ type Timeouts struct {
 	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
 	Session time.Duration
 	// CandidateWait is how long an election without an ISR waits for further candidates after the first one is
-	// available. It waits only a third of that if all running replicas have reported and one is proven to have every
-	// committed record.
+	// available. It waits only a third of that if all running replicas have described their logs, and one is proven to have
+	// every committed record.
 	CandidateWait time.Duration
 	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
 	QueryRetry time.Duration
@@ -66,8 +67,8 @@ type Controller struct {
 	links    connectivity // which brokers cannot reach each other
 	leaders  leaderReview // the state of MoveLeaders
 
-	// pending holds the elections that wait for log reports. pendingOrder has the same elections and some that have
-	// ended, in the order in which the ticks will review them.
+	// pending holds the elections that wait for replicas to answer a LogQuery. pendingOrder has the same elections, in the
+	// order in which the ticks will review them. It may still have elections that have ended.
 	pending      map[PartitionID]*pendingElection
 	pendingOrder []*pendingElection
 }
@@ -99,6 +100,8 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	// lateness. Starting the sessions anew would be wrong: a controller whose commits are slow would never fence a broker.
 	lateness := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
+
+	// Presume the brokers dead whose sessions have expired. Sessions last longer while no broker at all is heard.
 	timeout := c.timeouts.Session
 	if c.HasOwnBroker && d.allSilentSince(now-timeout/2) {
 		timeout *= allSilentFactor
@@ -112,19 +115,28 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	}
 
 	// Fence the brokers that are presumed dead. If none is fenced, fence at most one whose metadata stands still.
-	reason := d.fenceLost(noBroker) // exempts no broker; reason stays "" until a broker is fenced
-	for b := range st.Brokers() {
-		if reason == "" && d.lagsAlone(b) {
-			reason = reasonMetadataLag
-			d.fence(b, reason)
-		}
+	reason := d.fenceLost(noBroker)
+	if reason == "" {
+		reason = d.fenceOneLagging()
 	}
-	if reason != "" {
+	if fenced := reason != ""; fenced {
 		d.reviewEach(d.affected(), reason)
 	} else {
 		d.reviewPending()
 	}
 	return d.finish()
+}
+
+// fenceOneLagging fences the first broker whose metadata stands still while that of the others advances. It returns the
+// reason, or "" if there is no such broker.
+func (d *draft) fenceOneLagging() (reason string) {
+	for b := range d.st.Brokers() {
+		if d.lagsAlone(b) {
+			d.fence(b, reasonMetadataLag)
+			return reasonMetadataLag
+		}
+	}
+	return ""
 }
 
 // allSilentFactor multiplies the session timeout while no broker is heard, not even the one in the controller's own
@@ -148,18 +160,24 @@ func (d *draft) allSilentSince(since time.Duration) bool {
 }
 
 // Steady reports whether Tick and MoveLeaders can wait for a quarter of the session timeout, unless another event comes
-// first: no session is about to expire, no broker reports a fault, and no election is pending.
+// first. They can if no session is about to expire, no broker reports a fault or an unreachable broker, and no election is
+// pending.
 func (c *Controller) Steady(st State, now time.Duration) bool {
 	for b := range st.Brokers() {
 		if !b.Status.Running() {
 			continue
 		}
 		s := c.sessions[b.ID]
-		if s == nil || s.lostBecause != "" || now-s.lastHeartbeat >= c.timeouts.Session/2 || s.condition.HasFault(c.timeouts.Session) {
+		if s == nil {
+			return false
+		}
+		mayBeDead := s.lostBecause != "" || now-s.lastHeartbeat >= c.timeouts.Session/2
+		if mayBeDead || s.condition.HasFault(c.timeouts.Session) {
 			return false
 		}
 	}
-	return len(c.pending) == 0 && len(c.links.cut) == 0 && !c.links.collecting
+	linksIntact := len(c.links.cut) == 0 && !c.links.collecting // collecting: a reported link does not count as cut yet
+	return len(c.pending) == 0 && linksIntact
 }
 
 // draft is a Decision that is being made during one event. It overlays the State with the event's changes to brokers. An
@@ -171,9 +189,11 @@ type draft struct {
 	now time.Duration
 
 	brokers []Broker // the new state of the changed brokers
-	// No prefix of the metadata log may have an inactive broker in an ISR. So brokerRecords holds the records about brokers
-	// that must follow the partitions' records, such as a fencing. A record that unfences a broker must precede the
-	// partitions' records, and goes directly into decision.
+	// The order of the records matters, because no prefix of the metadata log may have an inactive broker in an ISR:
+	//
+	//  1. Records that unfence a broker. They go directly into decision.
+	//  2. Records about partitions. They go directly into decision too.
+	//  3. Other records about brokers, such as a fencing. They wait in brokerRecords until finish appends them.
 	brokerRecords []Record
 	decision      Decision
 }

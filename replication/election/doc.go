@@ -6,11 +6,15 @@
 // passes a State that includes them to the next event. If the outcome of a commit is unknown, the caller must discard
 // the Controller. replicationtest.Image shows what the records mean.
 //
-// An event builds its Decision in a draft (controller.go), which reads the State through the event's own changes to
-// brokers. The event starts an edit (edit.go) for each partition that may be affected. To review a partition is to
-// complete that edit: unavailable replicas leave the ISR, a missing leader is elected, and a record is added if anything
-// has changed. A replica is available if its broker is active and its log dir has not failed. A term is the time for which
-// one node is the active controller, and each term has a new Controller.
+// An event builds its Decision in a draft (controller.go). The draft shows the State as if the event's own changes to
+// brokers were already applied. The event starts an edit (edit.go) for each partition that may be affected.
+//
+// The comments use these words:
+//
+//   - A replica is available if its broker is active and its log dir has not failed.
+//   - To review a partition is to complete its edit: unavailable replicas leave the ISR, a missing leader is elected, and a
+//     record is added if anything has changed.
+//   - A term is the time for which one node is the active controller. Each term has a new Controller.
 //
 // The caller creates partitions itself. A new partition's ISR must consist of active brokers, and include its leader.
 //
@@ -32,7 +36,7 @@
 // While the ISR is below min.insync.replicas the high watermark stands still, so a replica that leaves then keeps every
 // committed record. Such replicas are the eligible leader replicas (ELR, KIP-966). A partition without a leader gets:
 //
-//  1. the fittest member of the ISR;
+//  1. the fittest member of the ISR (see Fitness below);
 //  2. else a replica that is proven to have every committed record (evidence.go). The controller asks all running
 //     replicas for their logs, and waits up to Timeouts.CandidateWait for them and for the members of the ELR;
 //  3. else, on request or with unclean.leader.election.enable, the longest log among all replicas.
@@ -49,11 +53,12 @@
 //   - the reports of max(2, min.insync.replicas) members;
 //   - the reports of all members.
 //
-// It then takes the longest of those logs, unless another replica's high watermark is beyond the end of that log. If
-// that leaves no leader, the partition waits.
+// The longest of those logs is the reference, unless another replica's high watermark is beyond its end. Without a
+// reference, the partition waits.
 //
-// A replica outside the ELR can win step 2 only if it contains that log. A higher last epoch is not enough, because a
-// leader commits records of earlier epochs without writing any in its own (Figure 8 of the Raft paper).
+// A replica outside the ELR can win step 2 only if it has stored all committed records of the reference. A higher last
+// epoch is not enough, because a leader commits records of earlier epochs without writing any in its own (Figure 8 of
+// the Raft paper).
 //
 // A running broker reports a single replica that is unusable or damaged with a [ReplicaFault].
 //
@@ -70,9 +75,9 @@
 // removed. The record that takes the last new replica into the ISR also drops the marked ones, and names a new leader if
 // the old one is among them. Until then the replication factor, which limits min.insync.replicas, is the original one.
 //
-// The reassignment waits until every new replica is in the ISR. It then completes if the whole target is in sync. With
-// part of the target out of sync, the remaining ISR must have at least min.insync.replicas members, and at least as many
-// as there are original replicas in sync.
+// The reassignment waits until every new replica is in the ISR. It then completes if all target replicas are in sync. If
+// some are not, it completes only if the remaining ISR has at least min.insync.replicas members, and at least as many
+// members as there are original replicas in sync.
 //
 // Cancelling is a reassignment to the original replicas. It is refused unless it can complete at once.
 //
@@ -92,8 +97,8 @@
 // A change of min.insync.replicas clears the ELR only if the ISR is then large enough. In all other cases the high
 // watermark still stands still, and clearing the ELR could leave an offline partition without any candidate.
 //
-// Kafka cancels a reassignment even if that takes the ISR below the minimum, and loses track of the original replicas when
-// one is replaced.
+// Kafka cancels a reassignment even if that takes the ISR below the minimum. It also loses track of the original replicas
+// when one reassignment replaces another.
 //
 // Kafka moves a member of the ELR that has crashed to LastKnownELR, and never elects it cleanly. Here an unverified member
 // is in both lists.
@@ -113,8 +118,9 @@
 //
 // A replica whose broker has not crashed is trusted unless another replica's high watermark contradicts it.
 //
-// A registration that lists no log dirs cannot be shown to be dead. Its successor waits for the session timeout,
-// unless the caller sets Registration.PredecessorExited.
+// A new process proves that its predecessor is dead by holding the lock on one of the predecessor's log dirs. If the
+// predecessor's registration lists no log dirs, the new process waits for the session timeout, unless the caller sets
+// Registration.PredecessorExited.
 //
 // # Goroutines
 //

@@ -19,13 +19,13 @@ type edit struct {
 	kind      editKind
 }
 
-// editKind says whether an edit needs a record even if no field has changed, as all kinds but ifChanged do.
+// editKind says when an edit needs a record.
 type editKind uint8
 
 const (
-	ifChanged editKind = iota // there is a record only if something has changed
-	always                    // the partition epoch must rise in any case
-	unclean                   // the new leader may lack committed records
+	ifChanged editKind = iota // only if a field has changed
+	always                    // in any case, because the partition epoch must rise
+	unclean                   // in any case, and the record says that the new leader may lack committed records
 )
 
 func newEdit(p Partition, reason string) edit { return edit{Partition: p, old: p, reason: reason} }
@@ -124,8 +124,11 @@ func (d *draft) review(e *edit) {
 		invariant.Check(e.Leader == isr.NoLeader || slices.Contains(e.ISR, e.Leader), "leader %d is not in ISR %v", e.Leader, e.ISR)
 		invariant.Check(len(without(e.ELR, e.ISR...)) == len(e.ELR), "ELR %v overlaps ISR %v", e.ELR, e.ISR)
 	}
+	d.addPartitionChange(e)
+}
 
-	// Build the record from the fields that have changed, and add it unless it would have no effect.
+// addPartitionChange builds the record from the fields that e has changed, and adds it unless it would have no effect.
+func (d *draft) addPartitionChange(e *edit) {
 	c := PartitionChange{
 		ID:          e.ID,
 		Leader:      LeaderUnchanged,

@@ -9,8 +9,10 @@ import (
 )
 
 // This file elects leaders. An election from the ISR is immediate. Without an ISR, the controller must first ask the
-// replicas where their logs end (draft.gather), so the election stays pending over several events. Each report and each
-// tick reviews the partition again, which calls draft.elect again, until a leader is chosen.
+// replicas where their logs end (draft.gather), so the election stays pending over several events. Each report from a
+// replica, and each tick, calls draft.review for the partition. That calls draft.elect again, until a leader is chosen.
+//
+// A draft is the Decision that one event is building. An edit is the change to one partition within it.
 
 // Reasons for elections.
 const (
@@ -27,7 +29,7 @@ type pendingElection struct {
 	// leaderEpoch is the epoch in which the partition has no leader. Reports from other epochs are stale.
 	leaderEpoch      isr.LeaderEpoch
 	uncleanRequested bool           // ElectUnclean was called
-	blocked          bool           // Decision.Blocked has already named the partition
+	blocked          bool           // the partition has already been reported in Decision.Blocked
 	deadline         time.Duration  // when to stop waiting for further candidates
 	queryAt          time.Duration  // when to repeat the queries
 	queried          []isr.BrokerID // the brokers that were asked since the queries were last repeated
@@ -48,7 +50,7 @@ func (d *draft) elect(e *edit) {
 	switch {
 	case slices.ContainsFunc(e.ELR, available):
 		d.electEligible(e, uncleanAllowed)
-	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]):
+	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]): // original ignores a reassignment
 		// The partition's only replica is back, but may have lost records. No other complete copy exists, so waiting
 		// cannot bring them back. The logs are still compared, because a replica that a reassignment is adding may have
 		// copied more than the original has left.
@@ -68,7 +70,7 @@ func (d *draft) electEligible(e *edit, uncleanAllowed bool) {
 	if len(e.Replicas) > 1 {
 		reports, complete := d.gather(e, e.ELR) // asks all available replicas, and waits for ELR members that are down
 		if !complete {
-			return
+			return // the election stays pending; the next report or tick continues it
 		}
 		safe := reports.safeLeaders(&e.Partition)
 		if len(safe) == 0 {
@@ -99,9 +101,13 @@ func (d *draft) lackSafeLeader(e *edit, uncleanAllowed bool) {
 func (d *draft) electLongest(e *edit, reason string) {
 	if len(e.Replicas) == 1 {
 		e.electUnclean(e.Replicas[0], reason)
-	} else if reports, complete := d.gather(e, e.Replicas); complete && len(reports) > 0 {
-		e.electUnclean(reports.unrefuted(&e.Partition).longest().Broker, reason)
+		return
 	}
+	reports, complete := d.gather(e, e.Replicas)
+	if !complete || len(reports) == 0 {
+		return // the election stays pending; the next report or tick continues it
+	}
+	e.electUnclean(reports.unrefuted(&e.Partition).longest().Broker, reason)
 }
 
 // electUnclean makes id's log authoritative. The former eligible leaders may differ from it, so they are eligible no more.
@@ -140,7 +146,7 @@ func (d *draft) startElection(e *edit) *pendingElection {
 	return p
 }
 
-// report returns the report from the current run of b, or nil.
+// report returns the report that b has sent in its current broker epoch, or nil.
 func (p *pendingElection) report(b Broker) *LogReport {
 	for i := range p.reports {
 		if r := &p.reports[i]; r.Broker == b.ID && r.BrokerEpoch == b.Epoch {
@@ -157,7 +163,9 @@ const maxPendingPerTick = 2500
 // reviewPending reviews the pending elections in turn, which repeats their queries and applies their deadlines. A
 // reviewed election goes to the back of the queue, so the next tick continues with the others.
 func (d *draft) reviewPending() {
-	for left, reviewed := len(d.pendingOrder), 0; left > 0 && reviewed < maxPendingPerTick; left-- {
+	reviewed := 0
+	// left keeps the loop from reaching the elections that it has put back.
+	for left := len(d.pendingOrder); left > 0 && reviewed < maxPendingPerTick; left-- {
 		pending := d.pendingOrder[0]
 		d.pendingOrder[0] = nil
 		d.pendingOrder = d.pendingOrder[1:]
@@ -181,7 +189,9 @@ func (c *Controller) LogReported(st State, now time.Duration, r LogReport) Decis
 	pending := c.pending[r.Partition]
 	p, exists := st.Partition(r.Partition)
 	b, known := st.Broker(r.Broker)
-	if !exists || !known || b.Epoch != r.BrokerEpoch || pending == nil || pending.leaderEpoch != r.LeaderEpoch {
+	fromCurrentBroker := known && b.Epoch == r.BrokerEpoch
+	forPendingElection := exists && pending != nil && pending.leaderEpoch == r.LeaderEpoch
+	if !fromCurrentBroker || !forPendingElection {
 		return Decision{}
 	}
 	pending.reports = slices.DeleteFunc(pending.reports, func(old LogReport) bool { return old.Broker == r.Broker })
@@ -233,8 +243,9 @@ func (c *Controller) ElectPreferred(st State, now time.Duration, id PartitionID)
 // leader.imbalance.check.interval.seconds if auto.leader.rebalance.enable is set.
 func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit int) Decision {
 	d := c.draft(st, now)
-	// A link counts as cut only some time after it is first reported. Give no leadership to the ends of a link that is
-	// reported but does not count yet, because they might lose it again at once.
+	// Brokers report the other brokers that they cannot reach (condition.go). The link between two brokers counts as cut
+	// only some time after the first such report. Until then, give no leadership to either of them, because they might
+	// lose it again at once.
 	newlyCut := d.reportedLinks()
 	maps.DeleteFunc(newlyCut, func(l link, _ bool) bool { return d.links.cut[l] })
 	suspects := endsOf(newlyCut)
@@ -252,11 +263,11 @@ func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit 
 
 func (d *draft) electPreferred(p Partition) error {
 	preferred := p.Replicas[0]
-	switch {
-	case p.Leader == preferred:
+	if p.Leader == preferred {
 		return ErrElectionNotNeeded
-	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred) || d.broker(preferred).AvoidsLeadership ||
-		d.fitness(&p, preferred) < d.fitness(&p, p.Leader):
+	}
+	mayLead := slices.Contains(p.ISR, preferred) && d.available(&p, preferred) && !d.broker(preferred).AvoidsLeadership
+	if !mayLead || d.fitness(&p, preferred) < d.fitness(&p, p.Leader) {
 		return ErrPreferredLeaderNotAvailable
 	}
 	e := newEdit(p, reasonPreferred)

@@ -15,6 +15,9 @@ import (
 //
 // A report has two ends. EndOffset is the log end offset. StoredOffset is the end of the records that count as stored
 // under the topic's durability, and is 0 if the log is damaged.
+//
+// A replica and its report are trusted if the replica is in the ELR and is not marked as unverified. Its broker has then not
+// crashed since it left the ISR.
 
 // evidence holds the reports of a partition's available replicas, in the order of the replicas.
 type evidence []*LogReport
@@ -23,22 +26,22 @@ type evidence []*LogReport
 // should wait for more: for the answer of an available replica, or for the return of a replica in awaited that is down.
 // The wait lasts at most Timeouts.CandidateWait.
 func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, complete bool) {
-	p := d.startElection(e)
+	p := d.startElection(e) // or continues the pending one
 	if d.now >= p.queryAt { // time to repeat the unanswered queries
 		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
 	}
-	complete = true
-	allAnswered := true // like complete, but ignores the replicas that are down
+	allAnswered := true // all available replicas have answered
+	awaitedIsDown := false
 	for _, id := range e.Replicas {
 		if !d.available(&e.Partition, id) {
-			complete = complete && !slices.Contains(awaited, id)
+			awaitedIsDown = awaitedIsDown || slices.Contains(awaited, id)
 			continue
 		}
 		if r := p.report(d.broker(id)); r != nil {
 			reports = append(reports, r)
 			continue
 		}
-		complete, allAnswered = false, false
+		allAnswered = false
 		if !slices.Contains(p.queried, id) {
 			p.queried = append(p.queried, id)
 			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
@@ -50,7 +53,8 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 		// replicas had lost records than the ELR tolerates, so wait for a third of the usual time.
 		deadline -= d.timeouts.CandidateWait * 2 / 3
 	}
-	return reports, complete || d.now >= deadline
+	nothingMissing := allAnswered && !awaitedIsDown
+	return reports, nothingMissing || d.now >= deadline
 }
 
 // from returns the reports of the given brokers.
@@ -89,7 +93,7 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
-// comparableWith returns the reports that can be compared with the trusted ones (see safeLeaders). It modifies v.
+// comparableWith returns the reports that can be compared with the trusted ones. It modifies v.
 //
 // A trusted log that retention has emptied has no last epoch. Any log with a record would then count as more recent, even
 // one that has diverged. So if there is such a log, an untrusted report stays only if its high watermark has reached the
@@ -101,15 +105,16 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 			emptiedAt = max(emptiedAt, r.StoredOffset)
 		}
 	}
-	return slices.DeleteFunc(v, func(r *LogReport) bool { return r.HighWatermark < emptiedAt && !slices.Contains(trusted, r) })
+	return slices.DeleteFunc(v, func(r *LogReport) bool {
+		stays := r.HighWatermark >= emptiedAt || slices.Contains(trusted, r)
+		return !stays
+	})
 }
 
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
 // knowing it. The result is empty if the reports prove this for no replica.
 //
-// A replica is trusted if it is in the ELR and not unverified, so its broker has not crashed since it left the ISR.
-//
-// The reference is the longest reported log in the ELR. That log has every committed record in two cases:
+// The reference, best, is the longest reported log in the ELR. That log has every committed record in two cases:
 //   - A trusted replica has reported.
 //   - So many members of the ELR have reported that one of them must be intact.
 //
@@ -130,16 +135,18 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 		return nil
 	}
 
-	// The longest eligible log is the reference. contains counts only stored records, so containBest lacks best itself
-	// if best has not stored all of its records yet.
 	best := eligible.longest()
+	// containBest has the replicas that have stored all committed records of best. It lacks best itself if best has not
+	// stored them all yet.
 	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
 	bestIsProven := slices.Contains(trusted, best) || slices.Contains(containBest, best)
 	if !bestIsProven && len(containBest) > 0 {
 		return containBest // best may not be flushed yet, so prefer the replicas that have stored the same records
 	}
-	// Keep best, the trusted replicas, and the replicas that contain best.
-	return slices.DeleteFunc(remaining, func(r *LogReport) bool { return r != best && !slices.Contains(trusted, r) && !contains(p, r, best) })
+	return slices.DeleteFunc(remaining, func(r *LogReport) bool {
+		safe := r == best || slices.Contains(trusted, r) || contains(p, r, best)
+		return !safe
+	})
 }
 
 // contains reports whether r has stored every committed record that best has.
@@ -155,7 +162,7 @@ func contains(p *Partition, r, best *LogReport) bool {
 		return false
 	}
 	if r.EndOffset == 0 {
-		return true // nothing is needed
+		return true // r is empty and yet long enough, so no record is needed
 	}
 	// r is long enough. It must also have the same records, which a common last epoch or r's own high watermark shows.
 	epochMatches := r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch
@@ -170,9 +177,14 @@ func contains(p *Partition, r, best *LogReport) bool {
 // safestLeader returns the fittest of the safe leaders. Among equals it prefers the longest log, and then a member of
 // the ELR. Records that only a longer log has are probably not committed, but keeping them costs nothing.
 func (d *draft) safestLeader(p *Partition, safe evidence) isr.BrokerID {
-	eligible := func(r *LogReport) int { return min(0, slices.Index(p.ELR, r.Broker)) } // 0 in the ELR, else -1
+	elrRank := func(r *LogReport) int {
+		if slices.Contains(p.ELR, r.Broker) {
+			return 1
+		}
+		return 0
+	}
 	return slices.MaxFunc(safe, func(a, b *LogReport) int {
-		return cmp.Or(cmp.Compare(d.fitness(p, a.Broker), d.fitness(p, b.Broker)), compareLogs(a, b), eligible(a)-eligible(b))
+		return cmp.Or(cmp.Compare(d.fitness(p, a.Broker), d.fitness(p, b.Broker)), compareLogs(a, b), elrRank(a)-elrRank(b))
 	}).Broker
 }
 

@@ -32,18 +32,19 @@ type ReplicaFault struct {
 //     the committed records.
 //   - The damage is repairable, and the ISR has no other member.
 //
-// A replica that is not damaged may stay in the ELR, since its successors may turn out to be worse. It answers no
-// LogQuery while it cannot serve, so it is not elected as long as there is another candidate.
+// A replica that is not damaged may stay in the ELR, since its successors may turn out to be worse. While it cannot
+// serve, it does not answer the controller's query for its log (LogQuery). Any other candidate is therefore elected first.
 func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Member, f ReplicaFault) (Decision, error) {
 	if b, known := st.Broker(broker.ID); !known || b.Epoch != broker.Epoch {
 		return Decision{}, ErrStaleBrokerEpoch
 	}
 	p, _ := st.Partition(f.Partition) // an unknown partition has no replicas, so the report is ignored below
-	noOtherMember := len(without(slices.Concat(p.ISR, p.ELR), broker.ID)) == 0
-	othersMayHaveMore := f.Damaged && len(p.Replicas) != 1
-	stays := noOtherMember && !othersMayHaveMore
-	if !slices.Contains(p.Replicas, broker.ID) || stays {
+	if !slices.Contains(p.Replicas, broker.ID) {
 		return Decision{}, nil
+	}
+	noOtherMember := len(without(slices.Concat(p.ISR, p.ELR), broker.ID)) == 0
+	if noOtherMember && (len(p.Replicas) == 1 || !f.Damaged) {
+		return Decision{}, nil // no other replica is known to be better
 	}
 	if f.Repairable && len(without(p.ISR, broker.ID)) == 0 {
 		// A successor would have to come from the ELR. It may be down, and lacks the records that are not committed yet.

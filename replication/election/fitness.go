@@ -20,7 +20,7 @@ const (
 	unwritable fitness = iota // its log dir is stalled, slow or full
 	lagging                   // it may not learn of its election, because its metadata does not advance
 	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
-	demoted                   // it can commit records, but its broker has a cut link and was chosen to lead nothing
+	demoted                   // it can commit records, but of the two brokers of a cut link, its own was chosen to lead nothing
 	avoiding                  // its broker is in maintenance or draining
 	fit
 )
@@ -63,8 +63,8 @@ func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
 	return onLogDirs(p, &b, writableDirs)
 }
 
-// lacksFollowers reports whether cut links would keep a leader below the minimum ISR. If fewer replicas than the minimum
-// are usable at all, it only asks whether the leader reaches all of those. Both counts include the leader.
+// lacksFollowers reports whether cut links would keep a leader below the minimum ISR. If too few replicas are usable to
+// reach the minimum anyway, it reports whether the leader is cut off from any of them. The leader counts as a replica.
 func (d *draft) lacksFollowers(p *Partition, leader isr.BrokerID) bool {
 	usable, reached := 0, 0
 	for _, id := range p.Replicas {
@@ -155,14 +155,15 @@ func (d *draft) moveLeader(p Partition) {
 	}
 	e := newEdit(p, reasonsToMove[current])
 	if successor, f := d.fittest(&p, p.ISR); f > current {
-		// An unwritable leader leaves the ISR now, and so do the members that the successor cannot reach. The successor
-		// would remove them too, but only after a time-out. They have lost no records, so they may enter the ELR.
+		// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would
+		// remove them too, but only after a time-out. They have lost no records, so they may enter the ELR.
 		if current == unwritable {
 			e.setISR(without(e.ISR, p.Leader))
 		}
-		// The unreachable members stay if the successor would be alone in the ISR with a minimum of 1. There would be no
-		// ELR then, and no other replica could be elected if the successor failed.
-		reached := slices.DeleteFunc(slices.Clone(e.ISR), func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] })
+		unreachable := func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] }
+		reached := slices.DeleteFunc(slices.Clone(e.ISR), unreachable)
+		// The unreachable members leave only if some replica could still be elected after the successor: another member
+		// of the ISR, or one of the ELR. With a minimum ISR of 1 there is no ELR.
 		if len(reached) > 1 || p.EffectiveMinISR() > 1 {
 			e.setISR(reached)
 		}
@@ -171,19 +172,19 @@ func (d *draft) moveLeader(p Partition) {
 		return
 	}
 	// No member of the ISR is fitter. But nothing is committed below the minimum ISR, so a replica outside the ISR may have
-	// every committed record. Only an election can tell. Hold one if all of these are true:
-	//   - The leader cannot commit records, and another replica could.
-	//   - The ISR is below the minimum, and the ELR is not empty.
-	//   - The last attempt is not recent. An election may return the same leader, so the attempts are spaced out.
-	leaderCanCommit := current > cutOff
-	if leaderCanCommit || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
-		return
+	// every committed record. Only an election can tell, and it is held unless one of the following rules it out.
+	if current > cutOff || !p.UnderMinISR() {
+		return // the leader can commit records, or the ISR is large enough
 	}
-	if _, f := d.fittest(&p, p.Replicas); f > cutOff && len(p.ELR) > 0 {
-		d.leaders.deposed[p.ID] = d.now + deposalInterval*d.timeouts.Session
-		e.setISR(nil) // moves the members to the ELR, so that review starts an election
-		d.review(&e)
+	if d.now < d.leaders.deposed[p.ID] {
+		return // an election may return the same leader, so the attempts are spaced out
 	}
+	if _, best := d.fittest(&p, p.Replicas); best <= cutOff || len(p.ELR) == 0 {
+		return // no other replica could commit records either, or none is eligible
+	}
+	d.leaders.deposed[p.ID] = d.now + deposalInterval*d.timeouts.Session
+	e.setISR(nil) // moves the members to the ELR, so that review starts an election
+	d.review(&e)
 }
 
 // deposalInterval is the least time between two attempts to replace a leader from outside the ISR, in session timeouts.

@@ -9,8 +9,9 @@ import (
 
 // AlterPartition replaces the ISR if the request has the partition's current epochs.
 //
-// If it has them but is refused, the Decision still raises the partition epoch. That is how the leader learns of the
-// refusal, and it keeps a delayed copy of the request from succeeding later. The caller only logs the error.
+// If the epochs are current but the proposed ISR is refused, AlterPartition returns both an error and a Decision that
+// raises the partition epoch. The new epoch tells the leader of the refusal, and keeps a delayed copy of the request from
+// succeeding later. The caller only logs the error.
 func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID, r isr.AlterPartition) (Decision, error) {
 	d := c.draft(st, now)
 	p, ok := st.Partition(id)
@@ -25,14 +26,14 @@ func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID,
 		return Decision{}, ErrInvalidUpdateVersion
 	}
 	e := newEdit(p, r.Reason)
-	e.kind = always // raises the partition epoch even if the ISR stays the same
+	e.kind = always // always add a record, so that the partition epoch rises even if the ISR stays the same
 	members, err := d.checkMembers(&p, r.ISR)
 	if err == nil {
 		e.setISR(members)
 	} else {
 		e.reason = "ISR change refused: " + err.Error()
 	}
-	d.review(&e)
+	d.review(&e) // completes the edit and adds its record to the Decision
 	return d.finish(), err
 }
 
@@ -64,13 +65,13 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 // AssignDirectory records which log dir holds a broker's replica (KIP-858). A replica that was on a lost disk can join
 // the ISR only after this call. A replica that is in the ISR or ELR stays there, so the new dir must have all its records.
 func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID, broker isr.Member, dir UUID) (Decision, error) {
-	p, _ := st.Partition(id) // an unknown partition has no replicas, so i is negative
+	p, _ := st.Partition(id)
 	b, known := st.Broker(broker.ID)
 	i := slices.Index(p.Replicas, broker.ID)
 	switch {
 	case !known || b.Epoch != broker.Epoch:
 		return Decision{}, ErrStaleBrokerEpoch
-	case i < 0:
+	case i < 0: // the broker has no replica, or the partition does not exist
 		return Decision{}, ErrUnknownTopicOrPartition
 	case !slices.Contains(b.LogDirs, dir):
 		return Decision{}, ErrLogDirNotFound
@@ -82,9 +83,11 @@ func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID
 	return c.reviewOne(st, now, e), nil
 }
 
-// ConfigChanged must be called for each partition whose MinISR or UncleanElection changes, with a State that has the new
-// values. The records must be committed atomically with the config. A lower minimum may let the high watermark advance,
-// and the members of the ELR would then lack committed records, so the ELR must be cleared at the same moment.
+// ConfigChanged adapts a partition to a new MinISR or UncleanElection. It must be called for each partition whose values
+// change, with a State that has the new ones.
+//
+// The Decision's records must be committed atomically with the config. A lower MinISR may let the high watermark advance.
+// The members of the ELR would then lack committed records, so the ELR must be cleared at the same moment.
 func (c *Controller) ConfigChanged(st State, now time.Duration, id PartitionID) Decision {
 	p, ok := st.Partition(id)
 	if !ok {

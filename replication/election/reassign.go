@@ -7,9 +7,13 @@ import (
 	"millrace/replication/isr"
 )
 
-// This file moves a partition to other brokers. During a reassignment, Replicas lists both the original replicas and the
-// target. Adding lists those that are not original, and Removing those that are not in the target. Every review of the
-// partition calls completeReassignment if targetInSync is true.
+// This file moves a partition to other brokers, which are called the target. During a reassignment:
+//
+//   - Replicas lists both the original replicas and the target.
+//   - Adding lists the replicas that are not original.
+//   - Removing lists the replicas that are not in the target.
+//
+// Every review of the partition (edit.go) completes the reassignment if the target is in sync.
 
 // Reasons for the changes of a reassignment.
 const (
@@ -49,7 +53,8 @@ func (c *Controller) CancelReassignment(st State, now time.Duration, id Partitio
 	d := c.draft(st, now)
 	e := newEdit(p, reasonCancelled)
 	d.setTarget(&e, p.original())
-	// If added replicas are in the ISR or ELR, setTarget has only marked them for removal. That must complete at once.
+	// If added replicas are in the ISR or ELR, setTarget has only marked them for removal. A cancellation does not wait, so
+	// it fails unless the review below can remove them now.
 	if e.Reassigning() && !e.targetInSync() {
 		return Decision{}, ErrOriginalReplicasBehind
 	}
@@ -95,13 +100,15 @@ func (d *draft) setReplicas(e *edit, replicas []isr.BrokerID) {
 	e.Replicas, e.Directories = replicas, dirs
 }
 
-// targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. The ISR that remains
-// after the removals must then either be the whole target, or be at least as large as both min.insync.replicas and the
-// number of original replicas that are in sync now.
+// targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. In addition, the ISR that
+// remains after the removals must meet one of two conditions:
+//   - It is the whole target.
+//   - It has at least min.insync.replicas members, and at least as many as there are original replicas in sync now.
 func (e *edit) targetInSync() bool {
 	remainingISR := without(e.ISR, e.Removing...)
 	newReplicas := without(e.Adding, e.Removing...)
-	if len(without(newReplicas, remainingISR...)) > 0 {
+	newOutOfSync := without(newReplicas, remainingISR...)
+	if len(newOutOfSync) > 0 {
 		return false
 	}
 	targetSize := len(e.Replicas) - len(e.Removing)
@@ -109,14 +116,14 @@ func (e *edit) targetInSync() bool {
 	return len(remainingISR) >= min(targetSize, max(1, e.MinISR, len(originalISR)))
 }
 
-// completeReassignment drops the removing replicas. If the leader is among them, the first target replica in the ISR
-// succeeds it in the same record.
+// completeReassignment drops the replicas in Removing. If the leader is among them, a target replica in the ISR succeeds it
+// in the same record.
 func (d *draft) completeReassignment(e *edit) {
 	removing := e.Removing
 	d.setReplicas(e, without(e.Replicas, removing...))
 	e.Adding, e.Removing = nil, nil
 	e.setISR(without(e.ISR, removing...))
-	if e.Leader == isr.NoLeader {
+	if e.Leader == isr.NoLeader { // setISR clears a leader that has left the ISR
 		d.elect(e)
 	}
 	if e.reason != reasonCancelled {

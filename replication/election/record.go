@@ -8,8 +8,8 @@ type Decision struct {
 	Records []Record
 	// Queries must be sent to their brokers. Answers go to Controller.LogReported. A lost query is repeated.
 	Queries []LogQuery
-	// Blocked lists the partitions whose elections have found no replica that is proven to have every committed record.
-	// A partition is listed once for each election. The caller logs them; see WhyLeaderless.
+	// Blocked lists the partitions that stay without a leader, because no replica is proven to have every committed record.
+	// A partition is listed only once for each election. The caller logs them, and WhyLeaderless has the details.
 	Blocked []PartitionID
 }
 
@@ -39,7 +39,7 @@ type BrokerChange struct {
 const LeaderUnchanged isr.BrokerID = -2
 
 // PartitionChange corresponds to PartitionChangeRecord. A nil slice leaves its field unchanged, and an empty non-nil
-// slice clears it. A change without any other effect still raises the partition epoch, and must be committed.
+// slice clears it. Every change raises the partition epoch, so even one that changes no field must be committed.
 type PartitionChange struct {
 	ID          PartitionID
 	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
@@ -68,7 +68,7 @@ func (PartitionChange) record()  {}
 type LogQuery struct {
 	Broker      isr.BrokerID
 	Partition   PartitionID
-	LeaderEpoch isr.LeaderEpoch // identifies the election
+	LeaderEpoch isr.LeaderEpoch // the partition's leader epoch, which identifies the election that asks
 }
 
 // LogReport is the answer to a LogQuery.

@@ -8,8 +8,9 @@ import (
 )
 
 // This file detects dead brokers and fences them, in two steps. A broker is first presumed dead, or "lost": its
-// heartbeats have stopped, its port is closed, or a new process has registered in its place. It is fenced once no other
-// broker is in doubt, so that brokers that fail together are fenced together; see awaitsOthers.
+// heartbeats have stopped, its port is closed, or a new process has registered in its place. It is fenced once the
+// other brokers have either shown that they are alive or are presumed dead too. Brokers that fail together are thus fenced
+// together; see awaitsOthers.
 
 // refusalsToFence is the number of refused connections in a row after which a broker is presumed dead.
 const refusalsToFence = 2
@@ -19,9 +20,9 @@ const noBroker = isr.NoLeader
 
 // session is what the active controller knows about a broker, apart from the metadata.
 type session struct {
-	lastHeartbeat time.Duration
-	heard         bool // a heartbeat has arrived in this term
-	refusals      int  // refused connections since the last heartbeat
+	lastHeartbeat time.Duration // an instant on the controller's monotonic clock, as is lostAt
+	heard         bool          // a heartbeat has arrived in this term
+	refusals      int           // refused connections since the last heartbeat
 	// changedBefore is an offset in the metadata log. The last change to the broker's registration lies before it, so
 	// any broker that has applied the log up to this offset has seen that change.
 	changedBefore int64
@@ -49,7 +50,7 @@ func (d *draft) session(id isr.BrokerID) *session {
 func (d *draft) renew(at time.Duration, h Heartbeat) {
 	s := d.session(h.ID)
 	if !slices.Equal(s.condition.UnwritableDirs, h.Condition.UnwritableDirs) {
-		d.leaders.nextOffset = 0 // makes MoveLeaders visit the partitions again
+		d.leaders.nextOffset = 0 // the fitness of the broker's replicas may have changed; 0 makes MoveLeaders look again
 	}
 	s.lastHeartbeat = max(s.lastHeartbeat, at)
 	s.heard = true
@@ -67,10 +68,11 @@ func (c *Controller) Renew(st State, at time.Duration, h Heartbeat) {
 	}
 }
 
-// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That node
-// is usually the previous controller, whose partitions would otherwise wait for the election of the new controller and
-// then for a whole session timeout. The broker keeps at least a third of the timeout, in which it can find the new
-// controller.
+// Backdate shortens a broker's session at the start of a term, because its node has already been silent for the duration
+// silent. The broker keeps at least a third of the session timeout, in which it can find the new controller.
+//
+// That node is usually the previous controller. The partitions that it leads have already waited for the election of the
+// new controller, and would otherwise wait for a whole session timeout more.
 func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
 	if s := c.sessions[broker]; s != nil {
 		s.lastHeartbeat = now - min(silent, c.timeouts.Session*2/3)
@@ -115,21 +117,24 @@ func (d *draft) awaitsOthers() bool {
 	inDoubt := false
 	for b := range d.st.Brokers() {
 		s := d.session(b.ID)
+		if !b.Status.Running() {
+			continue
+		}
+		presumedDead := s.lostBecause != ""
 		mayHaveFailed := !s.heard || s.refusals > 0 || d.now-s.lastHeartbeat >= d.timeouts.Session/2
 		switch {
-		case !b.Status.Running():
-		case s.lostBecause != "" && d.now-s.lostAt >= d.timeouts.Session:
+		case presumedDead && d.now-s.lostAt >= d.timeouts.Session:
 			return false // this broker has waited long enough
-		case s.lostBecause == "" && mayHaveFailed:
+		case !presumedDead && mayHaveFailed:
 			inDoubt = true
 		}
 	}
 	return inDoubt
 }
 
-// fenceLost fences the brokers that are presumed dead, unless they must wait for others. It leaves out the broker with
-// the ID exempt, which may be noBroker. It returns the reason for one of the fenced brokers, or "" if it has fenced
-// none. The caller must review the affected partitions.
+// fenceLost fences the brokers that are presumed dead. If they must wait for others it does nothing, and a later Tick calls
+// it again. It leaves out the broker with the ID exempt, which may be noBroker. It returns the reason for one of the fenced
+// brokers, or "" if it has fenced none. The caller must review the affected partitions.
 func (d *draft) fenceLost(exempt isr.BrokerID) (reason string) {
 	if d.awaitsOthers() {
 		return ""
@@ -150,5 +155,5 @@ func (d *draft) fence(b Broker, reason string) {
 	if b.Status == Stopping {
 		status = Stopped
 	}
-	d.changeBroker(b, status, nil, reason) // nil: the log dirs are unchanged
+	d.changeBroker(b, status, nil /* logDirs */, reason)
 }

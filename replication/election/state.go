@@ -26,13 +26,15 @@ func (p PartitionID) Compare(q PartitionID) int {
 // Status is the state of a broker's registration.
 type Status uint8
 
-// The states of a registration. Kafka stores them as two flags, Fenced and InControlledShutdown, and each comment begins
-// with the flags that are set. The zero Status means that the broker is not registered.
+// The states of a registration. The zero Status means that the broker is not registered.
+//
+// Kafka stores the state as two flags, Fenced and InControlledShutdown. Fenced sets the first, Stopping the second, Stopped
+// both, and Active neither.
 const (
-	Fenced   Status = iota + 1 // Fenced: the broker has just registered, or is presumed dead
-	Active                     // neither: only an active broker can be a leader or be in an ISR
-	Stopping                   // InControlledShutdown: the broker has handed over its partitions
-	Stopped                    // both: the broker was told that it may exit
+	Fenced   Status = iota + 1 // the broker has just registered, or is presumed dead
+	Active                     // only an active broker can be a leader or be in an ISR
+	Stopping                   // the broker has handed over its partitions
+	Stopped                    // the broker was told that it may exit
 )
 
 func (s Status) String() string {
@@ -86,7 +88,7 @@ type State interface {
 	Brokers() iter.Seq[Broker]
 	Partitions() iter.Seq[Partition]
 	// PartitionsWhere iterates over the partitions that pass a filter. Skipping a partition must cost much less than
-	// yielding it, because events use the filter to avoid a visit to every partition.
+	// yielding it, because the controller uses the filter to avoid a visit to every partition.
 	PartitionsWhere(Filter) iter.Seq[Partition]
 }
 

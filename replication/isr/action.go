@@ -22,8 +22,10 @@ var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. Those from BeginEpoch to Restore are log operations: the caller may run them in the background, and must
-// call Replica.LogOperationDone afterwards. At most one is in progress. Names such as Offset refer to fields of the Action.
+// The actions. Names such as Offset refer to fields of the Action. The package comment defines damaged and corrupt logs.
+//
+// Those from BeginEpoch to Restore are log operations: the caller may run them in the background, and must call
+// Replica.LogOperationDone afterwards. At most one is in progress.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
 	BeginEpoch ActionKind = iota + 1
@@ -32,20 +34,20 @@ const (
 	Append
 	// Truncate durably removes the records and leader epochs from Offset on. Offset may be the log end offset.
 	Truncate
-	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
-	// must not leave a log that ends below both Offset and the old log end offset. A follower takes the producer state of the
+	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. After a crash during the
+	// operation, the log must end at or above the lower of Offset and its old end. A follower takes the producer state of the
 	// records below Offset from its leader.
 	Restart
 	// DiscardDamaged durably removes the records from the first damaged one on, so that the follower copies them again.
-	// See Replica.MarkDamaged. The caller must first have the leader read its own copy of those records, which may have
-	// become corrupt unnoticed. If the leader cannot, the operation fails.
+	// See Replica.MarkDamaged. The leader's copy of those records may have become corrupt unnoticed, so the caller must first
+	// have the leader read it. If the leader cannot, the operation fails.
 	DiscardDamaged
 	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the controller's decision is in
 	// the metadata. If the replica then still follows in the same leader epoch, the operation continues like
 	// DiscardDamaged, from the first corrupt record.
 	DiscardCorrupt
-	// DiscardCopy is like DiscardDamaged, but removes all records. It is for a compacted log that could end up with
-	// other keys than the leader's if it were continued; see Replica.mustCopyAgain.
+	// DiscardCopy is like DiscardDamaged, but removes all records. It is for a follower whose compacted log could end up with
+	// other keys than the leader's log if the follower went on appending to it; see Replica.mustCopyAgain.
 	DiscardCopy
 	// Restore fills the log of an elected replica from the remote store of tiered storage (PartitionState.Tier).
 	// Afterwards the log agrees with the store below Tier.End, and ends at or above that offset.

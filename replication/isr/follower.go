@@ -6,8 +6,9 @@ import "slices"
 // refuses, the follower truncates its log or restarts it, which means that it discards all records and begins at a new
 // offset, and then subscribes again. Once accepted, it appends the leader's frames and reports its progress.
 //
-// Replica.matchedIn is the last leader epoch in which the log was known to be a prefix of the leader's. If it equals the
-// current epoch, the checks that precede a first subscription (mustCopyAgain, mustRestart) are skipped.
+// Some logs cannot be continued even if the leader would accept their end. The follower finds those itself before it
+// subscribes: mustCopyAgain examines a log with records, and mustRestart an empty one. Neither applies once the leader of
+// the current epoch has accepted the log. Replica.matchedIn is the last epoch in which a leader did so.
 
 // phase is the state of a subscription on the follower.
 type phase uint8
@@ -44,7 +45,10 @@ func (r *Replica) advanceFollower() {
 		r.advanceRepair()
 	case r.follow.phase == streaming:
 		r.report()
-	case r.operation != noOperation || !r.reached(r.retry.due): // wait for the log operation, or for the next retry
+	case r.operation != noOperation:
+		// Wait. LogOperationDone leads here again.
+	case !r.reached(r.retry.due):
+		// Wait. reached has set the timer, and Tick leads here again.
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
 		// The log may have lost records. It is cut only while the replica is outside the ISR, where nothing counts on
 		// it.
@@ -130,7 +134,7 @@ func (r *Replica) subscribe() {
 	}
 	r.sendToLeader(m)
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
-	r.reached(r.retry.due) // sets the timer
+	r.reached(r.retry.due) // called only to set the timer for the repetition
 }
 
 // dropSubscription abandons the subscription. A new one follows after a pause.
@@ -155,7 +159,8 @@ func (r *Replica) report() {
 		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, Disk: disk})
 	}
 	if disk != (Disk{}) {
-		// Set a timer, so that the leader learns of the disk's recovery even if the partition is idle.
+		// The disk has a problem. reached sets a timer, so that the leader learns of the disk's recovery even if the
+		// partition is idle.
 		r.reached(r.now + r.cfg.SlowFollower)
 	}
 }
@@ -170,14 +175,16 @@ func (r *Replica) stepFollower(m *Message) {
 	stale := r.follow.phase == unsubscribed || m.From != r.state.Leader || m.Subscription != r.follow.subscription
 	switch {
 	case stale:
-	case r.operation != noOperation: // the caller did not wait for the previous append
+		// The message is not for the current subscription, and is ignored.
+	case r.operation != noOperation: // the transport did not hold the message back until the last append was done
 		r.dropSubscription()
 	case m.Kind == Frame:
 		r.acceptFrame(m)
 	case m.Kind == Diverged && r.follow.phase == subscribing:
 		r.truncateDiverged(m)
 	case m.Kind == OutOfRange && r.follow.phase == subscribing:
-		r.restart(m.LogStartOffset, 0) // 0: no committed offsets count as lost
+		const lostOffsets = 0
+		r.restart(m.LogStartOffset, lostOffsets)
 	case m.Kind == OutOfRange:
 		// Subscribe again instead of restarting now. Only when the leader refuses a subscription does it begin to keep its
 		// records for this follower (KeepFrom).
@@ -234,7 +241,8 @@ func (r *Replica) truncateDiverged(m *Message) {
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
 	// Committed records may be given up only if the topic allows unclean elections, or if the last of those records is
 	// older than the latest unclean election. Otherwise the follower keeps them, and refuses to follow this leader.
-	r.follow.conflicts = lost > 0 && !r.state.UncleanElection && r.positionAt(r.highWatermark).Epoch >= r.state.UncleanEpoch
+	mayGiveUp := lost == 0 || r.state.UncleanElection || r.positionAt(r.highWatermark).Epoch < r.state.UncleanEpoch
+	r.follow.conflicts = !mayGiveUp
 	if r.follow.conflicts {
 		r.dropSubscription()
 		r.emit(Action{Kind: KeepCommitted, Offset: m.EndOffset, Lost: lost})
@@ -250,9 +258,9 @@ func (r *Replica) truncateDiverged(m *Message) {
 	}
 }
 
-// restart discards the log, and begins it at the leader's log start offset. With tiered storage it may begin later,
-// after the records that the remote store has, but not while the failback of a mirror is cutting the partition (CutTo).
-// lost is the number of committed offsets that are given up.
+// restart discards the log, and begins it at the leader's log start offset. With tiered storage it may begin later, after
+// the records that the remote store has. It does not skip them while an operator is removing the end of the partition
+// (PartitionState.CutTo). lost is the number of committed offsets that are given up.
 func (r *Replica) restart(leaderLogStart, lost int64) {
 	if r.state.CutTo == nil {
 		leaderLogStart = max(leaderLogStart, r.state.Tier.skipTo())

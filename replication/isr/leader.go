@@ -16,11 +16,12 @@ type leadership struct {
 	acknowledged int64
 	followers    []follower // in the order of the replicas
 	suspended    bool       // the leader cannot prove that it still leads, and refuses clients
-	keptFrom     int64      // the offset of the last KeepFrom action
+	keptFrom     int64      // the offset of the last KeepFrom action, from which records are kept for a follower
 
-	proposal *AlterPartition // the request whose outcome is not in the metadata yet, or nil
+	// A proposal asks the controller to change the ISR.
+	proposal *AlterPartition // the one whose outcome is not in the metadata yet, or nil
 	resendAt time.Duration   // when proposal is sent again
-	joinAt   time.Duration   // no follower is proposed before this time
+	joinAt   time.Duration   // no follower is proposed for the ISR before this time
 }
 
 // follower returns the follower on a broker, or nil if there is none.
@@ -79,7 +80,7 @@ func (r *Replica) assignFollowers() {
 		switch {
 		case slices.Contains(r.state.ISR, id):
 			f.membership = inSync
-			f.restartAt = unknownOffset
+			f.restartAt = unknownOffset // the leader need not keep records for it any longer; see keepsRecordsFor
 		case f.membership == joining:
 			// The controller has refused the proposal. Pause before the next one, so that refusals do not fill the metadata log.
 			f.membership = outOfSync
@@ -100,10 +101,12 @@ func (r *Replica) stepLeader(m *Message) {
 		return
 	}
 	current := f.stream == streamOpen && m.Subscription == f.subscription
+	replaced := m.Subscription.before(f.subscription)
 	switch {
-	case m.Kind == Subscribe && !current && !m.Subscription.before(f.subscription):
-		// The subscription is new, or repeats the newest one, whose stream is not open. If the stream is open, a
-		// repetition needs no answer, because the first frame is already on its way.
+	case m.Kind == Subscribe && current:
+		// A repeated Subscribe needs no answer, because the first frame is already on its way.
+	case m.Kind == Subscribe && !replaced:
+		// The subscription is new, or repeats the newest one, whose stream is not open.
 		r.answerSubscription(f, m)
 	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
 		f.offset = max(f.offset, m.Offset)
@@ -132,8 +135,9 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 	f.subscription = m.Subscription
 	answer := Message{From: r.cfg.Broker, To: f.id, Subscription: m.Subscription, LogStartOffset: r.log.LogStartOffset()}
 	if r.outOfRange(m, answer.LogStartOffset) {
-		// Keep the records from the log start offset on while the follower restarts; see isCatchingUp. The time limit
-		// begins anew only for a new offset, so a follower that fails to restart cannot hold the same records for ever.
+		// The follower will discard its log and restart at the leader's log start offset. For a limited time, keep the
+		// records from there on (see keepsRecordsFor). That time begins anew only for a new offset, so a follower that fails
+		// to restart cannot hold the same records for ever.
 		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
 			f.restartAt = answer.LogStartOffset
 			f.behindSince = never // forgets the old lag; trackLag starts a new one at the end of this event
@@ -166,13 +170,14 @@ func (r *Replica) outOfRange(m *Message, logStart int64) bool {
 		return true
 	case m.LastEpoch == NoLeaderEpoch: // the follower's log is empty
 		return m.Offset > r.log.LogEndOffset()
-	default:
-		// A log that ends exactly at the leader's log start offset has no record in common with the leader's log. The
-		// leader has forgotten the epochs that ended before that offset, so it cannot tell whether the follower's records of
-		// such an epoch were ever committed. The follower would serve those records if it were elected. Its log is
-		// therefore kept only if its last epoch is the leader's epoch at that offset.
-		return m.Offset == logStart && LeaderEpoch(r.log.EpochForOffset(logStart)) != m.LastEpoch
+	case m.Offset == logStart:
+		// The follower's log has no record in common with the leader's log. The leader has forgotten the epochs that ended
+		// before logStart, so it cannot tell whether the follower's records of such an epoch were ever committed. The
+		// follower would serve those records if it were elected. Its log is therefore kept only if its last epoch is the
+		// leader's epoch at logStart.
+		return LeaderEpoch(r.log.EpochForOffset(logStart)) != m.LastEpoch
 	}
+	return false
 }
 
 // closeStream ends the follower's subscription, if there is one, and forgets its progress. next is the new state of the
@@ -185,9 +190,10 @@ func (r *Replica) closeStream(f *follower, next streamState) {
 	f.offset, f.logStart = unknownOffset, unknownOffset
 }
 
-// Frame returns the header for the batches from offset to end, for the subscription that a StartSending action began.
-// The first offset is that of the action, and each further one is the end of the frame before. If offset is below the
-// log start offset, the result is an OutOfRange message, which is the last of the subscription and has no batches.
+// Frame returns the header of a frame with the batches from offset to end. The frame is for the subscription s, which a
+// StartSending action began. The first frame begins at the offset of that action, and each later one where the previous one
+// ended. If offset is below the log start offset, the result is an OutOfRange message instead, which is the last of the
+// subscription and has no batches.
 //
 // Frame reports false if the subscription has ended, and the caller must then not send the batches. Read the batches first,
 // and call Frame afterwards. The log may be truncated during the read, but only after the leadership and its subscriptions
@@ -220,7 +226,7 @@ func (r *Replica) advanceLeader() {
 		f.trackLag(r.now, stored)
 		if f.membership != outOfSync {
 			minStored = min(minStored, f.offset) // an unknown offset is -1, which holds the high watermark back
-		} else if r.isCatchingUp(f) {
+		} else if r.keepsRecordsFor(f) {
 			needed = min(needed, max(f.restartAt, f.offset))
 		}
 	}
@@ -234,13 +240,13 @@ func (r *Replica) advanceLeader() {
 	r.reviewSuspension()
 }
 
-// isCatchingUp reports whether the leader must keep its records for f.
+// keepsRecordsFor reports whether the leader must keep its records for f.
 //
 // A follower that is out of range discards its log and restarts at the leader's log start offset. In a topic that is used
 // as a queue, that offset can move on before a slow follower has restarted, and the follower would be out of range again
 // each time. So the leader keeps the records of a follower that it has told to restart, until that follower is in the ISR
 // or has lagged for twice MaxLag.
-func (r *Replica) isCatchingUp(f *follower) bool {
+func (r *Replica) keepsRecordsFor(f *follower) bool {
 	if f.restartAt == unknownOffset {
 		return false
 	}

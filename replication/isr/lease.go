@@ -4,8 +4,9 @@ import "time"
 
 // Standing says how far a broker can rely on its copy of the metadata. It decides whether its leaders may serve clients:
 //   - With Current, they may.
-//   - With Unconfirmed, Isolated or Outdated, a leader needs its followers as proof that it has no successor.
-//   - With Paused, followers are no proof, so a leader serves only if it has no follower that could have taken over.
+//   - With Unconfirmed, Isolated or Outdated, a leader serves only while every follower that could succeed it is still
+//     subscribed and keeps up. That proves that none of them has taken over.
+//   - With Paused, that proof does not count, so a leader serves only if it has no follower that could have taken over.
 //   - With Fenced, no leader serves.
 type Standing uint8
 
@@ -18,8 +19,8 @@ const (
 	Unconfirmed
 	// Isolated is like Unconfirmed, but most brokers are out of reach. They may have gone on without this one, or be down.
 	Isolated
-	// Outdated is like Unconfirmed, but another node has a newer version, or so many brokers are out of reach that
-	// this one is probably cut off from the network (see maxLikelyDown).
+	// Outdated is like Unconfirmed, but another node has a newer version, or this broker is probably cut off from the
+	// network. It counts as cut off if most brokers, and more than maxLikelyDown, are out of reach.
 	Outdated
 	// Paused is like Unconfirmed, but the process has just stood still for a session timeout. Its followers may have left
 	// meanwhile, although their streams still seem open. A Lease never returns it, because only its caller sees pauses.
@@ -27,6 +28,9 @@ const (
 	// Fenced means that the controller has fenced the broker, in a version that the broker has not applied yet.
 	Fenced
 )
+
+// maxLikelyDown is the most brokers that are likely to be down at once.
+const maxLikelyDown = 2
 
 func (s Standing) String() string {
 	return [...]string{"current", "unconfirmed", "isolated", "outdated", "paused", "fenced"}[s]
@@ -86,7 +90,7 @@ func (l *Lease) Answered(now, sentAt time.Duration, version int64, fenced bool) 
 	}
 }
 
-// Heard reports that another node has the given version, and whether that version shows this broker as fenced.
+// Heard records that another node has the given version, and whether that version shows this broker as fenced.
 func (l *Lease) Heard(version int64, fenced bool) {
 	l.newest = max(l.newest, version)
 	if fenced {
@@ -94,7 +98,7 @@ func (l *Lease) Heard(version int64, fenced bool) {
 	}
 }
 
-// Applied reports that the broker's replicas act on the given version.
+// Applied records that the broker's replicas act on the given version. The answers that waited for it renew the lease.
 func (l *Lease) Applied(version int64) {
 	l.applied = max(l.applied, version)
 	for len(l.pending) > 0 && l.pending[0].version <= l.applied {
@@ -103,14 +107,10 @@ func (l *Lease) Applied(version int64) {
 	}
 }
 
-// SetUnreachable reports how many of the other active brokers are out of reach.
+// SetUnreachable records how many of the other active brokers are out of reach.
 func (l *Lease) SetUnreachable(unreachable, others int) {
 	l.unreachable, l.others = unreachable, others
 }
-
-// maxLikelyDown is the most brokers that are likely to be down at once. If more are out of reach, and they are the
-// majority, it is more likely that this broker is cut off from the network.
-const maxLikelyDown = 2
 
 // Renewed returns when the newest confirmed heartbeat was sent.
 func (l *Lease) Renewed() time.Duration { return l.renewed }

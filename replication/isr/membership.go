@@ -38,13 +38,13 @@ type follower struct {
 	offset       int64        // the stored offset as last reported, or unknownOffset
 	logStart     int64        // the log start offset as last reported, or unknownOffset
 	disk         Disk         // as last reported
-	// restartAt is the offset at which a follower that is out of sync was told to begin, or unknownOffset.
+	// restartAt is the offset at which an out-of-sync follower was told to begin its log again, or unknownOffset.
 	restartAt int64
 
 	// target and behindSince measure the lag. Under steady load a follower is always a little behind, so the lag is not the
 	// time since it last had everything. Instead, the leader notes its own stored offset in target, and the time in
-	// behindSince. Whenever the follower reaches target, the leader notes both anew. If the follower has all that the leader
-	// has stored, behindSince is the constant never.
+	// behindSince. Whenever the follower reaches target, the leader notes both anew. While the follower has all that the
+	// leader has stored, behindSince has the value never, which is the largest time.
 	target      int64
 	behindSince time.Duration
 }
@@ -135,18 +135,23 @@ func (r *Replica) redundancy() redundancy {
 	return notRedundant
 }
 
-// reasonToChange returns why f should leave or join the ISR, or "" if nothing should change yet. Its calls to reached
-// set the timer for the deadlines that have not passed.
+// reasonToChange returns why f should leave or join the ISR, or "" if nothing should change yet. r.reached also sets the
+// timer for a deadline that has not passed, so the ISR is reviewed again then. The order of the terms therefore matters.
 func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 	// A follower with a slow disk is kept out of the ISR if enough others keep up. The time-outs would not catch it: if
 	// each pause of its disk is shorter than SlowFollower it never lags, but every acks=all append would wait for it.
 	avoided := f.disk.Slow && level == redundantOnFastDisks
-	switch {
-	case f.membership != inSync:
+	if f.membership != inSync {
 		if !avoided && r.mayJoin(f) && r.reached(r.lead.joinAt) {
 			return reasonCaughtUp
 		}
-	case f.behindSince == never: // in sync and caught up
+		return ""
+	}
+	if f.behindSince == never {
+		return "" // a member that has caught up stays
+	}
+	// f is a member that is behind.
+	switch {
 	case level >= redundant && f.stream == streamLost:
 		return reasonStreamLost
 	case avoided:
@@ -164,8 +169,8 @@ func (r *Replica) reasonToChange(f *follower, level redundancy) string {
 
 // mayJoin reports whether f has every record that may have been committed, and would be accepted by the controller.
 func (r *Replica) mayJoin(f *follower) bool {
-	// A new leader's high watermark may be behind that of its predecessor, which may have committed anything below
-	// epochStart.
+	// epochStart is the offset at which this leader's epoch began. A new leader's high watermark may be behind that of its
+	// predecessor, which may have committed anything below epochStart.
 	if f.offset < max(r.highWatermark, r.lead.epochStart) {
 		return false
 	}
@@ -179,8 +184,8 @@ func (r *Replica) mayJoin(f *follower) bool {
 }
 
 // propose asks the controller for an ISR with all the changes that are due. reason is that of the first one. A follower
-// that is to join counts towards the high watermark from now on, and one that is to leave counts until the metadata says
-// so.
+// that is to join counts towards the high watermark from now on. One that is to leave counts until the metadata shows an
+// ISR without it.
 func (r *Replica) propose(reason string, level redundancy) {
 	self := Member{r.cfg.Broker, r.cfg.BrokerEpoch}
 	members := []Member{self}
@@ -214,8 +219,8 @@ func (r *Replica) sendProposal() {
 // FollowersAreFull reports whether the replica leads, and cannot reach min.insync.replicas without followers whose
 // disks are nearly full. The caller must then stop producers, while those followers still have room.
 //
-// A queue must write further records before it can delete any (see Disk.NearlyFull). A follower appends in order, so it
-// gets to those records only after it has stored all that producers have written before them.
+// The reason is that a queue must write further records, such as dead letters, before it can delete any (see
+// Disk.NearlyFull). A follower appends in order, so it needs room for those records after all that producers have written.
 func (r *Replica) FollowersAreFull() bool {
 	full := 0
 	withRoom := 1 // members of the ISR with room, beginning with the leader

@@ -17,7 +17,7 @@ const (
 	BecomingLeader             // elected, but the new epoch is not in the log yet
 	Leader
 	Follower
-	Stopped // until Resume
+	Stopped // after Stop, until Resume
 )
 
 func (r Role) String() string {
@@ -34,7 +34,8 @@ var roleTransitions = invariant.Transitions[Role]{
 	Stopped:        {Inactive},
 }
 
-// operation is the log operation in progress.
+// operation is the log operation in progress. The replica starts one with an Action, the caller carries it out, and
+// LogOperationDone reports its end. At most one runs at a time.
 type operation uint8
 
 const (
@@ -116,12 +117,12 @@ func (r *Replica) MarkDamaged() { r.damaged = true }
 // Role returns the replica's role.
 func (r *Replica) Role() Role { return r.role }
 
-// LeadsAlone reports whether the replica leads a partition that has no other replica. Such a replica needs LogAdvanced
-// only when its stored offset has risen.
+// LeadsAlone reports whether the replica leads a partition that has no other replica.
 func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
 
-// CountsUnflushed reports whether records count as stored before their flush, and the replica is not one that LeadsAlone. If
-// so, a leader needs LogAdvanced after each append, and not only when the log reports a flush.
+// CountsUnflushed reports whether a leader needs LogAdvanced after each append, because records count as stored before
+// their flush. It is false for a replica that LeadsAlone, which needs LogAdvanced only when its stored offset has risen
+// (see storedOffset).
 func (r *Replica) CountsUnflushed() bool { return r.state.Durability != Flush && !r.LeadsAlone() }
 
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
@@ -146,8 +147,8 @@ func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Ac
 			r.state = s // kept for Resume
 		}
 	case registeredEpoch != r.cfg.BrokerEpoch:
-		// The metadata is about another run of this broker. Followers may hold records of the old leader epoch that
-		// this log lost in a crash, so leading on in that epoch would give two records the same epoch and offset.
+		// The metadata is about another run of this broker, so the replica takes no role from it. Followers may hold records
+		// that this log lost in a crash. Leading on in their leader epoch would give two records the same epoch and offset.
 		r.resign(ErrNotLeader)
 	case r.role == Inactive || s.LeaderEpoch != r.state.LeaderEpoch:
 		r.resign(ErrNotLeader)
@@ -209,11 +210,13 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	if done == discardingCorrupt {
 		// Whether or not the discard has succeeded, the caller tries to patch what is still corrupt. If that fails, it
 		// reports Unpatchable again.
-		r.corruption = min(r.corruption, Patching) // turns Unpatchable into Patching
-		r.matchedIn = NoLeaderEpoch                // the log may have been cut, so it must be checked again
+		if r.corruption == Unpatchable {
+			r.corruption = Patching
+		}
+		r.matchedIn = NoLeaderEpoch // the log may have been cut, so it must be checked again
 	}
 	switch {
-	case done == superseded:
+	case done == superseded: // the outcome is ignored
 	case err != nil && r.role == Follower:
 		if errors.Is(err, ErrCorruptFrame) {
 			r.sendToLeader(Message{Kind: Corrupt, Offset: r.log.LogEndOffset()})
@@ -279,7 +282,8 @@ func (r *Replica) finish() []Action {
 		r.advanceFollower()
 	}
 	if invariant.Enabled && r.operation == noOperation && r.role != Stopped {
-		if end := r.log.LogEndOffset(); r.highWatermark > end { // compared here, because passing the offsets to Check allocates
+		// Call Check only on a failure, because passing the offsets to it allocates.
+		if end := r.log.LogEndOffset(); r.highWatermark > end {
 			invariant.Check(false, "high watermark %d passed log end offset %d", r.highWatermark, end)
 		}
 	}
@@ -288,9 +292,13 @@ func (r *Replica) finish() []Action {
 	return out
 }
 
-// prepareToLead starts the next log operation of an elected replica. The steps are a Restore from tiered storage if the
-// log needs one, a truncation if PartitionState.CutTo orders one, and finally BeginEpoch. The first two change the log,
-// so they clear r.led, which says where the committed records ended when this replica last led.
+// prepareToLead starts the next log operation of an elected replica. finish calls it again after each of these steps:
+//
+//  1. a Restore from tiered storage, if the log needs one;
+//  2. a truncation, if PartitionState.CutTo orders one;
+//  3. BeginEpoch.
+//
+// The first two change the log, so they clear r.led, which holds a position in the log as it was.
 func (r *Replica) prepareToLead() {
 	if r.mustRestore() {
 		r.led = endedLeadership{epoch: NoLeaderEpoch}
@@ -322,8 +330,9 @@ func (r *Replica) resign(err error) {
 		}
 		r.failAppends(err)
 		r.keepFrom(KeepNothing)
-		// This leader has committed nothing beyond its high watermark, and earlier ones nothing beyond epochStart.
-		r.led = endedLeadership{epoch: r.state.LeaderEpoch, committed: r.positionAt(max(r.highWatermark, r.lead.epochStart))}
+		// This leader has committed nothing beyond its high watermark, and earlier ones nothing beyond the start of its epoch.
+		committedEnd := max(r.highWatermark, r.lead.epochStart)
+		r.led = endedLeadership{epoch: r.state.LeaderEpoch, committed: r.positionAt(committedEnd)}
 	}
 	if r.role == Follower && r.follow.phase != unsubscribed {
 		r.sendToLeader(Message{Kind: Unsubscribe}) // the leader may have no other way to learn that it is replaced

@@ -6,15 +6,15 @@ import (
 )
 
 // This file has the checks that admit client requests. Their main concern is a leader that has been replaced without
-// knowing it. A leader therefore serves only while it can prove that it has no successor (provenUntil). The proof
-// depends on the broker's Standing, which says how far the broker can rely on its copy of the metadata (lease.go).
+// knowing it. A leader therefore serves only while it can prove that it has no successor (provenUntil). Without that proof
+// it is suspended. The proof depends on the broker's Standing, which says how far the broker can rely on its copy of the
+// metadata (lease.go). From best to worst, the standings are Current, Unconfirmed, Isolated, Outdated, Paused and Fenced.
 
 // CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
 //
-// A suspended leader, which cannot prove that it still leads, gets ErrNotLeader. After a change of the Standing,
-// r.lead.suspended is out of date until the next event, and a request can come first. So CheckLeader also checks the proof
-// itself.
+// A suspended leader gets ErrNotLeader. r.lead.suspended is updated only at the end of an event, and the Standing can change
+// between two events. So CheckLeader also checks the proof itself.
 func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	switch {
 	case known >= 0 && known < r.state.LeaderEpoch:
@@ -37,9 +37,10 @@ func (r *Replica) Suspended() bool {
 	return r.role == BecomingLeader && r.cfg.Cluster.Standing() >= Isolated
 }
 
-// reviewSuspension suspends or resumes a leader. Waiting appends fail, so that their producers look for the successor.
+// reviewSuspension suspends or resumes a leader. When a suspension begins, the waiting appends fail, so that their producers
+// look for the successor.
 func (r *Replica) reviewSuspension() {
-	suspended := r.reached(r.provenUntil())
+	suspended := r.reached(r.provenUntil()) // if the proof still holds, reached sets the timer for its end
 	if suspended && !r.lead.suspended {
 		r.failAppends(ErrNotLeader)
 	}
@@ -49,11 +50,11 @@ func (r *Replica) reviewSuspension() {
 // provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
 // first. It returns never, the largest time, if the proof does not expire, and 0 if there is no proof.
 //
-// The proof is the broker's lease. Without a lease, the proof depends on where a successor could come from:
-//   - From the maximal ISR. Such a follower unsubscribes before it leads. So as long as all of these followers keep up, none
-//     of them has taken over.
-//   - From the ELR, while the ISR is below the minimum. Such a replica need not be subscribed, so the leader would not notice
-//     its election. There is then no proof.
+// With the standing Current, the proof is the broker's lease. Otherwise it depends on where a successor could come from:
+//   - From the maximal ISR, which is the ISR and the followers that are proposed for it. Such a follower unsubscribes before
+//     it leads. So as long as all of these followers keep up, none of them has taken over.
+//   - From the eligible leader replicas (ELR), while the ISR is below the minimum. Such a replica need not be subscribed, so
+//     the leader would not notice its election. There is then no proof.
 func (r *Replica) provenUntil() time.Duration {
 	mayTakeOver := func(f follower) bool { return f.membership != outOfSync }
 	switch standing := r.cfg.Cluster.Standing(); {
@@ -74,11 +75,14 @@ func (r *Replica) provenUntil() time.Duration {
 func (r *Replica) followersKeepUpUntil() time.Duration {
 	until := never
 	for i := range r.lead.followers {
-		switch f := &r.lead.followers[i]; {
-		case f.membership == outOfSync:
-		case f.stream == streamLost:
+		f := &r.lead.followers[i]
+		if f.membership == outOfSync {
+			continue
+		}
+		if f.stream == streamLost {
 			return 0
-		case f.behindSince != never:
+		}
+		if isBehind := f.behindSince != never; isBehind {
 			until = min(until, f.behindSince+r.cfg.SlowFollower)
 		}
 	}

@@ -27,9 +27,9 @@ type Durability int8
 
 // The durability policies.
 const (
-	Flush      Durability = iota // on disk
-	Replicated                   // in memory, but on disk while the leader is alone in the ISR
-	Async                        // in memory; producers wait for the leader only, whatever their acks
+	Flush      Durability = iota // when it is on disk
+	Replicated                   // when it is in memory; while the leader is alone in the ISR, when it is on disk
+	Async                        // when it is in memory; producers wait only for the leader, even with acks=all
 )
 
 // Acks is the acks field of a Produce request.
@@ -55,17 +55,17 @@ type PartitionState struct {
 	// MinISRIsDefault is set if no operator has chosen MinISR.
 	MinISRIsDefault bool
 	Durability      Durability
-	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0. Records of earlier epochs may
-	// have been given up although they were committed.
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0. That election may have lost
+	// committed records of earlier epochs.
 	UncleanEpoch LeaderEpoch
 	// UncleanElection is unclean.leader.election.enable: the topic prefers availability to its committed records.
 	UncleanElection bool
 	// Compacted is set if cleanup.policy includes compact.
 	Compacted bool
-	// CutTo is for the failback of a mirror, in which a topic goes back to copying from another cluster. If CutTo is not
-	// nil, an operator has given up the records from that offset on, although they are committed. A replica removes them
-	// before it leads, and its followers then truncate as after an unclean election. CutTo is set together with
-	// UncleanEpoch, and the caller must append nothing while it is set.
+	// CutTo is nil except during the failback of a mirror, in which a topic goes back to copying from another cluster. An
+	// operator has then given up the records from the offset *CutTo on, even committed ones. A replica removes them before
+	// it leads. Its followers truncate as after an unclean election, so UncleanEpoch is set together with CutTo. The caller
+	// must append nothing while CutTo is set.
 	CutTo *int64
 	// Tier is nil unless the partition uses tiered storage.
 	Tier *Tier
@@ -135,11 +135,12 @@ type Cluster interface {
 	// Broker returns the epoch of a broker's registration, or NoBrokerEpoch, and whether the broker is neither fenced
 	// nor stopping. During Replica.Update it must answer from the metadata image that the PartitionState came from.
 	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
-	// Standing returns the current Standing of the broker's Lease. After a change, the caller must call Tick on every leader.
+	// Standing returns how far the broker can rely on its metadata now (lease.go). When that changes, the caller must call
+	// Tick on every leader.
 	Standing() Standing
-	// InSession reports whether the broker's Standing is Current, and the controller has answered so recent a heartbeat
-	// that it cannot have fenced the broker for silence since. That is stricter than Current, because a Lease outlasts
-	// the session.
+	// InSession reports whether the broker's session at the controller is certainly still alive. That requires the Standing
+	// Current. Current outlasts the session, so it also requires that the controller has answered a heartbeat within the
+	// session timeout.
 	InSession() bool
 }
 

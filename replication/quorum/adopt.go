@@ -16,7 +16,7 @@ import (
 // then holds. This node must be configured as the only voter. The old records stay on disk until the next snapshot. The
 // state file is written last, so after a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
-	// The two refusals differ only in their advice: the first is for a node that has no configured voters.
+	// Refuse unless this node is the only voter. A node without configured voters gets different advice.
 	if len(cfg.Voters) == 0 {
 		return Stored{}, fmt.Errorf("the log has records but no %s; if it is that of a single node, start once with node %d as the only "+
 			"entry of controller.quorum.voters; otherwise remove %s and start the node again, and it copies the metadata from the voters",
@@ -40,7 +40,7 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 		return Stored{}, err
 	}
 
-	// Found the quorum on that snapshot. The term must be at least 1, because the raft library cannot refuse a vote in term 0.
+	// Begin a quorum with that snapshot. The term must be at least 1, because the raft library cannot refuse a vote in term 0.
 	id := newRaftID(cfg.NodeID)
 	voters := []raftID{id}
 	first := firstSnapshot(id, voters, end.term, end.offset, data)
@@ -62,7 +62,7 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 			return at, err
 		}
 	}
-	// A log that has lost its end still reads as valid, so first ask whether the log dir has marked it as damaged.
+	// A log that has lost its end still reads as valid, so first check whether the log is marked as damaged.
 	if err := s.checkComplete(at.offset); err != nil {
 		return at, err
 	}

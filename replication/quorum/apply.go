@@ -131,10 +131,10 @@ func (c *Core) queueApply(m *pb.Message) {
 		// The commit index is stored first. Otherwise a restarted node could count votes by an older membership.
 		c.saveState()
 		t.afterWrites = c.writes.issued
-	case c.hasOtherMembers() && c.state.commit > c.writes.commit:
-		// A leader whose disk was rolled back may lack these batches. This node notices that only if it knows them to be
-		// committed, even after a restart. So the commit index is stored before the batches are applied. Unlike saveState,
-		// a writeCommit is skipped if the disk is full.
+	case c.hasOtherMembers() && c.state.commit > c.writes.commit: // no write has this commit index yet
+		// A leader whose disk was rolled back may lack these batches. To notice that even after a restart, this node must
+		// remember that they are committed. So the commit index is stored before the batches are applied. A writeCommit is
+		// used because, unlike saveState, it is skipped if the disk is full.
 		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}
@@ -165,8 +165,12 @@ func (c *Core) queueSnapshot() {
 // startTasks hands out the queued tasks in order, up to the first one that still waits for a write.
 func (c *Core) startTasks() {
 	q := &c.tasks
-	for ; q.started < len(q.tasks) && q.tasks[q.started].afterWrites <= c.writes.done; q.started++ {
-		c.out.Tasks = append(c.out.Tasks, q.tasks[q.started].Task)
+	for _, t := range q.tasks[q.started:] {
+		if t.afterWrites > c.writes.done {
+			return // a later call hands out the rest
+		}
+		c.out.Tasks = append(c.out.Tasks, t.Task)
+		q.started++
 	}
 }
 
@@ -211,13 +215,14 @@ func (c *Core) applyChange(e *pb.Entry) {
 	// A change that is impossible in the current membership leaves c.members as it is. The raft library does not get
 	// such a change, because it panics on some of them.
 	c.members, ok = c.members.with(ch)
-	if ok {
-		c.out.MembersChanged = true
-		c.raft.ApplyConfChange(ch.confChange())
-		if e.GetIndex() > c.loadedCommit { // a change that is only replayed after a restart is not logged again
-			c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
-				"voters", len(c.members.voters), "learners", len(c.members.learners))
-		}
+	if !ok {
+		return
+	}
+	c.out.MembersChanged = true
+	c.raft.ApplyConfChange(ch.confChange())
+	if e.GetIndex() > c.loadedCommit { // a change that is only replayed after a restart is not logged again
+		c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
+			"voters", len(c.members.voters), "learners", len(c.members.learners))
 	}
 }
 

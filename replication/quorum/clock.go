@@ -21,7 +21,7 @@ const (
 )
 
 const (
-	// gridTicks is wait.GridInterval, rounded up.
+	// gridTicks is wait.GridInterval in ticks, rounded up.
 	gridTicks = ticks((wait.GridInterval + TickInterval - 1) / TickInterval)
 	// maxLateness is how late a wake-up may be before the process counts as paused or overloaded.
 	maxLateness = heartbeatTicks * TickInterval
@@ -30,9 +30,10 @@ const (
 	recoveryTime = time.Second
 )
 
-// clock decides when a Core is woken, and gives it the ticks that are due. Only the wake-ups at paceGrid are aligned to
-// the grid. The times at which ticks are due are not, because voters that tick at the same instants would often split the
-// vote.
+// clock decides when a Core is woken, and gives it the ticks that are due.
+//
+// A tick is due every TickInterval, counted from the start of the clock. Those times are not aligned to the grid, because
+// voters that tick at the same instants would often split the vote. Only the wake-ups at paceGrid are aligned.
 type clock struct {
 	pace     pace
 	tickedAt time.Time // when the last tick was due
@@ -40,8 +41,8 @@ type clock struct {
 	lateAt   time.Time // when a wake-up was last late by more than maxLateness
 }
 
-// plan chooses the pace after an event. If it reports a change, the caller must set its timer to wakeAt, or stop the
-// timer if the pace is paceStopped.
+// plan chooses the pace and the next wake-up after an event. If it reports a change, the caller must set its timer to wakeAt,
+// or stop the timer if the pace is paceStopped.
 func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	next := paceTick
 	if c.idle() {
@@ -49,7 +50,7 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	} else if c.steady() && now.Sub(k.lateAt) >= recoveryTime {
 		next = paceGrid
 	}
-	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // advance clears wakeAt when its time has come
+	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // the planned wake-up has happened, and advance has cleared it
 	if next == k.pace && !needsWakeUp {
 		return false
 	}
@@ -93,8 +94,8 @@ func (k *clock) advance(c *Core, now time.Time) {
 	if late {
 		k.lateAt = now
 	}
-	// tickedAt has moved past all due ticks, but each case runs only a limited number and drops the rest. Otherwise the
-	// peers would seem silent after a pause of this process.
+	// tickedAt has moved past all due ticks, but only a limited number of them run, and the rest are dropped. If all ran after
+	// a pause of this process, the peers would seem to have been silent.
 	switch {
 	case k.pace == paceTick:
 		c.Tick()
@@ -105,12 +106,15 @@ func (k *clock) advance(c *Core, now time.Time) {
 	}
 }
 
-// idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no other
-// node, waits for no write, and has no list of voters to record. The last condition matters after Recover: no other node
-// can join until a tick has recorded a list with this node's address.
+// idle reports whether Tick has nothing to do until the next event.
 func (c *Core) idle() bool {
-	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
-		len(c.peers) == 0 && c.writes.idle() && c.nextList() == nil
+	leadsAlone := c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0
+	if !leadsAlone || len(c.peers) > 0 || !c.writes.idle() {
+		return false
+	}
+	// A list of voters may have to be recorded. After Recover, no other node can join until a tick has recorded a list with
+	// this node's address.
+	return c.nextList() == nil
 }
 
 // steady reports whether the ticks of the next gridTicks may come all at once: the leader and its majority have just heard
@@ -124,16 +128,17 @@ func (c *Core) steady() bool {
 	if l == nil { // a follower is steady while heartbeats arrive at least once per grid interval
 		return c.now-c.heartbeatAt <= gridTicks
 	}
-	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // since the election and the last change of members
+	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // neither the election nor a change of members is recent
 	// A majority must have answered within one grid interval, plus one heartbeat interval as a margin.
 	const excludeNoVoter raftID = 0
 	return c.acceptsProposals() && len(l.transfers) == 0 && settled &&
 		c.hasMajorityWithin(gridTicks+heartbeatTicks, excludeNoVoter)
 }
 
-// catchUp runs n ticks of a steady Core at once. While ticksLeft is set, the Core sends only the last round of heartbeats
-// and every second round of hello frames. A follower stops one tick before the shortest election time-out, so that it
-// first reads the frames that may be waiting.
+// catchUp runs n ticks of a steady Core at once. Tick sees from c.ticksLeft that more ticks follow, and then sends fewer
+// frames: only the last round of heartbeats, and every second round of hello frames.
+//
+// A follower stops one tick before the shortest election time-out, so that it first reads the frames that may be waiting.
 func (c *Core) catchUp(n ticks) {
 	if c.leader == nil {
 		untilElection := c.heartbeatAt + electionTicks - c.now

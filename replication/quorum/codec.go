@@ -32,15 +32,17 @@ func appendEndpoint(b []byte, address string, directory [16]byte) []byte {
 func appendVoters(b []byte, voters []Voter) []byte {
 	b = kbin.AppendUint16(b, uint16(len(voters)))
 	for _, v := range voters {
-		b = appendEndpoint(kbin.AppendInt32(b, int32(v.ID)), v.Address, v.Directory)
+		b = kbin.AppendInt32(b, int32(v.ID))
+		b = appendEndpoint(b, v.Address, v.Directory)
 	}
 	return b
 }
 
 // appendTo appends the kind of the change and the member's raft ID. A list of voters follows only if the change replaces
-// the list, so the change must be the last thing in its buffer.
+// the list. The decoder takes any remaining bytes for that list, so the change must be the last thing in its buffer.
 func (c change) appendTo(b []byte) []byte {
-	b = appendUint64(append(b, byte(c.kind)), c.id)
+	b = append(b, byte(c.kind))
+	b = appendUint64(b, c.id)
 	if c.listed != nil {
 		b = appendVoters(b, c.listed)
 	}
@@ -67,9 +69,12 @@ func decodeChange(b []byte) (change, error) {
 // first list tells the decoder that the second form follows.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
-		b = appendVoters(appendIDs(b, nil), m.listed)
+		b = appendIDs(b, nil)
+		b = appendVoters(b, m.listed)
 	}
-	return appendIDs(appendIDs(appendIDs(b, m.voters), m.learners), m.retired)
+	b = appendIDs(b, m.voters)
+	b = appendIDs(b, m.learners)
+	return appendIDs(b, m.retired)
 }
 
 func appendSnapshotMeta(b []byte, s snapshotMeta) []byte {

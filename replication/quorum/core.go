@@ -41,7 +41,7 @@ type Core struct {
 	heartbeatAt ticks // when the last heartbeat of the current leader arrived
 
 	raft    *raft.RawNode // nil until the first phaseRunning
-	state   state         // as it will be stored when all issued writes are durable, except that commit may be ahead
+	state   state         // the state file as it will be when all issued writes are durable; only commit may be ahead of that
 	members membership    // the configuration that raft uses
 	log     *memoryLog
 	writes  writeQueue // the work that storage has not completed
@@ -53,9 +53,9 @@ type Core struct {
 	address   string     // see SetAddress
 	suggested suggestion // see Suggest
 
-	run            run                        // this node's own marks since the start of the RawNode
+	run            run                        // this node's own marks since the RawNode was created; see mark.go
 	peers          peerTable                  // what this node has heard from other nodes
-	witnessed      []witnessed                // the other voters' marks, as last stored; never modified
+	witnessed      []witnessed                // the other voters' marks, as last stored; replaced, never changed in place
 	incoming       snapshot                   // the snapshot that is being received
 	warnedAt       map[string]ticks           // when warn last logged each message
 	refusals       map[NodeID]receivedRefusal // each voter's latest refusal to let this node join
@@ -87,8 +87,9 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	}
 	s := snapshot{from.state.snapshot, from.data}
 	c := &Core{
-		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s), witnessed: from.witnessed,
-		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
+		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s),
+		witnessed: from.witnessed, warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{},
+		leadership: Leadership{Leader: NoNode},
 	}
 	switch {
 	case c.state.excluded != notExcluded: // an earlier run has found that this log must never be used again
@@ -102,7 +103,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	if err := c.load(from); err != nil {
 		return nil, withRemedy(err)
 	}
-	// A node that already belongs to a quorum may have been rolled back, so it restricts its votes at first.
+	// A node that already belongs to a quorum may have been rolled back, so it restricts its votes at first (restart.go).
 	if s.quorum != 0 && cfg.RestartWait > 0 {
 		c.restart = &restartWait{ends: map[raftID]position{}}
 	}
@@ -119,9 +120,10 @@ func (c *Core) load(from Stored) error {
 	for _, b := range from.batches {
 		e := entryOf(b, c.log.last()+1)
 		end := c.log.endOffset(c.log.last())
-		// Three things must hold: the batches are contiguous, no batch is newer than the stored term, and the node has
-		// joined a quorum.
-		if b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
+		contiguous := b.BaseOffset() == end
+		aboveStoredTerm := Epoch(b.LeaderEpoch()) > c.state.term
+		hasJoined := c.state.snapshot.quorum != 0 // a node has no batches before it joins a quorum
+		if !contiguous || aboveStoredTerm || !hasJoined {
 			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
 		}
@@ -267,16 +269,16 @@ func (c *Core) advance() {
 			c.stop(c.writes.failure)
 		case c.phase == phaseStarting && c.writes.idle() && len(c.tasks.tasks) == 0:
 			c.start()
-		case !c.campaignIfAlone():
-			// campaignIfAlone starts a campaign if this node is the only voter, which gives the loop more work. It has
-			// started none, so nothing is left to do.
-			return
+		default:
+			if campaigning := c.campaignIfAlone(); !campaigning { // a new campaign gives the loop more work
+				return
+			}
 		}
 	}
 }
 
-// handleReady turns the RawNode's output into frames, writes and tasks. With AsyncStorageWrites, the library also asks
-// for writes and for the application of entries by messages.
+// handleReady turns the RawNode's output into frames, writes and tasks. With AsyncStorageWrites, all of that output is
+// messages: MsgStorageAppend asks for a write, and MsgStorageApply for the application of entries.
 func (c *Core) handleReady(rd raft.Ready) {
 	var voteRequests []*pb.Message
 	for _, m := range rd.Messages { // the storage messages come last
@@ -293,7 +295,8 @@ func (c *Core) handleReady(rd raft.Ready) {
 		case pb.MsgSnap: // the snapshot is sent in chunks, instead of this message
 			c.beginTransfer(raftID(m.GetTo()))
 		case pb.MsgHeartbeat:
-			if c.ticksLeft <= heartbeatTicks { // always true, except in the earlier ticks of a catchUp
+			// Of the heartbeats during a catchUp, send only the last round. Outside a catchUp, ticksLeft is 0.
+			if c.ticksLeft <= heartbeatTicks {
 				c.send(raftID(m.GetTo()), raftBody{m})
 			}
 		default:

@@ -40,7 +40,7 @@ func (e *applyError) Error() string {
 
 func (e *applyError) Unwrap() error { return e.err }
 
-// checkComplete returns a CorruptionError if the log may have lost records at or after the given offset, which is where
+// checkComplete returns a CorruptionError if the log may have lost records at or after snapshotEnd, the offset at which
 // the snapshot ends. Reading the batches would not be enough, because a log that has lost its end is valid in itself. The
 // log dir notices such a loss by its checkpoints, and marks the log as damaged.
 func (s *storage) checkComplete(snapshotEnd int64) error {
@@ -93,8 +93,8 @@ func positionOf(file string, offset int64) int64 {
 			return position
 		}
 		b := batch.Batch(header[:])
-		// The first three conditions find an invalid header; 2 is the only batch format in the log.
-		if b.Magic() != 2 || b.Length() <= 0 || b.LastOffsetDelta() < 0 || b.NextOffset() > offset {
+		invalid := b.Magic() != 2 || b.Length() <= 0 || b.LastOffsetDelta() < 0 // 2 is the only batch format in the log
+		if invalid || b.NextOffset() > offset {
 			return position
 		}
 		position += int64(b.Size())

@@ -43,8 +43,8 @@ func (e exclusion) err() error {
 	return [...]error{excludedDiverged: ErrDiverged, excludedSuperseded: ErrSuperseded}[e]
 }
 
-// exclude stops the Core as soon as storage has recorded why. The Core waits for the write in phaseStarting, and start
-// then finds the exclusion and stops it.
+// exclude stops the Core as soon as storage has recorded why. It returns the Core to phaseStarting, in which the Core waits
+// for the write. Core.start then runs, finds the exclusion, and stops the Core.
 func (c *Core) exclude(why exclusion) {
 	c.state.excluded = why
 	c.saveState()
@@ -90,13 +90,14 @@ func (c *Core) Compare(h History) {
 	case c.phase != phaseRunning || own == 0 || h.Quorum == 0:
 		// There is nothing to compare until this node runs and both nodes have joined a quorum.
 	case quorumID(h.Quorum) != own:
+		// The other node is in another quorum. A later generation shows that Recover has made it to replace this one.
 		if h.Epoch.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded)
 		}
 	case c.votesAlone() && c.lacksLastEntryOf(h):
 		// Nothing can be committed without the only voter, so this node's storage is an old copy.
 		c.exclude(excludedDiverged)
-	case c.restart != nil:
+	case c.restart != nil: // this node has followed no leader since its start
 		c.restart.noteCommitted(position{index: h.Index, term: h.EntryEpoch})
 	}
 	c.advance()
@@ -120,8 +121,8 @@ type conflict struct {
 	since  ticks // when this node first refused the leader
 }
 
-// conflictTicks is how long a node refuses such a leader before the node stops with ErrCommitsLost. The delay is for a leader
-// that is the only voter. That leader stops when the refusal reaches it, and the refusing node can then keep running.
+// conflictTicks is how long a conflict lasts before this node stops with ErrCommitsLost. The delay gives a leader that is the
+// only voter time to stop, which it does when the refusal reaches it. This node can then keep running.
 const conflictTicks = 2 * silenceTicks
 
 // contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The raft
@@ -135,8 +136,10 @@ func (c *Core) contradictsCommits(m *pb.Message) bool {
 		return false
 	case c.inConflictWith(raftID(m.GetFrom()), term):
 		return true
-	case kind == pb.MsgApp && m.GetIndex() <= c.state.commit && c.log.differs(m.GetIndex(), Epoch(m.GetLogTerm()), unknownCRC):
-		// The entry just before those in m differs. The message has only the term of that entry.
+	}
+	// A MsgApp names the entry just before its own entries, by index and term only.
+	previousIsCommitted := kind == pb.MsgApp && m.GetIndex() <= c.state.commit
+	if previousIsCommitted && c.log.differs(m.GetIndex(), Epoch(m.GetLogTerm()), unknownCRC) {
 		return true
 	}
 	// Compare the entries themselves, by the CRC that each has as a batch. The CRC does not cover the base offset.
@@ -150,6 +153,7 @@ func (c *Core) contradictsCommits(m *pb.Message) bool {
 	return false
 }
 
+// inConflictWith reports whether this node has already refused the leader in that term.
 func (c *Core) inConflictWith(leader raftID, term Epoch) bool {
 	return c.conflict.leader == leader && c.conflict.term == term
 }
@@ -188,9 +192,10 @@ func (c *Core) refusedAsLeader(by raftID) {
 
 func (c *Core) hasOtherMembers() bool { return len(c.members.voters)+len(c.members.learners) > 1 }
 
-// tickMarks stores the other voters' marks soon after they have moved. A mark is the term, vote and last acknowledged entry
+// tickMarks stores the other voters' marks soon after they have changed. A mark is the term, vote and last acknowledged entry
 // that a voter has shown in its frames. With stored marks, this node recognizes a rolled-back voter even after a crash of
-// its own. The write delays the next batch, so it waits for a pause in the writes, but at most for silenceTicks.
+// its own. Storing them would delay the next batch, so tickMarks waits for a pause in the writes, but at most for
+// silenceTicks.
 func (c *Core) tickMarks() {
 	writesPaused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
 	due := writesPaused || c.now%silenceTicks == 0

@@ -15,9 +15,9 @@
 // Cores and uses a [Stored] as each disk. Election time-outs and raft IDs come from crypto/rand, so a simulation must
 // call testing/cryptotest.SetGlobalRandom, which rules out parallel tests.
 //
-// A Core counts time in ticks of 20 ms. A Node that wakes for every tick sends heartbeats ten times a second if it leads. While
-// the quorum is steady, with a leader and no change under way, a Node wakes only four times a second. It then runs the due
-// ticks at once, and sends fewer heartbeats and hello frames; see clock.go.
+// A Core counts time in ticks of 20 ms. A Node normally wakes for every tick, and a leader sends ten heartbeats a second.
+// The quorum is steady while it has a leader and no change is under way. A Node then wakes only four times a second, runs
+// the due ticks at once, and sends fewer frames; see clock.go.
 //
 // # Entries and files
 //
@@ -26,16 +26,18 @@
 // membership change as a NoOpRecord with a tagged field. Besides the segments, the log's directory holds:
 //
 //	millrace-quorum-state    raft ID, term, vote, commit index, and the snapshot's index, members and checksum
-//	millrace-quorum-marks    on a voter, the marks that it has seen of the other voters; it may be missing or old
+//	millrace-quorum-marks    on a voter, the other voters' marks (see Wiped and restored nodes); may be missing or old
 //	OFFSET-EPOCH.checkpoint  the bytes of StateMachine.Snapshot, unchanged, under Kafka's name for a snapshot
 //
 // The snapshot's index and members are in the state file so that Kafka's tools can read a snapshot in Kafka's format.
 // The latest snapshot and the entries since the one before it are also kept in memory.
 //
 // A log without the state file is adopted: it becomes the first snapshot of a quorum of one, with its last epoch as the
-// term. Open replays it into the StateMachine, which may thus be given Kafka's own snapshot and control batches, and
-// then calls Adopt and asks for a snapshot. Whatever that snapshot leaves out is lost. The log of a quorum of one is
-// adopted again if it ends in an epoch above the stored term, because Apache Kafka has then led it in between.
+// term. Open replays the log into the StateMachine, calls Adopt and asks for a snapshot. Whatever that snapshot leaves out
+// is lost. The replay may include Kafka's own snapshot and control batches.
+//
+// The log of a quorum of one is adopted again if it ends in an epoch above the stored term, because Apache Kafka has then
+// led it in between.
 //
 // The log and the state file may use the log dir's space reserve. If a write still finds no space, there are three cases:
 //
@@ -51,12 +53,16 @@
 // listed as a voter once it has caught up. It makes one change at a time. Nodes of another quorum, and new nodes with a
 // node ID that is in use, are refused, and both sides log the reason.
 //
-// At first the list of voters is Config.Voters, and a new node with another list is refused. The leader records the list
-// in the log when a node without configured voters joins, with [Config.RecordVoters], and with each [Node.AddVoter] or
-// [Node.RemoveVoter]. From then on the configuration is ignored.
-// The recorded list has the address and directory that each voter announces in its
-// hello, and [Node.Members] tells the Transport where to connect. The list and Raft's voters change in one entry. They
-// differ only while a listed node waits for its promotion, as after a wipe.
+// At first the list of voters is Config.Voters, and a new node with another list is refused. The configuration is ignored
+// once the leader has recorded the list in the log. The leader does that:
+//
+//   - when a node without configured voters joins;
+//   - if [Config.RecordVoters] is set;
+//   - with each [Node.AddVoter] or [Node.RemoveVoter].
+//
+// The recorded list has the address and directory that each voter announces in its hello, and [Node.Members] tells the
+// Transport where to connect. The list and Raft's voters change in one entry. They differ only while a listed node waits
+// for its promotion, as after its disk was wiped.
 //
 // A node that knows no current voter is told of them with [Node.Suggest]. A node with empty storage that is configured as
 // the only voter founds a quorum at once. [Recover] makes a new quorum from the log of one stopped node.
@@ -67,9 +73,10 @@
 // ignores messages for the old one. The leader removes the old ID when it has been silent for a second, and the node
 // joins like any other. A removed ID is never added again.
 //
-// A node cannot tell by itself that its directory is an old copy. So every frame carries a mark of the sender's durable
-// term, vote and acknowledged entries, and returns the highest marks that the sender has seen of the receiver. A node
-// that learns of a mark beyond its storage takes a new raft ID before it handles the frame, and joins again.
+// A node cannot tell by itself that its directory is an old copy, but its peers can. A mark describes a node's durable
+// term, vote and acknowledged entries. Every frame carries the sender's mark, and the highest marks that the sender has seen
+// of the receiver. A node that learns of a mark of its own that is beyond its storage takes a new raft ID before it handles
+// the frame, and joins again.
 //
 // An idle leader appends an empty entry every ten seconds, so that an older copy has a lower mark.
 //
@@ -77,15 +84,16 @@
 // mark. It then goes unnoticed, and could help to elect a leader that lacks committed entries. So after any start, a voter
 // supports only a candidate that meets two conditions:
 //
-//   - The candidate's log is as recent as those of the other voters. The voter waits for absent voters for
-//     [Config.RestartWait], and then drops this condition.
+//   - The candidate's log is as recent as those of the other voters. If some voters are absent, this condition is
+//     dropped after [Config.RestartWait].
 //   - The candidate has every entry that another node's [History] reports as committed. This condition has no time limit.
 //
 // If a leader that lacks committed entries is elected nevertheless, a node that has those entries refuses the leader and stops
 // with [ErrCommitsLost].
 //
-// Two kinds of node could commit beside the real quorum: a copy in which the node is the only voter, and the voters of
-// a quorum that [Recover] has replaced. They stop for good at the first frame or [History] that shows it.
+// Two kinds of node could commit beside the real quorum: a node restored from a copy in which it is the only voter, and
+// the voters of a quorum that [Recover] has replaced. Such a node stops for good at the first frame or [History] that
+// reveals the real quorum.
 //
 // # Invariants
 //

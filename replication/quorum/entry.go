@@ -17,8 +17,9 @@ import (
 // This file converts between Raft entries and the record batches in which they are stored and sent. A proposed entry is a
 // batch already. Raft's own entries, the empty ones and the membership changes, get a batch that is built here.
 
-// Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of the record
-// is the frame version 1, the API key 20, the version 0, and the tagged fields.
+// Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of such a metadata
+// record begins with three bytes: the frame version (1), the API key of NoOpRecord (20) and the record's version (0). The
+// number of tagged fields and the fields themselves follow.
 var (
 	// noOpValue has no tagged field. It stands for an empty entry, which a new or an idle leader appends.
 	noOpValue = []byte{1, 20, 0, 0}
@@ -29,7 +30,7 @@ var (
 	noOpBatch = ownBatch(noOpValue)
 )
 
-// maxValueStart bounds the position of the value in a record without a key.
+// maxValueStart is the most bytes that can come before the value in an encoded record without a key.
 const maxValueStart = 16
 
 // ownBatch builds a batch of one record for one of Raft's own entries. Each node builds the batch itself, so the batch
@@ -96,8 +97,10 @@ func appendEntry(dst []byte, e *pb.Entry, baseOffset int64) []byte {
 	return dst
 }
 
-// entryOf is the inverse of appendEntry, except that noOpBatch does not become an empty entry again, but the data of a
-// normal entry. appendEntry stores both forms as the same bytes. The entry may alias b.
+// entryOf converts a batch back to the entry at index. The entry may alias b.
+//
+// It is the inverse of appendEntry, with one exception: an empty entry comes back with noOpBatch as its data. That does no
+// harm, because appendEntry stores both forms as the same bytes.
 func entryOf(b batch.Batch, index uint64) *pb.Entry {
 	e := &pb.Entry{Index: new(index), Term: new(uint64(b.LeaderEpoch())), Type: pb.EntryNormal.Enum(), Data: b}
 	if c, ok := changeInBatch(b); ok {

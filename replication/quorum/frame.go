@@ -10,10 +10,11 @@ import (
 )
 
 // This file defines the wire format of frames, the messages between the nodes of a quorum. Every frame has the same
-// header, with identities and marks, and one of five bodies.
+// header and one of five bodies.
 //
-// A mark sums up a node's durable term, vote and acknowledged entries, and decreases only if the node's disk is rolled
-// back. A runMark is a mark together with the run, that is, the start of the node, in which the node had that mark.
+// The header names the two nodes, and lets the receiver detect that its own disk was rolled back. It uses marks for that
+// (mark.go). A mark sums up a node's durable term, vote and acknowledged entries, and decreases only in a rollback. A run
+// lasts from one start of a node to the next. A runMark is a mark together with the run in which the node had it.
 
 // Frame is a message for another node. The receiver of an Output owns Data.
 type Frame struct {
@@ -32,7 +33,7 @@ type frame struct {
 	from   raftID
 	to     raftID     // 0 in a hello to a node from which the sender has not heard
 	mark   runMark    // the sender's
-	seen   [2]runMark // the highest marks that the sender has seen of the receiver, in two of the receiver's runs
+	seen   [2]runMark // the receiver's highest marks in two of its runs, as seen by the sender; see peer.marks
 	body   body
 }
 
@@ -56,7 +57,7 @@ type raftBody struct{ *pb.Message }
 
 // helloBody announces a node to a voter.
 type helloBody struct {
-	voters []NodeID // the sender's Config.Voters; empty if it has none, or if they no longer count
+	voters []NodeID // the sender's Config.Voters; empty if it has none, or once the log records the voters
 	// The sender's address and directory are left out if both are zero.
 	address   string
 	directory [16]byte
@@ -143,15 +144,18 @@ func (a chunkAckBody) appendTo(b []byte) []byte {
 	return kbin.AppendInt32(appendUint64(append(b, kindChunkAck), a.index), int32(a.received))
 }
 
-// decodeFrame decodes and validates a frame. The result aliases data. The decoder only notes truncated and invalid
-// fields, and finish reports them at the end.
+// decodeFrame decodes and validates a frame. The result aliases data.
 func decodeFrame(data []byte) (frame, error) {
 	if len(data) > MaxFrameBytes {
 		return frame{}, fmt.Errorf("%w: %d bytes, the limit is %d", ErrMalformedFrame, len(data), MaxFrameBytes)
 	}
 	d := decoder{Reader: kbin.Reader{Src: data}}
+	// Decoding goes on after a truncated field or a failed require. d.finish returns the error at the end.
 	d.require(d.Int8() == frameVersion, "version")
-	f := frame{quorum: quorumID(d.optionalID()), from: d.id(), to: d.optionalID(), mark: d.mark(), seen: [2]runMark{d.mark(), d.mark()}}
+	f := frame{
+		quorum: quorumID(d.optionalID()), from: d.id(), to: d.optionalID(),
+		mark: d.mark(), seen: [2]runMark{d.mark(), d.mark()},
+	}
 	switch d.Int8() {
 	case kindRaft:
 		f.body = d.raft(f.from, f.to)
@@ -163,8 +167,9 @@ func decodeFrame(data []byte) (frame, error) {
 		f.body = reason
 	case kindChunk:
 		c := chunkBody{term: d.epoch(), snapshot: d.snapshotMeta(), at: d.size(), data: d.rest()}
-		// The snapshot is of the sender's quorum and not of a future term, and the chunk lies within it.
-		d.require(c.term > 0 && c.snapshot.term <= c.term && c.snapshot.quorum == f.quorum && c.at+len(c.data) <= c.snapshot.size, "chunk")
+		validTerms := c.term > 0 && c.snapshot.term <= c.term
+		withinSnapshot := c.at+len(c.data) <= c.snapshot.size
+		d.require(validTerms && withinSnapshot && c.snapshot.quorum == f.quorum, "chunk")
 		f.body = c
 	case kindChunkAck:
 		f.body = chunkAckBody{index: d.index(), received: d.size()}
@@ -213,13 +218,14 @@ func (d *decoder) raft(from, to raftID) raftBody {
 		Index: new(d.index()), Commit: new(d.index()), RejectHint: new(d.index()), Reject: new(d.Bool()),
 	}
 	d.require(m.GetTerm() > 0, "term") // to the library, term 0 marks a message that this node has made itself
-	if d.Bool() {
+	if isTransfer := d.Bool(); isTransfer {
 		d.require(m.GetType() == pb.MsgVote, "transfer flag")
 		m.Context = []byte(transferContext)
 	}
 	switch m.GetType() {
 	case pb.MsgApp:
-		d.require(m.GetIndex() > 0, "index") // of the preceding entry; every log begins with a snapshot at index 1 or later
+		// Index is that of the entry before the new ones. Every log begins with a snapshot at index 1 or later.
+		d.require(m.GetIndex() > 0, "index")
 		d.entries(m)
 	case pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow,
 		pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgVoteResp:

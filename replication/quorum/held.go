@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A node that has no other member must write metadata in order to start, and can free space only once it runs. So if its
-// disk is full, it may hold writes in memory and report them to the Core as stored. They reach the disk later, in order.
-// A crash before that undoes them, which no other node can notice. The caller of Open must ensure that nothing durable
-// relies on them.
+// A node that has no other member must write metadata in order to start, and can free disk space only once it runs. So if its
+// disk is full, it may hold writes: it keeps them in memory and reports them to the Core as stored. They reach the disk
+// later, in order. A crash before that undoes them, which no other node can notice. The caller of Open must ensure that
+// nothing durable relies on them.
 
 // maxHeldWrites bounds the memory of held writes. Further ones wait for space.
 const maxHeldWrites = 1000
@@ -25,17 +25,18 @@ type heldWrites struct {
 	writes  []Write         // owned by the goroutine that writes
 
 	forbidden atomic.Bool                   // see Node.ForbidHolding
-	stored    atomic.Pointer[chan struct{}] // closed when writes becomes empty; nil while writes is empty
+	stored    atomic.Pointer[chan struct{}] // nil while nothing is held; the channel is closed when all held writes are durable
 }
 
 // allows reports whether writes may be held.
 func (h *heldWrites) allows(writes []Write) bool {
-	return h.changed != nil && h.alone() && !h.forbidden.Load() && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustBeStored)
+	enabled := h.changed != nil && h.alone() && !h.forbidden.Load()
+	return enabled && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustBeStored)
 }
 
-// mustBeStored reports whether w must wait for space and may not be held. Only ordinary batches, updates of the state
-// file and the node's own snapshots may be held. A membership change may not, nor may a state that says that the node
-// must never use its log again.
+// mustBeStored reports whether w must wait for space instead of being held. Batches, updates of the state file and the node's
+// own snapshots may be held, with two exceptions: a batch with a membership change, and a state that excludes the node from
+// ever using its log again.
 func mustBeStored(w Write) bool {
 	switch w.kind {
 	case writeState, writeCommit, writeOwnSnapshot:
@@ -52,10 +53,10 @@ func mustBeStored(w Write) bool {
 func (h *heldWrites) set(writes []Write) {
 	h.writes = writes
 	switch stored := h.stored.Load(); {
-	case stored == nil && len(writes) > 0:
+	case stored == nil && len(writes) > 0: // holding begins
 		h.changed(true)
 		h.stored.Store(new(make(chan struct{})))
-	case stored != nil && len(writes) == 0:
+	case stored != nil && len(writes) == 0: // holding ends
 		h.changed(false)
 		h.stored.Store(nil)
 		close(*stored)

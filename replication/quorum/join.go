@@ -11,8 +11,8 @@ import (
 // silenceTicks. The first voter founds the quorum from that table, and later the leader derives membership changes from
 // it.
 
-// sayHello announces this node to its contacts, which are the voters and the nodes given to Suggest. Hello frames found a
-// quorum, ask to join one, and spread marks.
+// sayHello announces this node to its contacts, which are the voters and the nodes given to Suggest. Hello frames serve to
+// found a quorum and to join one. Like all frames, they also carry marks (see the package documentation).
 func (c *Core) sayHello() {
 	for _, v := range c.contacts() {
 		if v.ID == c.cfg.NodeID {
@@ -77,8 +77,8 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 			"node", p.id.node(), "its_voters", h.voters, "own_voters", c.cfg.Voters)
 		return
 	case f.quorum == 0 && f.to == c.state.id:
-		// The sender has no quorum, which founding one requires of every voter. The hello addresses this node's current
-		// raft ID, so it cannot be a delayed one from before this node had that ID.
+		// The sender belongs to no quorum. A new quorum is founded only when that is true of every voter. The hello is
+		// addressed to this node's current raft ID, so it cannot be a delayed one from before this node had that ID.
 		p.hello = helloUnjoined
 	default:
 		p.hello = helloAgreed
@@ -134,7 +134,7 @@ func (c *Core) recentRefusals() (recent []Refusal) {
 // may have to stop. Any other refusal needs the operator, so it is logged and kept for Status.
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
-		// The new raft ID is stored with a plain writeState, because storage has lost nothing.
+		// Storage has lost nothing, so the new raft ID is stored with writeState and not with writeRollback.
 		c.renewID(writeState, "the quorum has removed this member", from)
 		return
 	}
@@ -151,14 +151,16 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 // found founds a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
 // would not do: two wiped voters out of three would found a second cluster.
 func (c *Core) found() {
-	if c.state.snapshot.quorum != 0 || len(c.cfg.Voters) == 0 || c.cfg.NodeID != c.cfg.Voters[0] {
+	hasQuorum := c.state.snapshot.quorum != 0
+	isFirstVoter := len(c.cfg.Voters) > 0 && c.cfg.NodeID == c.cfg.Voters[0]
+	if hasQuorum || !isFirstVoter {
 		return
 	}
 	voters := []raftID{c.state.id}
 	for _, node := range c.cfg.Voters[1:] {
 		p := c.peers.latestOn(node)
 		if !p.present(c.now) || p.hello != helloUnjoined {
-			return
+			return // receiveHello tries again
 		}
 		voters = append(voters, p.id)
 	}
@@ -189,11 +191,15 @@ func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 	listed := c.listedVoters()
 	for _, p := range c.peers {
 		// A peer agrees if it has said hello, and is not configured with other voters than this node.
-		if !p.present(c.now) || !p.agrees() || c.members.isVoter(p.id) || c.members.isRetired(p.id) {
+		if !p.present(c.now) || !p.agrees() {
 			continue
 		}
+		if c.members.isVoter(p.id) || c.members.isRetired(p.id) {
+			continue // a voter needs no change, and a removed raft ID is never added again
+		}
 		if c.members.isLearner(p.id) {
-			if HasVoter(listed, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
+			caughtUp := progress[p.id].Match >= c.leader.recentCommit
+			if HasVoter(listed, p.id.node()) && caughtUp {
 				return change{kind: promoteLearner, id: p.id}, true
 			}
 			continue

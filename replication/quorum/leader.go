@@ -22,12 +22,14 @@ type leaderState struct {
 	// that has reached it counts as caught up; under load, hardly any member is ever at the very end of the log.
 	recentCommit uint64
 	caughtUpAt   map[raftID]ticks // when each member was last heard while it was caught up; for Status
-	changeIndex  uint64           // of the last membership change that this leader has proposed
-	changedAt    ticks            // when a membership change was last due; the Node's clock ticks fast for a while after
+	changeIndex  uint64           // the index of the last membership change that this leader has proposed
+	changedAt    ticks            // when a membership change was last due; see Core.steady
 	transfers    []*transfer      // the snapshots that are being sent
-	lastTarget   raftID           // of the last attempt to hand over
-	last         uint64           // the last index at the previous heartbeat
-	grewAt       ticks            // when a heartbeat last found a new last index
+	lastTarget   raftID           // the voter to which this leader last tried to hand over
+
+	// For appendIfIdle: the log's last index at the previous heartbeat, and when a heartbeat last found that it had changed.
+	lastIndexSeen uint64
+	grewAt        ticks
 }
 
 // observeLeadership brings c.leader and c.leadership up to date with the RawNode. If the leadership has changed, it logs
@@ -54,8 +56,8 @@ func (c *Core) observeLeadership() {
 		c.leader.commit = status.GetCommit()
 		current.Active = c.tasks.applied.term == current.Epoch
 	}
-	// After a start, c.restart restricts this node's votes, because its disk may have been rolled back. The restriction
-	// ends when this node has applied an entry of the current leader.
+	// After a start, c.restart restricts this node's votes, because its disk may have been rolled back (restart.go). The
+	// restriction ends when this node has applied an entry of the current leader.
 	if current.Leader != NoNode && c.tasks.applied.term == current.Epoch {
 		c.restart = nil
 	}
@@ -84,8 +86,8 @@ func (c *Core) whyLeaderLost(status raft.BasicStatus) string {
 	case c.leadership.Leader == c.cfg.NodeID:
 		return "no majority of the voters follows this node"
 	case status.RaftState == raft.StateFollower || c.now < c.failover.until:
-		// A voter that times out becomes a candidate. A node that is still a follower has thus forgotten the leader in
-		// PeerClosed. Until c.failover.until, a candidate too is campaigning because of PeerClosed.
+		// PeerClosed has made this node forget the leader. A voter that had timed out would be a candidate, not a follower.
+		// And before c.failover.until, a candidate is in the early campaign that PeerClosed has started.
 		return "leader's port is closed"
 	default:
 		return "leader missed its heartbeats"
@@ -129,12 +131,13 @@ func (c *Core) tickLeader() {
 // If the log did not grow, an old copy would have the same mark as the current disk. The empty entry raises every member's mark.
 func (c *Core) appendIfIdle() {
 	l := c.leader
-	if l.last != c.log.last() {
-		l.last, l.grewAt = c.log.last(), c.now
+	if l.lastIndexSeen != c.log.last() {
+		l.lastIndexSeen, l.grewAt = c.log.last(), c.now
 	}
-	// The entry is needed only if there is another member to see the marks, and it waits until the log is fully
-	// committed.
-	if c.now-l.grewAt >= idleEntryTicks && l.commit == l.last && len(c.members.all()) > 1 && c.acceptsProposals() {
+	logIsIdle := c.now-l.grewAt >= idleEntryTicks
+	allCommitted := l.commit == l.lastIndexSeen
+	// The entry is needed only if there is another member to see the marks.
+	if logIsIdle && allCommitted && len(c.members.all()) > 1 && c.acceptsProposals() {
 		_ = c.raft.Propose(nil) // a rejected proposal is tried again at the next heartbeat
 	}
 }
@@ -166,22 +169,22 @@ func (c *Core) transferTo(target raftID, reason string) {
 	c.raft.TransferLeader(uint64(target))
 }
 
-// handOver starts a leadership transfer to the present voter with the longest log, unless one is under way. It avoids
-// the voter that it tried last, which may be stalled too.
+// handOver starts a leadership transfer to the present voter with the longest log, unless one is under way. The voter that
+// it tried last may be stalled too, so that voter is chosen only if no other is present.
 func (c *Core) handOver(reason string) {
 	if c.raft.BasicStatus().LeadTransferee != raft.None {
 		return
 	}
 	progress := c.progress()
-	var target raftID
+	lastTried := c.leader.lastTarget
+	var target raftID // 0 until a voter is found
 	for _, id := range c.members.voters {
 		if id == c.state.id || !c.peers.find(id).present(c.now) {
 			continue
 		}
-		lastTried := c.leader.lastTarget
-		needsTarget := target == 0 || target == lastTried
-		isBetter := id != lastTried && progress[id].Match > progress[target].Match
-		if needsTarget || isBetter {
+		replaceable := target == 0 || target == lastTried // any voter is better than the choice so far
+		hasLongerLog := id != lastTried && progress[id].Match > progress[target].Match
+		if replaceable || hasLongerLog {
 			target = id
 		}
 	}
@@ -230,7 +233,8 @@ func (c *Core) PeerClosed(node NodeID) {
 	} else if node == c.leadership.Leader {
 		must(c.raft.ForgetLeader())
 		survivors := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
-		// The surviving voters take turns, so that they do not split the vote. A learner has no rank.
+		// The surviving voters take turns in the order of their rank, so that they do not split the vote. A learner is not
+		// among them, and does not campaign.
 		if rank := slices.Index(survivors, c.state.id); rank >= 0 {
 			c.failover = failover{epoch: c.state.term, next: c.now + ticks(rank*campaignTicks), until: c.now + electionTicks}
 			if rank == 0 {
@@ -280,11 +284,16 @@ func (c *Core) tickFailover() {
 // this voter does so only once. The voters thus cannot keep disturbing each other.
 func (c *Core) voteRefused(term Epoch) {
 	f, s := &c.failover, c.raft.BasicStatus()
+	if f.refusalsLeft == 0 {
+		return // this voter did not have the first turn, or has campaigned again already
+	}
 	// Count only refusals in the term after the dead leader's, and only while this node is a candidate in that term.
-	if f.refusalsLeft == 0 || term != f.epoch+1 || s.RaftState != raft.StateCandidate || Epoch(s.GetTerm()) != term {
+	isCandidate := s.RaftState == raft.StateCandidate && Epoch(s.GetTerm()) == term
+	if term != f.epoch+1 || !isCandidate {
 		return
 	}
-	if f.refusalsLeft--; f.refusalsLeft == 0 {
+	f.refusalsLeft--
+	if f.refusalsLeft == 0 {
 		must(c.raft.Campaign())
 	}
 }

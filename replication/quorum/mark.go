@@ -31,7 +31,7 @@ func (m *mark) raise(to mark) {
 	}
 }
 
-// runID identifies a run, which lasts from one start of a RawNode to the next. It is random.
+// runID identifies a run, which lasts from one start of a node's Raft (a raft.RawNode) to the next. It is random.
 type runID uint64
 
 // runMark is a mark that a node had during one run.
@@ -55,7 +55,8 @@ func newRun(initial mark) run {
 }
 
 // hasForgotten reports whether a peer has seen a promise from an earlier run that this run did not start with. seen has
-// the highest marks that the peer has seen of two of this node's runs.
+// the highest marks that the peer has seen of two of this node's runs. There are two, so that a mark of the current run does
+// not replace the one of an earlier run.
 func (r run) hasForgotten(seen [2]runMark) bool {
 	for _, s := range seen {
 		if s.run != r.id && s.exceeds(r.initial) {
@@ -71,7 +72,8 @@ func (r run) hasForgotten(seen [2]runMark) bool {
 // kind is writeRollback if storage has lost something, and otherwise writeState. witness is the sender of the frame that
 // has caused the call; it is only logged.
 func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
-	if c.members.isOnlyVoter(c.state.id) { // by its own log no other voter could admit it, so it stops after the write
+	// If the node's own log has no other voter, none could admit it again. It then stops after the write.
+	if c.members.isOnlyVoter(c.state.id) {
 		c.state.excluded = excludedDiverged
 	}
 	c.replaceID(kind, "reason", reason, "peer", witness.node())

@@ -28,7 +28,7 @@ func random() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// maxMembers bounds the members of a quorum, and separately the retired IDs that it remembers.
+// maxMembers bounds the members of a quorum, and separately the removed members that it remembers (membership.retired).
 const maxMembers = 1024
 
 // membership is the configuration of a quorum. A node has at most one member, that is, one raft ID among the voters and
@@ -37,8 +37,8 @@ type membership struct {
 	voters   []raftID // sorted
 	learners []raftID // sorted
 	retired  []raftID // removed members, oldest first; they are never added again
-	// listed has the nodes that should vote, sorted by ID: every voter, and any node that awaits its promotion. Until the
-	// first list is recorded in the log, listed is nil and Config.Voters counts instead.
+	// listed has the nodes that should vote, sorted by ID: the node of every voter, and any node that is to be promoted to
+	// voter. Until the first such list is recorded in the log, listed is nil and Config.Voters counts instead.
 	listed []Voter
 }
 
@@ -53,7 +53,7 @@ const (
 	promoteLearner
 	removeMember
 	demoteVoter
-	listVoters // changes only the list; the ID is the leader's
+	listVoters // changes only membership.listed; change.id is the leader's ID
 )
 
 func (k changeKind) String() string {
@@ -70,8 +70,8 @@ type change struct {
 	listed []Voter // replaces the list of voters, unless it is nil
 }
 
-// confChangeTypes maps a changeKind, minus one, to the raft library's type of change. The library demotes a voter that is
-// added as a learner, and leaves its configuration alone for ConfChangeUpdateNode.
+// confChangeTypes has the raft library's type of change for each changeKind. The kinds begin at 1, so the index is the kind
+// minus one. The library demotes a voter that is added as a learner. For ConfChangeUpdateNode it changes nothing.
 var confChangeTypes = []pb.ConfChangeType{
 	addLearner - 1:     pb.ConfChangeAddLearnerNode,
 	promoteLearner - 1: pb.ConfChangeAddNode,
@@ -114,18 +114,32 @@ func (m membership) with(c change) (next membership, ok bool) {
 	if c.listed != nil {
 		next.listed = c.listed
 	}
-	switch {
-	case c.kind == addLearner && m.memberOn(c.id.node()) == 0 && !m.isRetired(c.id) && len(m.all()) < maxMembers:
+	switch c.kind {
+	case addLearner:
+		nodeHasMember := m.memberOn(c.id.node()) != 0
+		if nodeHasMember || m.isRetired(c.id) || len(m.all()) >= maxMembers {
+			return m, false
+		}
 		next.learners = add(m.learners)
-	case c.kind == promoteLearner && m.isLearner(c.id):
+	case promoteLearner:
+		if !m.isLearner(c.id) {
+			return m, false
+		}
 		next.voters, next.learners = add(m.voters), remove(m.learners)
-	case c.kind == demoteVoter && m.isVoter(c.id) && !m.isOnlyVoter(c.id):
+	case demoteVoter:
+		if !m.isVoter(c.id) || m.isOnlyVoter(c.id) {
+			return m, false
+		}
 		next.voters, next.learners = remove(m.voters), add(m.learners)
-	case c.kind == removeMember && m.isMember(c.id) && !m.isOnlyVoter(c.id):
+	case removeMember:
+		if !m.isMember(c.id) || m.isOnlyVoter(c.id) {
+			return m, false
+		}
 		retired := append(slices.Clone(m.retired), c.id)
 		next.voters, next.learners = remove(m.voters), remove(m.learners)
 		next.retired = retired[max(0, len(retired)-maxMembers):] // keep the newest maxMembers
-	case c.kind != listVoters: // the conditions above have failed; listVoters has none
+	case listVoters: // the list was set above
+	default:
 		return m, false
 	}
 	return next, true
@@ -134,7 +148,7 @@ func (m membership) with(c change) (next membership, ok bool) {
 // valid reports whether m has a voter, no node twice, and at most maxMembers members.
 func (m membership) valid() bool {
 	all := m.all()
-	slices.Sort(all)
+	slices.Sort(all) // puts the IDs of one node next to each other
 	distinct := slices.CompactFunc(all, func(a, b raftID) bool { return a.node() == b.node() })
 	return len(m.voters) > 0 && len(distinct) == len(m.voters)+len(m.learners) && len(distinct) <= maxMembers
 }

@@ -17,7 +17,8 @@ type memoryLog struct {
 	*raft.MemoryStorage
 	snapshot snapshot
 	// ends[i] is the end of the entry with index base+i. Unlike MemoryStorage, ends includes the entries that are still
-	// being written. It is never empty: ends[0] stands for the last entry that was dropped, or for the snapshot.
+	// being written. It is never empty: ends[0] describes where the log in memory begins, which is after the last entry that
+	// compact has dropped, or else after the snapshot.
 	ends []entryEnd
 	base uint64
 }

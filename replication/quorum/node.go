@@ -38,7 +38,7 @@ type Options struct {
 	// CheckEmpty, if not nil, is called if storage has no records, before any is written. Its error fails Open.
 	CheckEmpty func() error
 	// RolledBack, if not nil, is called when the log is found to lack something that was durable. Other files on the disk
-	// may then be old too. The call may block. It ends before the node records the finding and joins again.
+	// may then be old too. The call may block. The node waits for it before it records the rollback and rejoins the quorum.
 	RolledBack func()
 	// OnHeld, if not nil, lets a node without other members hold writes in memory while its disk is full, and thus commit
 	// batches before they are durable. A crash undoes such batches. OnHeld is called with true before the first such
@@ -122,8 +122,9 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		writes = append(writes, out.Writes...)
 		tasks = append(tasks, out.Tasks...)
 		// Plan the next wake-up, and wait for the next event. The clock wakes a Core less often while it has little to
-		// do, and not at all while it is idle. clock.plan reports whether the timer must be changed.
-		if now := time.Now(); clock.plan(n.core, now) {
+		// do, and not at all while it is idle (paceStopped).
+		now := time.Now()
+		if changed := clock.plan(n.core, now); changed {
 			timer.Stop()
 			if clock.pace != paceStopped {
 				timer.Reset(clock.wakeAt.Sub(now))
@@ -133,7 +134,7 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 		case <-timer.C:
 			clock.advance(n.core, time.Now())
 		case f := <-n.calls:
-			clock.beforeEvent(n.core, time.Now())
+			clock.beforeEvent(n.core, time.Now()) // brings the Core's time up to date
 			f()
 		case unlessEmpty(toStorage, writes) <- writes:
 			writes = nil
@@ -178,14 +179,14 @@ func (n *Node) deliver(out Output) {
 
 // runWrites is the goroutine that writes to storage and reports the outcome to the Core. It ends at the first error.
 //
-// Two cases of the select leave writes empty. disk.write then only retries the writes that are held in memory, and returns
-// any failure of the log.
+// It also calls disk.write without new writes. That call retries the writes that a full disk has kept in memory
+// (Options.OnHeld), and returns any failure of the log.
 func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 	for {
 		var writes []Write
 		select {
 		case writes = <-queue:
-		case <-disk.held.retry():
+		case <-disk.held.retry(): // it is time to retry the held writes
 		case <-disk.changed: // the log dir may have failed while the quorum was idle
 		case <-n.done:
 			return
@@ -213,7 +214,8 @@ func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
 			if refused, ok := r.err.(*applyError); ok {
 				r.err = n.disk.corruption(refused.offset, refused.err)
 			}
-			if !n.call(func() { n.core.Applied(r) }) || r.err != nil {
+			running := n.call(func() { n.core.Applied(r) })
+			if !running || r.err != nil {
 				return
 			}
 		}
@@ -236,10 +238,13 @@ func (n *Node) call(f func()) bool {
 // ErrMalformedFrame, or the result of Err if the node has stopped.
 func (n *Node) Receive(data []byte) error {
 	f, err := decodeFrame(data)
-	if err == nil && !n.call(func() { n.core.receive(f) }) {
+	if err != nil {
+		return err
+	}
+	if !n.call(func() { n.core.receive(f) }) {
 		return n.Err()
 	}
-	return err
+	return nil
 }
 
 // PeerClosed reports that connections to a node are refused. See Core.PeerClosed.
@@ -283,7 +288,7 @@ func (n *Node) RemoveVoter(ctx context.Context, node NodeID) error {
 	return err
 }
 
-// SetAddress states where this node accepts control connections. Members shows the address when it returns.
+// SetAddress states where this node accepts control connections. Once it has returned, Members shows the address.
 func (n *Node) SetAddress(address string) {
 	n.call(func() {
 		n.core.SetAddress(address)
@@ -291,7 +296,7 @@ func (n *Node) SetAddress(address string) {
 	})
 }
 
-// Suggest names the voters that another node knows. See Core.Suggest.
+// Suggest tells this node of the voters that another node knows. See Core.Suggest.
 func (n *Node) Suggest(voters []Voter, offset int64) {
 	n.call(func() { n.core.Suggest(voters, offset) })
 }
@@ -320,7 +325,7 @@ func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (b
 		}
 	})
 	if !ran {
-		return 0, fmt.Errorf("%w: %w", ErrNotLeader, n.Err())
+		return 0, fmt.Errorf("%w: %w", ErrNotLeader, n.Err()) // ErrNotLeader matches ErrRejected
 	}
 	if err != nil {
 		return 0, err

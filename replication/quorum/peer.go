@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// This file keeps what a node has heard from the other nodes, members or not: when they last sent a frame, what their
-// hello said, and their marks. The marks go back to the peer in every frame, so that it can detect a rollback of its
-// storage.
+// This file keeps what a node has heard from the other nodes, members or not: when they last sent a frame, what their last
+// hello frame said, and their marks. A mark summarizes what a node has made durable (mark.go). Every frame to a peer returns
+// that peer's marks to it, so that it can detect a rollback of its storage.
 
 // peer is what this node has heard from one raft ID.
 type peer struct {
 	id                    raftID
 	firstHeardAt, heardAt ticks
-	// marks are the highest marks of two of the peer's runs. A run lasts from one start of the peer's Raft to the next.
-	// A peer that was restored from a backup begins a new run with a lower mark. The higher mark of its earlier run is the
-	// proof of that rollback, so the new mark must not overwrite it. That is why there are two.
+	// marks has the highest mark of each of two runs of the peer. A run lasts from one start of the peer's Raft to the next.
+	// One mark would not be enough. A peer that was restored from a backup begins a new run with a lower mark, which must
+	// not overwrite the higher mark of the earlier run: that one proves the rollback.
 	marks [2]runMark
 	hello helloState
 	// address and directory are those of the last hello.
@@ -30,7 +30,7 @@ const (
 	helloNone        helloState = iota // no hello has come yet
 	helloOtherVoters                   // the peer is configured with other voters than this node
 	helloAgreed                        // the peer is configured with the same voters, or this node has no list to compare
-	helloUnjoined                      // the peer has the same voters and no quorum, and said so after hearing from this node
+	helloUnjoined                      // the peer has the same voters but no quorum, and has addressed this node's current raft ID
 	helloNeedsList                     // the peer is configured with no voters, and relies on the recorded list
 )
 
@@ -55,7 +55,7 @@ func (p *peer) witness(m runMark) {
 	}
 }
 
-// peerTable is sorted by ID.
+// peerTable holds the peers, sorted by ID.
 type peerTable []*peer
 
 func (t peerTable) search(id raftID) (int, bool) {
@@ -70,7 +70,7 @@ func (t peerTable) find(id raftID) *peer {
 	return nil
 }
 
-// latestOn returns the peer on a node that was heard last, or nil.
+// latestOn returns the most recently heard peer with the given node ID, or nil. A node that was wiped has several raft IDs.
 func (t peerTable) latestOn(node NodeID) (latest *peer) {
 	for _, p := range t {
 		if p.id.node() != node {
@@ -84,13 +84,14 @@ func (t peerTable) latestOn(node NodeID) (latest *peer) {
 }
 
 // heard records a frame and returns its sender. A sender that is new to the table begins with the marks in stored, which
-// this node has kept on disk. A full table takes only members; for any other new sender, the result is not kept.
+// this node has kept on disk. If the table is full, a new sender that is not a member is returned without being added.
 func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runMark) *peer {
 	p := t.find(f.from)
 	if p == nil {
 		p = &peer{id: f.from, firstHeardAt: now, marks: stored}
 		i, _ := t.search(f.from)
-		if len(*t) < 2*maxMembers || members.isMember(f.from) {
+		hasRoom := len(*t) < 2*maxMembers
+		if hasRoom || members.isMember(f.from) {
 			*t = slices.Insert(*t, i, p)
 		}
 	}

@@ -120,9 +120,10 @@ func (c *Core) proposeChange(ch change) error {
 	return nil
 }
 
-// track registers the entry that raft has just accepted as a pending proposal, and returns its ID. The entry is not in
-// c.log until c.advance has processed raft's output, so its index and base offset are those that follow the end of c.log.
+// track registers the entry that raft has just accepted as a pending proposal, and returns its ID. It then calls c.advance,
+// which processes raft's output.
 func (c *Core) track() ProposalID {
+	// Only c.advance adds the entry to c.log, so its index and base offset are those that follow the present end of c.log.
 	q, last := &c.proposals, c.log.last()
 	q.lastID++
 	q.pending = append(q.pending, proposal{id: q.lastID, index: last + 1, baseOffset: c.log.endOffset(last)})
@@ -130,8 +131,8 @@ func (c *Core) track() ProposalID {
 	return q.lastID
 }
 
-// completeProposals reports success for the proposals that the StateMachine has applied. The index is proof enough,
-// because abandonProposals has removed every proposal whose entry another leader could replace.
+// completeProposals reports success for the proposals that the StateMachine has applied. It compares only indexes. The applied
+// entry cannot be another leader's, because abandonProposals has removed every proposal whose entry could be replaced.
 func (c *Core) completeProposals() {
 	q := &c.proposals
 	for len(q.pending) > 0 && q.pending[0].index <= c.tasks.applied.index {
@@ -144,9 +145,10 @@ func (c *Core) completeProposals() {
 // replace. The proposals up to that index are committed, and stay pending until they are applied.
 func (c *Core) abandonProposals(commit uint64, cause error) {
 	c.proposals.pending = slices.DeleteFunc(c.proposals.pending, func(p proposal) bool {
-		if p.index > commit {
-			c.out.Results = append(c.out.Results, Result{ID: p.id, Err: fmt.Errorf("%w: %w", ErrUnknownOutcome, cause)})
+		if p.index <= commit {
+			return false
 		}
-		return p.index > commit
+		c.out.Results = append(c.out.Results, Result{ID: p.id, Err: fmt.Errorf("%w: %w", ErrUnknownOutcome, cause)})
+		return true
 	})
 }

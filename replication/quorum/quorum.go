@@ -36,15 +36,15 @@ type ticks int64
 
 func toTicks(d time.Duration) ticks { return ticks(d / TickInterval) }
 
+// Intervals and time-outs, in ticks.
 const (
-	// Each of these is a number of ticks.
-	heartbeatTicks = 5   // between a leader's heartbeats
+	heartbeatTicks = 5   // the interval of a leader's heartbeats
 	electionTicks  = 25  // the default of Config.ElectionTimeout; the longest time-out is twice that
-	campaignTicks  = 3   // between the turns of the voters to campaign, after they have found the leader's port closed
-	helloTicks     = 10  // between a node's hello frames to the voters
-	silenceTicks   = 50  // without a frame, after which a peer counts as absent
-	warningTicks   = 500 // between repetitions of a warning
-	idleEntryTicks = 500 // without an entry, after which a leader appends an empty one
+	campaignTicks  = 3   // if the leader's port is closed, the voters campaign one after another at this interval
+	helloTicks     = 10  // the interval of a node's hello frames to the voters
+	silenceTicks   = 50  // a peer that has sent no frame for this long counts as absent
+	warningTicks   = 500 // the interval at which a warning is repeated
+	idleEntryTicks = 500 // a leader that has appended no entry for this long appends an empty one
 )
 
 // electionsPerStall is the number of election time-outs without a completed write after which storage counts as stalled.
@@ -112,12 +112,13 @@ type Config struct {
 func (c Config) normalized() (Config, error) {
 	c.Voters = slices.Sorted(slices.Values(c.Voters))
 	hasNegativeVoter := len(c.Voters) > 0 && c.Voters[0] < 0
+	hasRepeatedVoter := len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters)
 	switch {
 	case c.NodeID < 0:
 		return c, fmt.Errorf("node ID %d is negative", c.NodeID)
 	case len(c.Voters) > maxMembers:
 		return c, fmt.Errorf("the quorum can have at most %d voters, not %d", maxMembers, len(c.Voters))
-	case hasNegativeVoter || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
+	case hasNegativeVoter || hasRepeatedVoter:
 		return c, fmt.Errorf("voters %v contain a negative or repeated node ID", c.Voters)
 	}
 	for node, address := range c.Addresses {

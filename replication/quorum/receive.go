@@ -6,7 +6,10 @@ import (
 
 // This file checks and dispatches the frames that arrive. Several checks look for a disk that was rolled back. They use
 // marks: a mark sums up a node's durable term, vote and acknowledged entries, and never decreases on an intact disk. A node
-// that finds that it has lost state calls renewID, which gives up its raft ID and joins the quorum again.
+// remembers the marks of its peers, and sends them back in its frames. A node that finds that it has lost state calls
+// renewID, which gives up its raft ID and joins the quorum again. The node ID stays the same.
+//
+// A hello is the frame with which a node announces itself to a voter. The voter may answer it with a refusal.
 
 // Receive handles a frame from another node. The Core keeps data, which must not be modified afterwards. The only
 // error is ErrMalformedFrame.
@@ -18,15 +21,15 @@ func (c *Core) Receive(data []byte) error {
 	return err
 }
 
-// receive handles a decoded frame. Without a running RawNode the frame is dropped, as if the network had lost it.
+// receive handles a decoded frame. Unless the raft library is running, the frame is dropped as if the network had lost it.
 func (c *Core) receive(f frame) {
 	if c.phase != phaseRunning {
 		return
 	}
 	if c.accept(f) {
-		// Note the sender's presence and its mark. A sender that is new to c.peers begins with the marks that this node
-		// has stored for it, which marksAgainst looks up.
-		p := c.peers.heard(f, c.now, c.members, c.marksAgainst(f))
+		// Note the sender's presence and its mark.
+		stored := c.marksAgainst(f) // what this node remembers of the sender; used if the sender is new to c.peers
+		p := c.peers.heard(f, c.now, c.members, stored)
 		switch b := f.body.(type) {
 		case raftBody:
 			c.receiveRaft(b.Message)
@@ -56,10 +59,10 @@ func (c *Core) accept(f frame) bool {
 		}
 		return false
 	case f.quorum != 0 && own != 0 && f.quorum != own:
-		// The sender belongs to another quorum. Recover begins a new generation of epochs, so a later generation means
-		// that the sender's quorum has replaced this one.
+		// The sender belongs to another quorum. A quorum that Recover has created has terms of a later generation than
+		// the quorum that it replaces. So if the sender's generation is later, this node's quorum is obsolete.
 		if f.mark.term.generation() > c.state.term.generation() {
-			c.exclude(excludedSuperseded)
+			c.exclude(excludedSuperseded) // stops this node
 		} else if isHello {
 			c.refuse(f.from, refusedOtherQuorum)
 		} else if f.body == refusedOtherQuorum {
@@ -104,7 +107,7 @@ func (c *Core) receiveRaft(m *pb.Message) {
 			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}
 	case c.stalled() && onlyWaitsForStorage(t, term, c.state.term):
-		// The answers would pile up behind the stalled write.
+		// Storage is stalled, and the answers would pile up behind its write.
 	default:
 		c.step(m)
 		// The time of the heartbeat tells the clock whether the quorum is steady. A refused vote may show a split vote.

@@ -21,12 +21,13 @@ type LogEnd struct {
 // given the end of the log and the recorded voters, if there are any. If amend fails, nothing is written. After a crash
 // the node is in either the old quorum or the new one.
 func Recover(o Options, amend func(LogEnd, []Voter) error) error {
-	o.Voters = nil // without voters, openStorage never adopts a log that Apache Kafka has written
+	// openStorage would take over a log that Apache Kafka has written if this node were the only configured voter.
+	o.Voters = nil
 	cfg, err := o.normalized()
 	if err != nil {
 		return err
 	}
-	s, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil)
+	s, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil) // no stop channel, because nothing here waits
 	if err != nil {
 		return err
 	}
@@ -43,9 +44,9 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 		return err
 	}
 	id := newRaftID(cfg.NodeID)
-	// The new quorum begins with the first epoch of the next generation, by which the nodes of the old quorum recognize
-	// that they are superseded. The higher term also gives the snapshot a file name of its own, so the old snapshot stays
-	// valid until the state file is replaced.
+	// Epochs (terms) are divided into ranges, called generations. The new quorum begins with the first epoch of the next
+	// generation, by which the nodes of the old quorum recognize that they are superseded. The higher epoch also gives the
+	// snapshot a file name of its own, so the old snapshot stays valid until the state file is replaced.
 	term := (stored.state.term.generation() + 1) * epochsPerGeneration
 	if term < stored.state.term { // the int32 has overflowed
 		return fmt.Errorf("epoch %d is too high to be raised again", stored.state.term)
@@ -71,10 +72,12 @@ func (s Stored) recordedVoters() []Voter {
 // replay gives sm the snapshot and all batches, and returns the end of the log. An empty log is an error.
 func (s Stored) replay(sm StateMachine) (LogEnd, error) {
 	end := LogEnd{s.state.snapshot.term, s.state.snapshot.offset}
-	if err := (Task{kind: taskRestore, end: s.state.snapshot.position, data: s.data}).Run(sm).err; err != nil {
+	restore := Task{kind: taskRestore, end: s.state.snapshot.position, data: s.data}
+	if err := restore.Run(sm).err; err != nil {
 		return end, err
 	}
-	if err := (Task{kind: taskApply, batches: s.batches}).Run(sm).err; err != nil {
+	apply := Task{kind: taskApply, batches: s.batches}
+	if err := apply.Run(sm).err; err != nil {
 		return end, fmt.Errorf("replay the metadata log: %w", err)
 	}
 	if n := len(s.batches); n > 0 {

@@ -9,10 +9,6 @@ import (
 // DefaultRestartWait is a Config.RestartWait that covers machines which are switched on together.
 const DefaultRestartWait = 10 * time.Second
 
-// lateVoterTicks is how long the wait lasts at least after a voter is first heard. A voter that appears just before the
-// deadline thus has time to campaign.
-const lateVoterTicks = 6 * electionTicks
-
 // restartWait restricts the votes of a node that has started and has not followed a leader yet.
 //
 // Such a node cannot know whether its storage was rolled back. Even a clean shutdown proves nothing, because a backup
@@ -29,12 +25,18 @@ const lateVoterTicks = 6 * electionTicks
 //     expires after Config.RestartWait, because nothing shows that an absent voter has a more recent log.
 //   - The candidate has every entry that another node has reported as committed, through Core.Compare. This condition
 //     never expires.
+//
+// The positions in a restartWait have only an index and a term, and no offset.
 type restartWait struct {
-	committed position            // the latest entry that another node has reported as committed; without its offset
+	committed position            // the latest entry that another node has reported as committed
 	expired   bool                // the wait for absent voters is over
-	ends      map[raftID]position // the log ends of the voters that have campaigned; without offsets
+	ends      map[raftID]position // the log ends of the voters that have campaigned
 	until     ticks               // when the wait expires; 0 while no majority of the voters is present
 }
+
+// lateVoterTicks is how long a restartWait lasts at least after a voter is first heard. A voter that appears just before
+// the deadline thus has time to campaign.
+const lateVoterTicks = 6 * electionTicks
 
 func (w *restartWait) noteCommitted(p position) {
 	if p.after(w.committed) {
@@ -84,7 +86,7 @@ func (c *Core) maySupport(end position) bool {
 // beyond the log of every voter that has campaigned.
 func (c *Core) lacksCommitted() bool {
 	for _, end := range c.restart.ends {
-		if !c.restart.committed.after(end) {
+		if !c.restart.committed.after(end) { // that voter's log reaches the committed entry
 			return false
 		}
 	}
@@ -95,7 +97,8 @@ func (c *Core) lacksCommitted() bool {
 const rollbackRemedy = "start the absent voters; if they are lost for good, run millrace recover-quorum on the node with the most recent metadata"
 
 // warnOfVotersThatLostState is called while there is no leader. It logs the voters that are running but cannot vote: they
-// have taken a new raft ID, which has no vote until a leader has admitted it. absent is only logged.
+// have taken a new raft ID, which has no vote until a leader has admitted it. The warning also lists absent, the voters
+// from which nothing has come lately.
 func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
@@ -139,7 +142,8 @@ func (c *Core) tickRestart() {
 	}
 	// The time runs only on a voter, and only while a majority of all voters is present.
 	const nobody raftID = 0
-	if !c.members.isVoter(c.state.id) || !c.hasMajorityWithout(nobody) {
+	timeRuns := c.members.isVoter(c.state.id) && c.hasMajorityWithout(nobody)
+	if !timeRuns {
 		w.until = 0
 		return
 	}
@@ -154,10 +158,11 @@ func (c *Core) tickRestart() {
 		}
 	}
 	// Let the wait expire, or tell the operator what it is for. The warnings begin only when the other voters have had
-	// time to answer after this node's start.
+	// time to answer. c.now is the time since this node's start.
 	absent := c.absentVoters()
+	waitsForVoters := len(absent) > 0 && c.leadership.Leader == NoNode
 	switch {
-	case len(absent) > 0 && c.now >= 2*silenceTicks && c.leadership.Leader == NoNode && c.lacksCommitted():
+	case waitsForVoters && c.now >= 2*silenceTicks && c.lacksCommitted():
 		c.warn("another node has committed metadata that the running voters lack, so a voter's disk was rolled back; "+rollbackRemedy,
 			"absent", absent)
 	case w.expired:
@@ -166,7 +171,7 @@ func (c *Core) tickRestart() {
 		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
 		w.expired = true
 		c.mayLackCommits = true // for Status: an absent voter may have commits that the next leader lacks
-	case len(absent) > 0 && c.now >= silenceTicks && c.leadership.Leader == NoNode:
+	case waitsForVoters && c.now >= silenceTicks:
 		c.warn("waiting for the other voters before an election, because they may have newer metadata", "nodes", absent,
 			"at_most", c.cfg.RestartWait)
 	}

@@ -17,8 +17,8 @@ import (
 
 const (
 	chunkBytes       = 256 << 10
-	chunkRetryTicks  = 15  // without an answer, after which a chunk is sent again
-	transferEndTicks = 500 // without progress, after which a transfer is given up
+	chunkRetryTicks  = 15  // a chunk is sent again after this many ticks without an answer
+	transferEndTicks = 500 // a transfer is given up after this many ticks without progress
 
 	defaultRetainedBytes = 256 << 20 // see Config.RetainedBytes
 )
@@ -49,9 +49,11 @@ func (c *Core) neededAfter() uint64 {
 		if t := c.leader.transferTo(id); t != nil {
 			reached = max(reached, t.snapshot.index)
 		}
-		// Keep entries for the member only if none that it needs is gone yet, it was heard lately, and they fit the
-		// limit.
-		if reached >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(reached) <= limit {
+		if reached < c.log.base {
+			continue // entries that the member needs are gone already
+		}
+		heardLately := c.peers.find(id).present(c.now)
+		if heardLately && c.log.bytesAfter(reached) <= limit {
 			needed = min(needed, reached)
 		}
 	}
@@ -83,9 +85,10 @@ func (l *leaderState) transferTo(id raftID) *transfer {
 // that member.
 func (c *Core) beginTransfer(to raftID) {
 	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
-		// The transfer cannot begin. Either c.leader, which keeps the transfers, is nil, or the latest snapshot is from before
-		// the receiver became a member. The receiver's raft library would ignore such a snapshot. Take a new snapshot and
-		// report a failure. Raft then asks again after the next heartbeat.
+		// The transfer cannot begin, for one of two reasons:
+		//   - This node has no leaderState, which keeps the transfers.
+		//   - The latest snapshot is from before the receiver became a member. The receiver's raft library would ignore it.
+		// Take a new snapshot and report a failure. Raft then asks again after the next heartbeat.
 		c.queueSnapshot()
 		c.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		return
@@ -110,14 +113,17 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 		return
 	}
 	t := c.leader.transferTo(from)
+	if t == nil || t.delivered || a.index != t.snapshot.index {
+		return // the acknowledgement is out of date
+	}
 	switch {
-	case t == nil || t.delivered || a.index != t.snapshot.index || a.received > t.snapshot.size:
-		// The acknowledgement is out of date or invalid.
+	case a.received > t.snapshot.size: // invalid
 	case a.received == t.snapshot.size:
 		t.delivered, t.progressAt = true, c.now
 		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
-	case a.received != t.received:
-		// A repeated acknowledgement is ignored. If it were answered too, every further chunk would be sent twice.
+	case a.received == t.received:
+		// The acknowledgement is repeated. If it were answered too, every further chunk would be sent twice.
+	default:
 		t.received, t.progressAt = a.received, c.now
 		c.sendChunk(t)
 	}
@@ -164,13 +170,14 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 	if ch.at == len(in.data) {
 		in.data = append(in.data, ch.data...)
 	}
-	if len(in.data) == in.size && !in.intact() {
+	complete := len(in.data) == in.size
+	if complete && !in.intact() {
 		c.warn("received a metadata snapshot with a wrong checksum", "node", from.node(), "offset", meta.offset)
 		*in = snapshot{}
-		return
+		return // the leader repeats the unacknowledged chunk, and the answer to that makes it start over
 	}
 	c.send(from, chunkAckBody{index: meta.index, received: len(in.data)})
-	if len(in.data) == in.size {
+	if complete {
 		c.step(&pb.Message{
 			Type: pb.MsgSnap.Enum(), From: new(uint64(from)), To: new(uint64(c.state.id)), Term: new(uint64(ch.term)),
 			Snapshot: in.raftSnapshot(),

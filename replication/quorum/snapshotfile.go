@@ -12,8 +12,8 @@ import (
 )
 
 // This file stores snapshots. The order of the steps makes a crash harmless: first the snapshot's file is written, then
-// the state file that names it, and only then are the log before it and the older snapshots removed. writeFile and retry
-// wait while the disk is full. A snapshot at offset 0 has only the members of a new quorum, and no file.
+// the state file that names it, and only then are the log before it and the older snapshots removed. storage.writeFile and
+// storage.retry wait while the disk is full. A snapshot at offset 0 has only the members of a new quorum, and no file.
 
 // snapshotPath returns the name that Kafka gives to a snapshot (KIP-630).
 func (s *storage) snapshotPath(at position) string {
@@ -25,9 +25,11 @@ func (s *storage) snapshotFiles() (found []position, err error) {
 	entries, err := os.ReadDir(s.path) // an error is returned at the end, with the files that were listed before it
 	for _, e := range entries {
 		var at position
+		if _, err := fmt.Sscanf(strings.TrimSuffix(e.Name(), ".checkpoint"), "%d-%d", &at.offset, &at.term); err != nil {
+			continue
+		}
 		// Sscanf also accepts names with other padding or suffixes, so build the name again and compare it.
-		if _, err := fmt.Sscanf(strings.TrimSuffix(e.Name(), ".checkpoint"), "%d-%d", &at.offset, &at.term); err == nil &&
-			filepath.Base(s.snapshotPath(at)) == e.Name() {
+		if filepath.Base(s.snapshotPath(at)) == e.Name() {
 			found = append(found, at)
 		}
 	}
@@ -52,8 +54,11 @@ func (s *storage) nameSnapshot(st state) error {
 
 // replaceSnapshot stores a snapshot, and removes the log and the snapshots before it.
 func (s *storage) replaceSnapshot(st state, data []byte) error {
-	if err := s.commitSnapshot(st, data); err != nil || st.snapshot.offset == 0 {
-		return err // nil for a snapshot at offset 0, before which there is nothing to remove
+	if err := s.commitSnapshot(st, data); err != nil {
+		return err
+	}
+	if st.snapshot.offset == 0 {
+		return nil // there is nothing before it to remove
 	}
 	return s.removeBefore(st.snapshot.position)
 }

@@ -93,6 +93,7 @@ func (s state) encode() []byte {
 	return kbin.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
+// decodeState reverses encode, and checks the checksum and the values.
 func decodeState(b []byte) (state, error) {
 	end := len(b) - crc32.Size // where the checksum begins; at least the version must come before it
 	if end < 1 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
@@ -103,7 +104,8 @@ func decodeState(b []byte) (state, error) {
 	}
 	d := decoder{Reader: kbin.Reader{Src: b[1:end]}}
 	s := state{id: d.id(), term: d.epoch(), vote: d.optionalID(), commit: d.index(), excluded: exclusion(d.Int8())}
-	d.require(s.excluded <= excludedSuperseded, "exclusion") // the highest valid value
+	// require makes finish fail, with the name of the field, if its condition is false.
+	d.require(s.excluded <= excludedSuperseded, "exclusion") // excludedSuperseded is the highest valid value
 	if d.Bool() {
 		s.snapshot = d.snapshotMeta()
 	}

@@ -12,8 +12,8 @@ type Status struct {
 	// Voters and Learners are sorted by node ID. Learners are DescribeQuorum's observers. Both are empty until this
 	// node has joined a quorum.
 	Voters, Learners []Replica
-	// Listed are the nodes that should vote, with their addresses, as in Members.Voters. Unlike Voters above, they
-	// include a node that still waits for its promotion.
+	// Listed are the nodes that should vote, with their addresses. Unlike Voters, they include a learner that still waits
+	// to become a voter.
 	Listed []Voter
 	// WaitingFor lists the voters from which nothing has come lately, while no leader is known.
 	WaitingFor []NodeID
@@ -21,11 +21,11 @@ type Status struct {
 	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
-	// MayLackCommits is set if this node, between its start and following its first leader, has given up waiting for
-	// absent voters or has truncated its log. Either is harmless unless a voter's disk was rolled back. In that case the
-	// quorum may have lost entries that were committed.
+	// MayLackCommits is set if this node has done one of two things after its start and before it followed its first
+	// leader: it has given up waiting for absent voters, or it has truncated its log. Either is harmless unless a voter's
+	// disk was rolled back. In that case the quorum may have lost entries that were committed.
 	MayLackCommits bool
-	// History identifies the last entry that this node knows to be committed. It is for Compare on other nodes.
+	// History identifies the last entry that this node knows to be committed. Other nodes pass it to Compare.
 	History History
 	// Excluded is ErrDiverged or ErrSuperseded if the node has stopped for that reason or is about to, and otherwise nil.
 	Excluded error
@@ -41,8 +41,8 @@ type Refusal struct {
 type Replica struct {
 	NodeID        NodeID
 	LogEndOffset  int64         // how far the member's durable log is known to match the leader's
-	SinceHeard    time.Duration // for LastFetchTimestamp
-	SinceCaughtUp time.Duration // for LastCaughtUpTimestamp
+	SinceHeard    time.Duration // since the member's last frame; gives LastFetchTimestamp
+	SinceCaughtUp time.Duration // since the member was last caught up; gives LastCaughtUpTimestamp
 	Directory     [16]byte      // zero if it is unknown
 }
 
@@ -106,8 +106,11 @@ func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 // voters. It is zero if neither is known.
 func (c *Core) directoryOf(node NodeID) [16]byte {
 	announced := c.describe(node).Directory // zero if the node has not said hello
-	if i, ok := findVoter(c.members.listed, node); ok && announced == [16]byte{} {
+	if announced != [16]byte{} {
+		return announced
+	}
+	if i, ok := findVoter(c.members.listed, node); ok {
 		return c.members.listed[i].Directory
 	}
-	return announced
+	return [16]byte{}
 }

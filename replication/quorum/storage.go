@@ -63,8 +63,8 @@ type storage struct {
 	// opening makes a full disk an error instead of a wait. It is set until openStorage returns, and by Recover, because
 	// nothing could end a wait then.
 	opening bool
-	// snapshot is the snapshot that the state file names. It is older than the Core's snapshot if there was no space for
-	// that.
+	// snapshot is the snapshot that the state file names. The Core may have a newer one, which was not written because the
+	// disk was full.
 	snapshot snapshotMeta
 	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
 	shortage   atomic.Pointer[error]
@@ -100,8 +100,10 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	if err != nil {
 		return nil, Stored{}, withRemedy(fmt.Errorf("%s is corrupt: %w", s.statePath(), err))
 	}
-	if cfg.alone() && st.snapshot.members.isOnlyVoter(st.id) && Epoch(s.log.LeaderEpoch()) > st.term {
-		// The term is stored before any batch of it, so Apache Kafka has led this log since the state was written.
+	// A node stores a term before any batch of it. If the log of a quorum of one ends in a later epoch than the stored
+	// term, Apache Kafka has therefore led it since the state was written.
+	quorumOfOne := cfg.alone() && st.snapshot.members.isOnlyVoter(st.id)
+	if quorumOfOne && Epoch(s.log.LeaderEpoch()) > st.term {
 		stored, err := s.adopt(cfg, sm)
 		return s, stored, err
 	}
@@ -132,7 +134,7 @@ func HasJoined(dir string) bool {
 		return false
 	}
 	st, err := decodeState(content)
-	return err != nil || st.snapshot.quorum != 0
+	return err != nil || st.snapshot.quorum != 0 // the ID of the quorum is 0 until the node has joined one
 }
 
 // withRemedy adds to an error about damaged storage what the operator can do.
@@ -157,8 +159,8 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
-		// The directory exists, unless Lstat has failed. The last run may have ended between a rename and the sync of the
-		// directory. Sync it now, because the node is about to act on the state that it finds there.
+		// The directory exists, or Lstat has failed and err is returned. The last run may have ended between a rename and
+		// the sync of the directory. Sync it now, because the node is about to act on the state that it finds there.
 		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
 	}
 	// The directory is missing. If it was removed, the log dir may still remember the log's end offset, and has then opened
@@ -187,8 +189,9 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 // one. Opening the log writes the file again.
 func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 	id, err := dirmeta.ReadTopicID(s.path)
+	corrupt := errors.Is(err, dirmeta.ErrCorrupt)
 	wrongID := err == nil && id != logTopicID
-	if !errors.Is(err, dirmeta.ErrCorrupt) && !wrongID {
+	if !corrupt && !wrongID {
 		return nil
 	}
 	path := filepath.Join(s.path, dirmeta.PartitionFile)
@@ -223,7 +226,8 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	if err := s.log.Truncate(s.log.LogEndOffset()); err != nil {
 		return Stored{}, err
 	}
-	if err := s.continueAfter(st.snapshot.position); err != nil { // finish an installation that a crash has interrupted
+	// A crash may have interrupted the installation of the snapshot. Finish it, so that the log continues the snapshot.
+	if err := s.continueAfter(st.snapshot.position); err != nil {
 		return Stored{}, err
 	}
 	// Read the batches after the snapshot. If that fails, next is the offset of the first batch that was not read.
@@ -245,13 +249,14 @@ func (s *storage) load(st state) (stored Stored, err error) {
 // write makes first the held writes and then the given ones durable, in order. If a write finds no space and may be held
 // in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
-	rest := append(s.held.writes, writes...)
-	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. If writes
-	// is empty, this call only retries writes that are held already, and must not wait. Waiting would block later writes
-	// that free space, such as a topic's deletion.
-	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
+	rest := append(s.held.writes, writes...) // the writes that remain; rest[0] is the current one
+	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. A call
+	// that only retries held writes must not wait. That would block later writes that free space, such as a topic's deletion.
+	onlyHeldWrites := len(writes) == 0
+	s.mayHold = func() bool { return onlyHeldWrites || s.held.allows(rest) }
+	isCommit := func(w Write) bool { return w.kind == writeCommit }
 	for ; len(rest) > 0; rest = rest[1:] {
-		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {
+		if isCommit(rest[0]) && slices.ContainsFunc(rest[1:], isCommit) {
 			continue // a later write stores a higher commit index
 		}
 		err := s.writeOne(rest[0])
@@ -272,8 +277,8 @@ func (s *storage) write(writes []Write) error {
 // writeOne carries out w. A batch is only appended, and becomes durable later. Any other write first waits until the
 // earlier batches are durable, which keeps the order.
 //
-// The state file must name a snapshot that is on disk, but the one in w.state may have been left out for lack of space. So
-// the kinds that write no snapshot replace w.state.snapshot with s.snapshot.
+// The state file must name a snapshot that is on disk. The one in w.state may have been left out for lack of space, so a
+// write of the state alone names s.snapshot instead.
 func (s *storage) writeOne(w Write) error {
 	if w.kind == writeBatch {
 		return s.retry(func() error { return s.log.AppendAsFollower(w.batch) })
@@ -322,8 +327,11 @@ func (s *storage) writeFile(path string, content []byte) error {
 // awaitDurable waits until all appended batches are durable, the log has failed, or the node stops.
 func (s *storage) awaitDurable() error {
 	for {
-		if err := s.log.Err(); err != nil || s.log.DurableOffset() >= s.log.LogEndOffset() {
+		if err := s.log.Err(); err != nil {
 			return err
+		}
+		if s.log.DurableOffset() >= s.log.LogEndOffset() {
+			return nil
 		}
 		select {
 		case <-s.changed:
@@ -334,8 +342,9 @@ func (s *storage) awaitDurable() error {
 }
 
 // retry repeats f while it lacks disk space, write buffers or file descriptors. Raft cannot take an entry back, so a full
-// disk is a stall and not an error. Instead of waiting for space, retry returns errHeld if the write may be held in
-// memory, and the error of f while s.opening is set.
+// disk is a stall and not an error. In two cases retry does not wait for space:
+//   - While s.opening is set, it returns the error of f.
+//   - If the write may be held in memory, it returns errHeld.
 func (s *storage) retry(f func() error) error {
 	defer s.shortage.Store(nil)
 	for {

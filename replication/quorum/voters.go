@@ -6,9 +6,14 @@ import (
 	"slices"
 )
 
-// This file maintains the list of voters, which names the nodes that should vote and their addresses. The list comes from
-// Config.Voters until a leader records one in the log. It is distinct from Raft's voters, c.members.voters, which are
-// raft IDs: a listed node is only a learner until it has caught up.
+// This file maintains the list of voters, which names the nodes that should vote and their addresses. There are four sets:
+//
+//	configured     Config.Voters; it counts only until a leader records a list in the log
+//	recorded       c.members.listed, the list in the log
+//	suggested      another node's list (Suggest); it only tells this node whom to contact
+//	Raft's voters  c.members.voters, the raft IDs whose votes count; a listed node is only a learner until it has caught up
+//
+// A hello is the message in which a node announces its address and directory to another node.
 
 // Voter describes a node that votes, or that is promoted as soon as it has caught up.
 type Voter struct {
@@ -67,7 +72,7 @@ func (c *Core) Members() Members {
 }
 
 // listedVoters returns the recorded list of voters, or else the one that would be recorded: the nodes of Raft's voters
-// and the configured voters. In the latter, a configured address overrides an announced one.
+// and the configured voters. In that unrecorded list, a configured address overrides an announced one.
 func (c *Core) listedVoters() (voters []Voter) {
 	if c.members.recorded() {
 		return c.members.listed
@@ -161,14 +166,19 @@ func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 		return 0, ErrAlreadyVoter
 	case id == 0:
 		return 0, ErrNotMember
-	case !c.peers.find(id).present(c.now) || c.peers.find(id).hello == helloNone || c.progress()[id].Match < c.leader.recentCommit:
-		// The node is silent, has not yet sent the hello that carries its address, or lacks entries that were committed a
-		// heartbeat ago.
+	case !c.isReadyToVote(id):
 		return 0, ErrBehind
 	case v.Address == "":
 		return 0, ErrNoAddress
 	}
 	return c.changeMembers(change{kind: promoteLearner, id: id, listed: withVoter(listed, v)})
+}
+
+// isReadyToVote reports whether a learner is running, has sent the hello that carries its address, and has the entries
+// that were committed a heartbeat ago. Only the leader may call it.
+func (c *Core) isReadyToVote(id raftID) bool {
+	p := c.peers.find(id)
+	return p.present(c.now) && p.hello != helloNone && c.progress()[id].Match >= c.leader.recentCommit
 }
 
 // RemoveVoter makes a voter a learner, if this node is the active leader. The voter may be down. A leader that is asked
@@ -189,7 +199,7 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	case !c.hasMajorityWithout(id):
 		// Other voters may only seem silent to a new leader. Hellos go only to voters, so a leader that was a learner a
 		// moment ago has not yet heard from all of them.
-		if c.now-c.leader.since < silenceTicks {
+		if c.now-c.leader.since < silenceTicks { // silenceTicks is how long a peer may be silent and still count as present
 			return 0, ErrNewLeader
 		}
 		return 0, ErrNoMajority
@@ -210,7 +220,7 @@ func (c *Core) changeMembers(ch change) (ProposalID, error) {
 }
 
 // nextList returns the list of voters that the leader should record, or nil. The first list is recorded if this node or a
-// present peer has no configured voters, or if Config.RecordVoters asks for it. Later ones are recorded when a voter
+// running peer has no configured voters, or if Config.RecordVoters asks for it. Later ones are recorded when a voter
 // announces another address or directory.
 func (c *Core) nextList() []Voter {
 	if !c.members.recorded() {

@@ -9,15 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// witnessed is what a voter has seen of another voter's promises: the highest marks from two of that voter's starts. It
-// is stored in the marks file, so that a voter whose disk was rolled back is also found out by voters that have
-// restarted. Marks are only lower bounds, so an old or missing file never accuses a voter wrongly.
+// A mark summarizes what a node has promised: its term, its vote and the entries that it has acknowledged (mark.go). A node
+// whose storage is behind one of its earlier marks has been rolled back. This file keeps the marks that a voter has seen of
+// the other voters in the marks file, so that it can still show them a rollback after it has restarted itself. Marks are
+// only lower bounds, so an old or missing file never makes a voter seem rolled back.
+
+// witnessed is an entry of the marks file: a voter, and its highest marks from two of its runs (see peer.marks).
 type witnessed struct {
 	id    raftID
 	marks [2]runMark
 }
 
-// storedMarks returns the marks that storage has of a peer.
+// storedMarks returns the marks of a peer that are in the marks file, or zero marks.
 func (c *Core) storedMarks(id raftID) [2]runMark {
 	i := slices.IndexFunc(c.witnessed, func(w witnessed) bool { return w.id == id })
 	if i < 0 {
@@ -26,14 +29,13 @@ func (c *Core) storedMarks(id raftID) [2]runMark {
 	return c.witnessed[i].marks
 }
 
-// marksAgainst returns the stored marks of a frame's sender. They are used when the sender is first heard after this
-// node's start, and are sent back so that the sender can detect a rollback.
+// marksAgainst returns the marks with which the sender of f begins in c.peers, when it is first heard after this node's
+// start. This node's frames carry them back to the sender, which can then detect a rollback.
 //
-// A voter that detects its rollback takes a new raft ID, and has no vote until it is admitted again. If the sender already
-// acknowledges entries, a leader has been elected, and could lose its majority that way. marksAgainst then returns no marks.
-// It recognizes such a sender by a mark with an index above 0.
+// The result is the stored marks, unless the sender already acknowledges a leader's entries. A voter that detects its
+// rollback takes a new raft ID, and has no vote until it is admitted again. That could cost the leader its majority.
 func (c *Core) marksAgainst(f frame) [2]runMark {
-	if f.mark.index > 0 {
+	if acknowledgesEntries := f.mark.index > 0; acknowledgesEntries {
 		return [2]runMark{}
 	}
 	return c.storedMarks(f.from)
@@ -42,12 +44,14 @@ func (c *Core) marksAgainst(f frame) [2]runMark {
 // storeMarks stores the marks of the other voters if they have changed. Only a voter does so, and not while the log is
 // replayed after a start: c.members is then an old membership, and the marks of later voters would be dropped.
 func (c *Core) storeMarks() {
-	if !c.members.isVoter(c.state.id) || c.tasks.applied.index < c.loadedCommit {
+	replaying := c.tasks.applied.index < c.loadedCommit
+	if replaying || !c.members.isVoter(c.state.id) {
 		return
 	}
 	var all []witnessed
 	for _, id := range c.members.voters {
-		// A voter that has not been heard since the start keeps its stored marks. This node has none of itself.
+		// A voter that has not been heard since the start keeps its stored marks. The marks of this node itself are zero,
+		// so it is left out.
 		w := witnessed{id, c.storedMarks(id)}
 		p := c.peers.find(id)
 		if p != nil {

@@ -11,19 +11,20 @@ import (
 
 // This file is the Core's side of storage. The Core does no I/O: it issues Writes, and its caller reports how many of
 // them have become durable. The messages that promise something, such as votes and acknowledgements, wait here until the
-// writes that record the promise are durable.
+// writes that record the promise are durable. A mark (mark.go) summarizes the promises that a node has made durable.
 
+// writeKind says what a Write does. If the disk is full, storage skips the kinds that are noted as optional.
 type writeKind uint8
 
 const (
 	writeState       writeKind = iota // replace the state file
-	writeCommit                       // like writeState, but only the commit index is new; left out on a full disk
+	writeCommit                       // like writeState, but only the commit index is new; optional
 	writeRollback                     // like writeState, after storage was found to have lost data; see Options.RolledBack
 	writeTruncate                     // remove the batch that contains offset, and all later ones
 	writeBatch                        // append batch
 	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
-	writeOwnSnapshot                  // like writeSnapshot, for a snapshot that this node has taken; left out on a full disk
-	writeMarks                        // replace the marks of the other voters with witnessed; left out on a full disk
+	writeOwnSnapshot                  // like writeSnapshot, for a snapshot that this node has taken; optional
+	writeMarks                        // store witnessed, the marks that this node has seen of the other voters; optional
 )
 
 // Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
@@ -65,7 +66,7 @@ func (s *Stored) Apply(w Write) {
 
 // writeQueue tracks the writes that are under way, and what waits for them.
 type writeQueue struct {
-	issued, done uint64       // numbers of writes
+	issued, done uint64       // how many writes were issued, and how many of them are durable
 	progressAt   ticks        // when a write last completed, or the queue stopped being empty
 	commit       uint64       // the highest commit index in a write
 	waiting      []afterWrite // in the order of seq
@@ -110,7 +111,7 @@ func (c *Core) StorageFailed(err error) {
 	c.advance()
 }
 
-// issue hands w to storage. After a failure of storage, w is only counted, so that whatever waits for it waits for good.
+// issue hands w to storage. After a failure of storage, w is only counted, so that what waits for it is never released.
 func (c *Core) issue(w Write) {
 	if c.writes.idle() {
 		c.writes.progressAt = c.now
@@ -139,8 +140,8 @@ func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
 // storage from winning.
 func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 	term, vote := Epoch(m.GetTerm()), raftID(m.GetVote())
-	differs := term != c.state.term || vote != c.state.vote
-	if term != 0 && differs { // term 0: the message carries no term and vote
+	hasTermAndVote := term != 0
+	if hasTermAndVote && (term != c.state.term || vote != c.state.vote) {
 		c.state.term, c.state.vote = term, vote
 		c.saveState()
 	}
@@ -149,12 +150,13 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 	}
 	for _, e := range m.GetEntries() {
 		b := c.log.batchOf(e)
-		if e.GetIndex() <= c.log.last() {
-			// The leader replaces the end of the log. That is normal in Raft, but soon after a start (c.restart is set)
-			// it can also mean that a rolled-back voter has helped to elect a leader which lacks committed entries.
-			// Status reports that possibility.
+		if e.GetIndex() <= c.log.last() { // the leader replaces the end of the log
 			c.issue(Write{kind: writeTruncate, offset: b.BaseOffset()})
-			c.mayLackCommits = c.mayLackCommits || c.restart != nil
+			// That is normal in Raft. Soon after a start, it can also mean that a voter with an old copy of its disk has
+			// helped to elect a leader which lacks committed entries. Status reports that possibility.
+			if justStarted := c.restart != nil; justStarted {
+				c.mayLackCommits = true
+			}
 		}
 		c.log.put(e.GetIndex(), b)
 		c.issue(Write{kind: writeBatch, batch: b})
@@ -181,8 +183,8 @@ func (c *Core) releaseStored() {
 		if c.phase != phaseRunning {
 			continue // drop the messages: the raft instance that made them is being replaced, as for a new raft ID
 		}
-		// Every frame carries this node's mark, c.run.current, which sums up its durable term, vote and acknowledgements.
-		// Raise the mark before sending, so that it covers the promise in the same frame.
+		// Every frame that this node sends carries its mark, c.run.current. Raise the mark first, so that it includes the
+		// vote or acknowledgement in the same frame.
 		c.run.current.raise(w.mark)
 		for _, m := range w.messages {
 			if m.GetType() == pb.MsgAppResp && !m.GetReject() {

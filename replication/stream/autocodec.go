@@ -5,27 +5,31 @@ import (
 	"time"
 )
 
-// How the compression setting "auto" recognizes that the link is the bottleneck.
+// This file has the compression setting "auto", which compresses when the link is the bottleneck. In this file "link" means
+// the network between the two brokers.
 //
-// A writer that is blocked on its socket proves nothing: the follower may be short of CPU. A writer that is not blocked
-// proves nothing either: socket buffers can hold all the data that the producers have in flight. The evidence is on the
+// The leader cannot recognize that by itself. If its writer is blocked on the socket, the follower may merely be short of CPU.
+// If the writer is not blocked, socket buffers may hold all the data that the producers have in flight. The evidence is on the
 // follower, which waits in the middle of a frame although the leader has handed the frame to its kernel. The follower
 // measures those waits with a starvationMeter and reports them. The leader subtracts the time for which it may have caused
-// them itself, and passes the rest to a codecSelector. In this file "link" means the network between the two brokers.
+// them itself, and passes the rest to a codecSelector.
 
 // maxStarvedBurst is the most bytes that may be read in one go after a wait, if that wait is to be blamed on the
 // network link. A reader that finds more was probably waiting for a CPU.
 const maxStarvedBurst = 1 << 20
 
-// starvationMeter measures how long a connection's reader waits for the link. A wait counts if it began in the middle of
-// a record, and the data that ended the wait also stopped in the middle of a record. The second condition excludes a
-// reader that was merely scheduled late, because such a reader finds the whole write of its peer. The batches of a frame
-// count as part of its record.
+// starvationMeter measures how long a connection's reader waits for the link. A record here is one message of the stream
+// protocol, such as a frame with its batches. A wait counts if it meets three conditions:
+//
+//   - It began in the middle of a record.
+//   - The next wait also begins in the middle of a record. That excludes a reader that was merely scheduled late, because such
+//     a reader finds the whole write of its peer.
+//   - At most maxStarvedBurst bytes were read between the two waits.
 type starvationMeter struct {
 	total atomic.Int64 // nanoseconds of waiting that are not reported yet; the other fields belong to the reader
 
 	began    time.Time     // the start of the current wait, or zero if it began between records
-	lastWait time.Duration // counts if the next wait also begins in the middle of a record
+	lastWait time.Duration // the length of the last wait, until the next one decides whether it counts
 	burst    int           // bytes read since the end of the last wait
 }
 
@@ -88,10 +92,11 @@ func (s *codecSelector) observe(period, starved, compressing time.Duration) code
 		s.saturated = 0
 		s.unsaturated++
 	}
-	switch {
 	// Step up only while compressing takes less than 20% of the period: zstd takes several times as long as s2, and must
 	// not become the bottleneck itself.
-	case s.saturated >= stepUpPeriods && s.codec < codecZstd && compressing < period/5:
+	hasSpareTime := compressing < period/5
+	switch {
+	case s.saturated >= stepUpPeriods && s.codec < codecZstd && hasSpareTime:
 		s.codec++
 		s.saturated = 0
 	case s.unsaturated >= stepDownPeriods && s.codec > codecNone:

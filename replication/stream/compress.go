@@ -60,14 +60,14 @@ var (
 // compressor compresses the frames of one connection. Any goroutine may call compress.
 type compressor struct {
 	setting codec           // what the follower has asked for
-	memory  *fair.Semaphore // bounds the compressed frames of all connections; nil without a bound
+	memory  *fair.Semaphore // bounds the memory for the compressed frames of all connections; nil without a bound
 	current atomic.Uint32   // the codec in use
 
-	// The remaining fields serve codecAuto. starved is how long the follower has reported waiting for the network, and
-	// compressing is the time spent in compress. Both are nanoseconds since the last tick.
-	starved, compressing atomic.Int64
-	selector             codecSelector
-	lastTick             time.Time
+	// The remaining fields serve codecAuto, with which tick chooses the codec periodically.
+	starved     atomic.Int64 // nanoseconds since lastTick for which the follower has reported waiting for the network
+	compressing atomic.Int64 // nanoseconds since lastTick that were spent in compress
+	selector    codecSelector
+	lastTick    time.Time
 }
 
 func (c *compressor) init(setting codec) {
@@ -92,9 +92,9 @@ func (c *compressor) tick(writerDelay time.Duration) {
 	c.lastTick = now
 }
 
-// compress returns the batches to send for the frame r. If compression is worthwhile, it releases batches, returns their
-// compressed form, and sets the codec and wireSize of r. Otherwise it returns batches and leaves r unchanged. It reads
-// file ranges, and so may wait for the disk.
+// compress returns the batches to send in a frame, whose header is r. If compression is worthwhile, it releases batches,
+// returns their compressed form, and sets the codec and wireSize of r. Otherwise it returns batches and leaves r unchanged. It
+// reads file ranges, and so may wait for the disk.
 func (c *compressor) compress(r *record, batches []segment.Range) []segment.Range {
 	use := codec(c.current.Load())
 	if use == codecNone || r.size < minCompressBytes || r.size > maxCompressBytes {
@@ -136,8 +136,8 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 	r.wireSize = len(packed.bytes)
 	// The buffer takes over the reservation, so the deferred memory.release does nothing.
 	packed.memory, memory = memory, reservation{}
-	// release drops the references of the original batches, and returns their slice empty for reuse.
-	return append(release(batches), segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
+	batches = release(batches) // drops the references of the original batches, and empties the slice for reuse
+	return append(batches, segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
 }
 
 // join copies the ranges to dst, and reports whether all could be read.

@@ -33,7 +33,7 @@
 //
 // The follower assigns each subscription to a lane, one lane for each of its log dirs. On each connection every lane has
 // a window of credit in bytes, and a goroutine that appends its frames. The follower returns a frame's credit after the
-// append. It can therefore always read from the socket, and a hung disk stops only its own lane. A replica that
+// append. It can therefore keep reading from the socket, and a hung disk stops only its own lane. A replica that
 // moves to another log dir keeps its lane until it subscribes again.
 //
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
@@ -42,7 +42,7 @@
 //
 // A [Memory] bounds the frames that wait for one log dir. The follower divides that bound among its leaders, so more leaders
 // mean smaller windows. The bound can still be reached, because a frame may exceed its window and more leaders may join later.
-// The connection's reader then waits for memory, which holds up all lanes of that connection.
+// The connection's reader then waits for memory. Only in that case does one lane hold up the others of its connection.
 //
 // # Throttles
 //
@@ -58,7 +58,8 @@
 // # Failure detection
 //
 // An idle connection carries a keep-alive of two bytes every 500 ms. A stream ends after 2 s of silence, or when a
-// write has made no progress for 5 s. Both limits are counted in ticks, so a pause of this process does not count.
+// write has made no progress for 5 s. Both limits are counted in ticks of a timer instead of being read from the clock, so
+// a pause of this process does not count.
 //
 // # Compression
 //

@@ -49,7 +49,7 @@ type followerLink struct {
 	laneOfDir map[any]uint8 // keyed by Replica.LogDir
 }
 
-// receiveLane is the follower's queue of frames for one log dir. Its counters are running totals of credit.
+// receiveLane is the follower's queue of frames for one log dir. Its counters are running totals of credit, in bytes.
 // Invariant: returned <= processed <= received.
 type receiveLane struct {
 	id   uint8
@@ -57,11 +57,13 @@ type receiveLane struct {
 
 	queue wait.Queue[receivedFrame]
 
-	finishing sync.WaitGroup // counts a delivery that deliverInPlace could not finish; runLane waits for that delivery
+	// finishing counts the goroutine, if any, that finishes an append which the reader has begun (deliverInPlace).
+	finishing sync.WaitGroup
 
-	received            int64 // belongs to the reader
-	processed, returned atomic.Int64
-	requested           atomic.Int64 // the leader is waiting for the credit up to here
+	received  int64        // for the frames that have arrived; belongs to the reader
+	processed atomic.Int64 // for the frames that have been delivered
+	returned  atomic.Int64 // given back to the leader
+	requested atomic.Int64 // the leader is waiting for the credit up to here
 }
 
 // receivedFrame is a frame in the queue of a lane.
@@ -80,23 +82,30 @@ func (l *followerLink) read() error {
 		if !l.socket.input.hasRecord() {
 			l.endScope()
 		}
-		err := l.socket.input.readRecord(&r)
-		switch {
-		case err != nil || r.typ == keepAliveRecord:
-			// Nothing to handle. An error is returned below.
-		case r.typ == creditRequestRecord:
-			l.requestCredit(r.lane)
-		case r.typ != messageRecord || fromFollower(r.message.Kind): // not a record that a leader sends
-			err = r.unexpected()
-		case r.lane == noLane: // a refusal, which has no batches
-			l.deliver(&r, nil)
-		default:
-			err = l.receiveFrame(&r)
+		if err := l.socket.input.readRecord(&r); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := l.handleRecord(&r); err != nil {
 			return err
 		}
 	}
+}
+
+// handleRecord acts on one record from the leader.
+func (l *followerLink) handleRecord(r *record) error {
+	switch {
+	case r.typ == keepAliveRecord:
+		return nil
+	case r.typ == creditRequestRecord:
+		l.requestCredit(r.lane)
+		return nil
+	case r.typ != messageRecord || fromFollower(r.message.Kind): // not a record that a leader sends
+		return r.unexpected()
+	case r.lane == noLane: // a refusal, which has no batches
+		l.deliver(r, nil)
+		return nil
+	}
+	return l.receiveFrame(r)
 }
 
 // endScope wakes the goroutines to which the reader has given work, such as a log dir's writer. The reader must call it
@@ -148,8 +157,8 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 		l.scope = handoff.Begin()
 	}
 	l.socket.counters.payloadReceived.Add(int64(r.size))
-	// TryStep never waits. If the append would have to, it returns the remaining work as finish. finish stays nil
-	// otherwise, and if the frame is dropped because there is no replica.
+	// TryStep never waits. If the append would have to, it returns the remaining work as finish. A frame without a replica
+	// is dropped.
 	var finish func([]byte)
 	if replica := l.recipient(r); replica != nil {
 		finish = replica.TryStep(r.message, batches)
@@ -326,14 +335,15 @@ func (l *followerLink) addMessages() {
 
 // laneOf returns the lane of a partition's log dir, and assigns one at the first use of that log dir. Lanes are numbered
 // from 1, because 0 is noLane. Log dirs share lanes only if there are more than 255.
-func (l *followerLink) laneOf(id election.PartitionID) uint8 {
+func (l *followerLink) laneOf(partition election.PartitionID) uint8 {
 	var dir any // nil if the replica is gone, which counts as a log dir of its own
-	if replica := l.subscriber.transport.opts.Broker.Replica(id); replica != nil {
+	if replica := l.subscriber.transport.opts.Broker.Replica(partition); replica != nil {
 		dir = replica.LogDir()
 	}
 	if l.laneOfDir[dir] == noLane {
-		l.laneOfDir[dir] = uint8(len(l.laneOfDir)%math.MaxUint8 + 1)
-		l.memoryOfLane[l.laneOfDir[dir]].Store(l.subscriber.transport.memory.receivedFor(dir))
+		id := uint8(len(l.laneOfDir)%math.MaxUint8 + 1)
+		l.laneOfDir[dir] = id
+		l.memoryOfLane[id].Store(l.subscriber.transport.memory.receivedFor(dir))
 	}
 	return l.laneOfDir[dir]
 }

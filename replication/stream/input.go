@@ -13,7 +13,7 @@ const inputBufferBytes = 64 << 10
 type input struct {
 	reader *bufio.Reader
 	// midRecord is set from the first byte of a record until the next call of readRecord, and so also while the record's
-	// batches are read. The socket passes it to its starvationMeter whenever a read has to wait.
+	// batches are read. It tells the socket's starvationMeter whether a read that has to wait does so within a record.
 	midRecord bool
 }
 
@@ -56,12 +56,14 @@ func (in *input) hasRecord() bool {
 // buffers it allocates only as the bytes arrive, so a peer cannot cause a large allocation by claiming a size.
 func (in *input) readBatches(n int) (*buffer, error) {
 	b := getBuffer(min(n, maxPooledBytes))
-	for have := 0; ; {
+	have := 0 // the bytes read so far
+	for {
 		if _, err := io.ReadFull(in.reader, b.bytes[have:]); err != nil {
 			b.Release()
 			return nil, err
 		}
-		if have = len(b.bytes); have == n {
+		have = len(b.bytes)
+		if have == n {
 			return b, nil
 		}
 		more := min(n-have, have) // at most double the buffer

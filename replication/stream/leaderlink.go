@@ -64,6 +64,7 @@ func (l *leaderLink) isTail() bool { return l.queue == &l.stream.scheduler.tail 
 // tick lets the compressor choose its codec, and then checks the time limits of the connection as link.tick does. The
 // follower may be silent for silenceTicks.
 func (l *leaderLink) tick(silenceTicks int) error {
+	// The writer's own delay makes the follower wait too, and the compressor must not blame the network for that.
 	l.compressor.tick(time.Duration(l.socket.writer.delay.Swap(0)))
 	return l.link.tick(silenceTicks)
 }
@@ -84,10 +85,14 @@ func (l *leaderLink) read() error {
 // handleBuffered handles r and the records that have arrived with it. Their progress reports may commit many appends,
 // and each event loop is woken only once for all of them.
 func (l *leaderLink) handleBuffered(r *record) error {
-	defer handoff.Begin().Wake() // the scope begins now, and holds back all wake-ups until the return
+	scope := handoff.Begin() // holds back all wake-ups until Wake
+	defer scope.Wake()
 	for {
-		if err := l.handle(r); err != nil || !l.socket.input.hasRecord() {
+		if err := l.handle(r); err != nil {
 			return err
+		}
+		if !l.socket.input.hasRecord() {
+			return nil
 		}
 		if err := l.socket.input.readRecord(r); err != nil {
 			return err
@@ -104,7 +109,8 @@ func (l *leaderLink) handle(r *record) error {
 		return l.stream.scheduler.returnCredit(l.queue, r.lane, r.bytes)
 	case r.typ == starvedRecord:
 		l.compressor.starved.Add(int64(r.starved))
-	case r.typ != keepAliveRecord:
+	case r.typ == keepAliveRecord: // needs no action
+	default:
 		return r.unexpected()
 	}
 	return nil
@@ -158,7 +164,11 @@ func (l *leaderLink) addTailFrames() {
 // startCatchUpFrames starts a goroutine for each frame that there is credit for. A read that waits for the disk thus
 // holds up neither other partitions nor keep-alives.
 func (l *leaderLink) startCatchUpFrames() {
-	for t, ok := l.stream.scheduler.next(l.queue); ok; t, ok = l.stream.scheduler.next(l.queue) {
+	for {
+		t, ok := l.stream.scheduler.next(l.queue)
+		if !ok {
+			return
+		}
 		go l.sendCatchUpFrame(t)
 	}
 }
@@ -192,8 +202,8 @@ func (l *leaderLink) sendCatchUpFrame(t turn) {
 // read it is an empty frame, and the scheduler repeats the read later.
 func (l *leaderLink) prepare(f *frame) bool {
 	s := f.sender
-	// replica.Frame returns the frame's message, or false if the subscription has ended. The log may have been truncated
-	// during the read. A successful call proves that it was not, but only if the call comes after the read.
+	// replica.Frame returns the frame's message, or false if the subscription has ended. It must be called after the read,
+	// because its success then proves that the log was not truncated during the read.
 	m, ok := s.replica.Frame(l.stream.follower, s.subscription, f.offset, f.end)
 	if !ok {
 		l.stream.scheduler.stop(s)

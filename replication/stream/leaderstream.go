@@ -53,11 +53,11 @@ func (t *Transport) admit(c *peer.Conn) {
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, setupTimeout)
 	defer cancel()
-	preventInterrupt := context.AfterFunc(ctx, sock.interrupt)
+	stopInterrupt := context.AfterFunc(ctx, sock.interrupt) // ends the read below when ctx ends
 	var hello record
 	err = sock.input.readRecord(&hello)
-	if !preventInterrupt() {
-		// It is too late: ctx has ended and interrupts the socket, which is then unusable even if the hello has arrived.
+	if inTime := stopInterrupt(); !inTime {
+		// ctx has ended and interrupts the socket, which is then unusable even if the hello has arrived.
 		err = context.Cause(ctx)
 	}
 	if err == nil {
@@ -79,9 +79,9 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.newest[follower]
-	previous := s
 	// The first connection of a stream creates the stream.
 	if s == nil || s.id != hello.streamID {
+		previous := s
 		s = &leaderStream{transport: t, follower: follower, id: hello.streamID, complete: make(chan struct{}), done: make(chan struct{})}
 		s.ctx, s.fail = context.WithCancelCause(t.ctx)
 		t.newest[follower] = s
@@ -164,7 +164,7 @@ func (s *leaderStream) refuse(id election.PartitionID, m isr.Message) {
 // addRefusals moves the messages that refuse has queued to out.
 func (s *leaderStream) addRefusals(out *output) {
 	s.mu.Lock()
-	refusals := s.refusals.take(nil) // nil: there is no spare slice for the outbox to reuse
+	refusals := s.refusals.take(nil /* spare */)
 	s.mu.Unlock()
 	for _, e := range refusals {
 		out.add(&record{typ: messageRecord, partition: e.partition, message: e.message}, nil)

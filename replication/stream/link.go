@@ -24,7 +24,8 @@ type writerSignal struct {
 func newWriterSignal() *writerSignal { return &writerSignal{signal: newSignal()} }
 
 // notify wakes the writer when the calling goroutine's handoff.Scope ends, or at once if it has none. A scope collects
-// the wake-ups of a piece of work, so all frames of a produce request, or all reports of a commit group, share one write.
+// the wake-ups of a piece of work, so that they lead to one write. Examples are the frames that a leader sends for one
+// produce request, and the reports that a follower sends after one commit group is on disk.
 func (s *writerSignal) notify() {
 	if !s.notified.Load() && s.notified.CompareAndSwap(false, true) {
 		handoff.Notify(s)
@@ -49,14 +50,15 @@ func (l *link) runWriter(ctx context.Context, write func() error) error {
 // is Options.SilenceTimeout in ticks.
 func (l *link) tick(silence int) error {
 	// wait.tick returns for how many ticks the reader or the writer has been blocked on the socket.
-	switch {
-	case l.socket.reader.wait.tick() >= silence:
+	if l.socket.reader.wait.tick() >= silence {
 		return errSilent
-	case l.socket.writer.wait.tick() >= max(writeStallTicks, silence):
+	}
+	if l.socket.writer.wait.tick() >= max(writeStallTicks, silence) {
 		return errWriteStalled
-	case !l.socket.writer.active.Swap(false):
+	}
+	if hasWritten := l.socket.writer.active.Swap(false); !hasWritten {
 		l.keepAliveDue.Store(true)
-		l.wake.raise()
+		l.wake.raise() // wakes the writer at once
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type Memory struct {
 	Compressed int64
 }
 
-// minWindow keeps small frames flowing however many leaders there are.
+// minWindow is the least credit that a lane gets, in bytes. It lets small frames pass however many leaders there are.
 const minWindow = 128 << 10
 
 // memory enforces the bounds of a Memory with semaphores that count bytes.
@@ -29,7 +29,7 @@ type memory struct {
 	compressed *fair.Semaphore // nil without a bound
 
 	mu       sync.Mutex
-	received map[any]*fair.Semaphore // by log dir
+	received map[any]*fair.Semaphore // keyed by Replica.LogDir
 }
 
 func (m *memory) init(bounds Memory) {
@@ -49,11 +49,12 @@ func (m *memory) windows(l limits) (tail, catchUp int64) {
 	if m.ReceivedPerDir == 0 {
 		return l.tailWindow, l.catchUpWindow
 	}
-	both := m.ReceivedPerDir / 2 // the sum of the two windows, of which the tail connection gets two thirds
+	both := m.ReceivedPerDir / 2 // the sum of the two windows
 	if m.Leaders != nil {
 		both /= int64(max(m.Leaders(), 1))
 	}
-	return min(l.tailWindow, max(both/3*2, minWindow)), min(l.catchUpWindow, max(both/3, minWindow))
+	tail, catchUp = both/3*2, both/3
+	return min(l.tailWindow, max(tail, minWindow)), min(l.catchUpWindow, max(catchUp, minWindow))
 }
 
 // receivedFor returns the semaphore of the frames that wait for a log dir, or nil if they have no bound.
@@ -69,10 +70,10 @@ func (m *memory) receivedFor(dir any) *fair.Semaphore {
 	return m.received[dir]
 }
 
-// reservation is the memory that a buffer takes from a semaphore. If the semaphore is nil, there is no bound. Package
-// fair shares a semaphore among users, but all reservations here belong to one user, fair.Node.
+// reservation is the memory that a buffer takes from a semaphore. A fair.Semaphore keeps an account for each user.
+// Replication works for no user, so all reservations are made as fair.Node, the broker itself.
 type reservation struct {
-	of    *fair.Semaphore
+	of    *fair.Semaphore // nil if there is no bound, and after release
 	bytes int64
 }
 

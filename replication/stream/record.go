@@ -16,11 +16,12 @@ import (
 type recordType uint8
 
 const (
-	// helloRecord is the follower's first record on a connection: streamID, codec, and the window in bytes.
+	// helloRecord is the follower's first record on a connection. It has a streamID, a codec, and in bytes the
+	// window, which is the credit that each lane begins with.
 	helloRecord recordType = iota + 1
 	// keepAliveRecord has no fields.
 	keepAliveRecord
-	// messageRecord has a lane, partition and message. A Frame also has a codec, size and wireSize.
+	// messageRecord has a lane, partition and message. If the message is a Frame, it also has a codec, size and wireSize.
 	messageRecord
 	// creditRecord returns bytes of credit to a lane.
 	creditRecord
@@ -31,7 +32,8 @@ const (
 )
 
 const (
-	// noLane is the lane of refusals, which need no credit, and of the follower's messages other than Subscribe.
+	// noLane is the lane of the messages that belong to none: the leader's refusals of a subscription, which need no
+	// credit, and all of the follower's messages except Subscribe.
 	noLane = 0
 	// frameOverhead is the credit that a frame costs in addition to its batches. It bounds the number of queued frames.
 	frameOverhead = 256
@@ -168,8 +170,9 @@ func (r *record) parseMessage(f *fields) {
 		if m.Disk.NearlyFull {
 			m.HighWatermark = 0
 		}
-		// The optional last field has only one valid value.
-		m.Disk.Slow = len(f.rest) > 0 && f.between(progressSlowDisk, progressSlowDisk) == progressSlowDisk
+		if len(f.rest) > 0 { // the optional last field, which has only one valid value
+			m.Disk.Slow = f.between(progressSlowDisk, progressSlowDisk) == progressSlowDisk
+		}
 	}
 	if m.Kind != isr.Frame {
 		return

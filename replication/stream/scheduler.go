@@ -17,15 +17,22 @@ const (
 	readRetryDelay = 250 * time.Millisecond
 )
 
-// sendLane is the leader's account of one lane on one connection. sent and returned are running totals of credit.
+// sendLane is the leader's account of one lane on one connection. Each subscription has a Sender, which belongs to one lane.
 type sendLane struct {
-	id             uint8
-	queue          *sendQueue
-	ready, moving  senderList // the lane's senders in these two states
-	sent, returned int64
-	reserved       int64 // credit that is set aside for the senders in state sending
-	requestCredit  bool  // a creditRequestRecord is due
+	id    uint8
+	queue *sendQueue
+
+	ready  senderList // the senders that have something to send
+	moving senderList // the senders that wait for their credit to return, and then change connections
+
+	sent          int64 // running total of the credit that frames have used
+	returned      int64 // running total of the credit that the follower has returned
+	reserved      int64 // credit that is set aside for the frames that are being prepared
+	requestCredit bool  // the writer is to send a creditRequestRecord
 }
+
+// creditInUse returns the credit of the frames that were sent, and that the follower has not returned yet.
+func (l *sendLane) creditInUse() int64 { return l.sent - l.returned }
 
 // sendQueue holds the senders of one connection.
 type sendQueue struct {
@@ -53,8 +60,10 @@ func (q *sendQueue) lane(id uint8) *sendLane {
 // starts far behind (the writer then calls divert), or if it falls behind by maxTailBacklog. It moves back when it has
 // reached the log end offset.
 //
-// The methods schedule, resume, backOff and move require mu to be held. The others take it. A writer is woken either at
-// once (raise), or when the caller has finished its current batch of work (notify); see writerSignal.
+// The methods schedule, resume, backOff and move require mu to be held. The others take it.
+//
+// There are two ways to wake a connection's writer. writerSignal.raise wakes it at once. writerSignal.notify wakes it when
+// the caller has finished its current batch of work.
 type scheduler struct {
 	mu            sync.Mutex
 	tail, catchUp sendQueue
@@ -117,15 +126,15 @@ func (c *scheduler) stop(s *Sender) {
 }
 
 // schedule queues an idle or delayed sender if it has something to send. A new high watermark alone waits up to
-// announceDelay for batches to carry it, unless consumers read from followers. The first frame is sent even if it is
-// empty, because it tells the follower that the subscription was accepted.
+// announceDelay for batches to carry it, unless consumers read from followers.
 func (c *scheduler) schedule(s *Sender) {
 	newBatches := s.offset < s.leader.LogEndOffset
 	newLogStart := s.leader.LogStartOffset > s.announced.LogStartOffset
 	newHighWatermark := s.leader.HighWatermark > s.announced.HighWatermark
 	consumersWait := newHighWatermark && s.leader.FollowerReads
+	needsFirstFrame := !s.hasSentFrame() // even an empty frame tells the follower that the subscription was accepted
 	switch {
-	case newBatches || newLogStart || consumersWait || !s.hasSentFrame():
+	case newBatches || newLogStart || consumersWait || needsFirstFrame:
 		s.enter(ready, &s.lane.ready)
 		s.lane.queue.wake.notify()
 	case newHighWatermark && s.state == idle:
@@ -155,8 +164,9 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 	for range q.lanes {
 		lane := q.lanes[q.nextLane]
 		q.nextLane = (q.nextLane + 1) % len(q.lanes)
-		if s := lane.ready.First; s != nil && lane.sent-lane.returned+lane.reserved < q.window {
-			s.enter(sending, nil)
+		hasCredit := lane.creditInUse()+lane.reserved < q.window
+		if s := lane.ready.First; s != nil && hasCredit {
+			s.enter(sending, nil) // reserves frameBytes
 			return turn{
 				sender: s, offset: s.offset, logEndOffset: s.leader.LogEndOffset,
 				first: !s.hasSentFrame(), readErrors: s.readErrors,
@@ -168,7 +178,8 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 
 // commit ends a turn that has produced the message r, charges its credit and sets its lane. If commit reports true, the
 // caller must write r before any message that is committed later on the same connection. Otherwise it must drop r.
-// readFailed means that the log could not be read, so a frame r has no batches. It is still sent, and the sender pauses.
+//
+// readFailed means that the log could not be read. r is then a frame without batches. It is still sent, and the sender pauses.
 func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +193,7 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 		// caller is the writer itself, which needs no wake-up.
 		lane.queue.wake.raise()
 	}
-	if lane.sent-lane.returned >= lane.queue.window {
+	if lane.creditInUse() >= lane.queue.window {
 		// Another sender's frame cost more than was reserved for it, and has used up the window. The follower would
 		// refuse r, so the sender queues again and repeats its read later.
 		c.resume(s)
@@ -279,7 +290,7 @@ func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
 	defer c.mu.Unlock()
 	lane := q.lane(id)
 	if lane.returned+bytes > lane.sent {
-		return fmt.Errorf("%w: %d bytes of credit returned, but only %d are in use", errProtocol, bytes, lane.sent-lane.returned)
+		return fmt.Errorf("%w: %d bytes of credit returned, but only %d are in use", errProtocol, bytes, lane.creditInUse())
 	}
 	lane.returned += bytes
 	for s := lane.moving.First; s != nil; {
@@ -295,7 +306,7 @@ func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
 	return nil
 }
 
-// addCreditRequests adds the requests that are due to out.
+// addCreditRequests adds to out a creditRequestRecord for each lane of q in which move has asked for one.
 func (c *scheduler) addCreditRequests(q *sendQueue, out *output) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -46,11 +46,13 @@ type Sender struct {
 	wait.Links[Sender]
 
 	leader     Offsets // the scheduler's copy of notified
-	offset     int64   // of the next frame
+	offset     int64   // where the next frame begins
 	announced  Offsets // the leader's offsets in the last frame; HighWatermark is -1 before the first frame
-	position   int64   // lane.sent after the last frame; the follower has processed it once lane.returned >= position
 	backlog    backlog
 	readErrors int // consecutive failed reads of the log
+	// position is the lane's running total of used credit (lane.sent) just after this sender's last frame. The follower has
+	// processed that frame once it has returned as much credit.
+	position int64
 }
 
 // Notify tells the sender the leader's offsets. Call it after every event that may have changed an offset. It takes no

@@ -129,7 +129,7 @@ func (s *socket) send(ranges []segment.Range) error {
 type socketReader struct {
 	attempt    func(fd uintptr) bool // try, bound once so that a read does not allocate
 	input      *input                // tells whether a wait begins in the middle of a record
-	wait       waitMarker            // shows the supervisor how long the peer has been silent
+	wait       waitMarker            // shows the stream's supervisor how long the peer has been silent
 	starvation starvationMeter       // measures the waits that are due to a slow network
 
 	// The argument and the results of try.
@@ -140,7 +140,8 @@ type socketReader struct {
 
 // try reads once, and reports false if the socket is empty.
 func (r *socketReader) try(fd uintptr) bool {
-	for r.err = unix.EINTR; r.err == unix.EINTR; { // runs at least once, and again after each interruption
+	r.n, r.err = unix.Read(int(fd), r.dst)
+	for r.err == unix.EINTR {
 		r.n, r.err = unix.Read(int(fd), r.dst)
 	}
 	if r.err == unix.EAGAIN {
@@ -149,7 +150,7 @@ func (r *socketReader) try(fd uintptr) bool {
 		}
 		return false
 	}
-	if r.wait.end() {
+	if r.wait.end() { // true if this read had to wait
 		r.starvation.resumed(time.Now())
 	}
 	r.starvation.received(r.n)
@@ -161,9 +162,10 @@ type socketWriter struct {
 	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
 	wait    waitMarker            // shows the supervisor how long the socket has been full
 	active  atomic.Bool           // set by each write; the supervisor clears it, and asks for a keep-alive if it was unset
-	// The follower reports how long it has waited for data, and the leader compresses if the network has caused those
-	// waits. A slow writer on the leader makes the follower wait too, so the leader first subtracts delay from the report.
-	// delay sums the nanoseconds spent in writes, without the time in which the network was the limit (backlogged).
+
+	// delay sums the nanoseconds spent in writes, without the time in which the network was the limit (backlogged). It
+	// serves the choice of compression. The follower reports how long it has waited for data, and the leader compresses if
+	// the network has caused those waits. A slow writer makes the follower wait too, so the leader subtracts delay first.
 	delay atomic.Int64
 
 	// The state of the write in progress.
@@ -177,9 +179,9 @@ type socketWriter struct {
 
 // try writes as much as possible, and reports false if the socket is full.
 func (w *socketWriter) try(fd uintptr) bool {
-	// SIOCOUTQNSD returns the number of bytes that the kernel has not sent yet. If some are left after a wait, the socket
-	// had data to send throughout, so the wait was not this writer's delay.
-	if w.wait.end() {
+	// If this call follows a wait, find out whether the network caused the wait. It did if the kernel still has unsent bytes
+	// (SIOCOUTQNSD), because the socket then had data to send throughout.
+	if hasWaited := w.wait.end(); hasWaited {
 		if unsent, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD); err == nil && unsent > 0 {
 			w.backlogged += time.Since(w.waitBegan)
 		}

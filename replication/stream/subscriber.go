@@ -12,14 +12,14 @@ import (
 	"millrace/replication/isr"
 )
 
-// subscriptionExpiry is how long after the last Subscribe message dialing goes on. Replicas repeat unanswered
-// subscriptions, so silence means that none follows this leader any more.
+// subscriptionExpiry is how long a subscriber goes on dialing after the last Subscribe message. Replicas repeat unanswered
+// subscriptions, so if none comes for that long, no replica follows this leader any more.
 const subscriptionExpiry = 2 * time.Second
 
-// The pause between two dials doubles within these bounds.
+// redialBackoff is the pause between two dials, which doubles within these bounds.
 var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
-// subscriber is the follower's side of the streams to one leader, of which at most one exists at a time. It connects on
+// subscriber is the follower's side of replication from one leader. It has at most one stream at a time, and connects on
 // demand: a Subscribe message starts the goroutine run, which ends when there is no stream and no recent Subscribe.
 type subscriber struct {
 	transport *Transport
@@ -41,7 +41,7 @@ func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	if m.Kind == isr.Subscribe {
 		s.wantedUntil = time.Now().Add(subscriptionExpiry)
 		if !s.running {
-			s.running = s.transport.spawn(s.run)
+			s.running = s.transport.spawn(s.run) // false if the Transport is closed
 		}
 	}
 	if s.running {
@@ -60,7 +60,7 @@ func (s *subscriber) takeMessages(spare []envelope) []envelope {
 // run dials and serves streams for as long as there are subscriptions to send.
 func (s *subscriber) run() {
 	t := s.transport
-	// pauses counts from the end of the last stream, and determines the length of the next pause.
+	// pauses is the number of pauses since the end of the last stream, and determines the length of the next one.
 	for pauses := 0; s.keepRunning(); pauses++ {
 		tail, catchUp, err := s.dial()
 		switch {
@@ -116,7 +116,7 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	ctx, fail := context.WithCancelCause(t.ctx)
 	// Each connection begins with a hello. The leader pairs the two connections by their common streamID.
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
-	memoryOfLane := new(laneMemory) // the memory limit of each lane's log dir, which both connections share
+	memoryOfLane := new(laneMemory) // for each lane, the memory limit of its log dir; both connections share it
 	// newLink returns the follower's end of one connection, with its hello queued.
 	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
@@ -131,12 +131,13 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	tail := newLink(tailSocket, s.wake, tailWindow)
 	catchUp := newLink(catchUpSocket, newWriterSignal(), catchUpWindow)
 	t.opts.Logger.Info("replication stream established", "leader", s.leader)
-	// supervise runs a reader and a writer for each connection until the stream fails. It waits only for the readers.
+	// supervise runs a reader and a writer for each connection until the stream fails. It waits for the readers to end, and
+	// leaves the wait for the writers to its caller.
 	var writers sync.WaitGroup
 	err := t.supervise(ctx, fail, &writers, tail, catchUp)
 	tailSocket.close()
 	catchUpSocket.close()
-	// The writer of the tail connection must not take the messages or the signal that are meant for the next stream.
+	// s.outbox and s.wake outlive this stream. Wait for its writers, so that they take nothing that is meant for the next one.
 	writers.Wait()
 
 	// The subscriptions have ended with the stream, so their unsent messages are obsolete. LeaderLost makes the replicas

@@ -63,12 +63,14 @@ func (m *waitMarker) end() bool {
 
 // tick counts one tick, and returns the number of ticks that the current wait has lasted, or 0 if none is in progress.
 func (m *waitMarker) tick() int {
-	now := m.changes.Load()
-	if now != m.seen {
-		m.seen = now
+	changes := m.changes.Load()
+	if changes != m.seen { // a wait has begun or ended since the last tick
+		m.seen = changes
 		m.ticks = 0
 	}
-	m.ticks += int(now % 2)
+	if waiting := changes%2 == 1; waiting {
+		m.ticks++
+	}
 	return m.ticks
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // This file limits the rate of catch-up frames on the leader. Each rate has a budget, whose debt grows with every frame
-// and is paid off at that rate. A sender may read its next frame when its budgets have almost no debt. The size of a
-// frame is not known before the read, so a full frame is charged first, and the charge is corrected afterwards.
+// and is paid off at that rate. A sender may read its next frame when its budgets have almost no debt. The size of a frame
+// is not known before the read, so a full frame (frameBytes) is charged first, and the charge is corrected afterwards.
 
 const (
 	// throttleRecheck is the longest pause of a throttled sender. It then asks its replica for the Throttle again, and so
@@ -57,15 +57,16 @@ const anyFollower isr.BrokerID = -1
 func (b *budget) wait(now time.Time, rate float64) time.Duration {
 	b.debt = max(0, b.debt-rate*now.Sub(b.at).Seconds())
 	b.at = now
-	switch {
-	case rate > 0 && b.debt <= rate*throttleBurst.Seconds():
-		return 0
-	case b.debt >= rate*throttleRecheck.Seconds() || now.Before(b.awaitedUntil):
-		// The debt outlasts the longest pause, or another sender is already waiting for its end.
+	if rate > 0 && b.debt <= rate*throttleBurst.Seconds() {
+		return 0 // the debt is within the allowed burst
+	}
+	outlastsLongestPause := b.debt >= rate*throttleRecheck.Seconds() // always true for a rate of 0
+	anotherSenderWaits := now.Before(b.awaitedUntil)
+	if outlastsLongestPause || anotherSenderWaits {
 		return throttleRecheck
 	}
 	// This sender returns exactly when the debt is paid off. awaitedUntil is throttleBurst earlier, because from then on
-	// the first case above lets any sender through.
+	// the debt is within the allowed burst, and any sender may send.
 	wait := time.Duration(b.debt / rate * float64(time.Second))
 	b.awaitedUntil = now.Add(wait - throttleBurst)
 	return wait
@@ -85,17 +86,23 @@ type charge [2]*budget
 func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c charge, wait time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	keys := [...]budgetKey{{follower, t.BacklogOnly}, {anyFollower, t.BacklogOnly}}
-	for i, rate := range [...]int64{t.FollowerRate, t.LeaderRate} {
-		if rate == Unlimited {
+	limits := [...]struct {
+		key  budgetKey
+		rate int64
+	}{
+		{budgetKey{follower, t.BacklogOnly}, t.FollowerRate},
+		{budgetKey{anyFollower, t.BacklogOnly}, t.LeaderRate},
+	}
+	for i, limit := range limits {
+		if limit.rate == Unlimited {
 			continue
 		}
-		c[i] = all.byKey[keys[i]]
+		c[i] = all.byKey[limit.key]
 		if c[i] == nil {
 			c[i] = &budget{}
-			all.byKey[keys[i]] = c[i]
+			all.byKey[limit.key] = c[i]
 		}
-		if pause := c[i].wait(now, float64(rate)); pause > 0 {
+		if pause := c[i].wait(now, float64(limit.rate)); pause > 0 {
 			return charge{}, pause
 		}
 	}
@@ -131,8 +138,8 @@ func (e *exemption) coversFrame(logEndOffset int64) bool {
 	return e.frameOffsets > 0 && logEndOffset-e.usedUpTo >= e.frameOffsets
 }
 
-// readThrottled reads a catch-up frame if the throttle allows it. Otherwise it ends the turn and reports false. A sender
-// that waits holds no credit, so it delays no other subscription.
+// readThrottled reads a catch-up frame if the throttle allows it. Otherwise it reports false, and has the scheduler queue the
+// sender again after a pause. A sender that waits holds no credit, so it delays no other subscription.
 func (l *leaderLink) readThrottled(f *frame) bool {
 	s := f.sender
 	budgets := &l.stream.transport.budgets

@@ -19,8 +19,8 @@ const (
 	// tlsSendBytes is how much ciphertext is collected for one system call. Copying it within the CPU cache costs much less
 	// than a system call and a packet for each TLS record.
 	tlsSendBytes = 2 * tlsPieceBytes
-	// maxCiphertext bounds the unsent ciphertext. encrypt sends long before that, so only a peer can cause it to be
-	// reached, by requesting TLS key updates whose answers pile up.
+	// maxCiphertext bounds the unsent ciphertext. This side's own data never reaches the bound, because it is sent at
+	// tlsSendBytes. Only a peer can cause that, by requesting TLS key updates whose answers pile up.
 	maxCiphertext = 4 * tlsSendBytes
 )
 
@@ -29,8 +29,10 @@ var errCiphertextFull = errors.New("the peer requests too many TLS key updates")
 // tlsLayer encrypts what a socket sends. It is also the net.Conn below crypto/tls, and passes the TLS records through the
 // socket's own system calls, so that waits and bytes are measured as on a plaintext connection:
 //
-//	writing   encrypt -> plain -> crypto/tls -> Write -> ciphertext -> send -> socket.send
-//	reading   socket.receive -> Read -> crypto/tls -> socket.Read
+//	writing   t.encrypt -> t.plain -> crypto/tls -> t.Write -> t.ciphertext -> t.send -> socket.send -> network
+//	reading   network -> socket.receive -> t.Read -> crypto/tls -> socket.Read
+//
+// The arrows show the flow of the data, and t is the tlsLayer.
 type tlsLayer struct {
 	net.Conn // the TCP connection, for all methods but Read and Write
 	socket   *socket
@@ -40,7 +42,7 @@ type tlsLayer struct {
 	sending  [1]segment.Range // the argument of socket.send, kept here to save an allocation
 
 	// mu guards ciphertext, to which crypto/tls also adds on the reading goroutine: alerts, and answers to key updates.
-	// Those are sent with the next flush.
+	// Those go out with the next send.
 	mu         sync.Mutex
 	ciphertext []byte
 }
@@ -66,7 +68,7 @@ func (t *tlsLayer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// send writes the collected records to the socket if they have at least minBytes.
+// send writes the collected records to the socket if they have at least minBytes. Otherwise they stay for a later call.
 func (t *tlsLayer) send(minBytes int) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -40,8 +40,9 @@ type Replica interface {
 	// the batches, and returns only after it has reported the result with isr.Replica.LogOperationDone. Without an Append,
 	// Step must not wait for I/O. The batches are valid only during the call.
 	Step(m isr.Message, batches []byte)
-	// TryStep is like Step, but never waits. It returns nil if it has done everything. Otherwise the caller must call
-	// finish, which may wait, with the batches or a copy of them, before it delivers another frame.
+	// TryStep is like Step, but never waits. It returns nil if it has done everything. Otherwise it returns finish, which
+	// does the rest and may wait. The caller must call finish before it delivers another frame, and pass it the same
+	// batches or a copy of them.
 	TryStep(m isr.Message, batches []byte) (finish func(batches []byte))
 	// Read appends to dst whole batches that start at offset: at least one, and about maxBytes at most. It returns the
 	// offset after the last batch. If block is false, it returns segment.ErrWouldBlock instead of waiting for the disk.
@@ -95,14 +96,18 @@ type counters struct {
 
 // limits are the sizes and times that tests shorten.
 type limits struct {
-	tailWindow, catchUpWindow int64         // bytes of credit for each lane
+	tailWindow, catchUpWindow int64         // a lane's credit in bytes, on the tail and on the catch-up connection
 	tick                      time.Duration // how often a stream's supervisor checks its connections
 	silenceTicks              int           // Options.SilenceTimeout in ticks
 	announceDelay             time.Duration // how long a new high watermark waits for a frame with batches, before it is sent alone
 }
 
 var defaultLimits = limits{
-	tailWindow: 32 << 20, catchUpWindow: 16 << 20, tick: 250 * time.Millisecond, silenceTicks: silenceTicks, announceDelay: 50 * time.Millisecond,
+	tailWindow:    32 << 20,
+	catchUpWindow: 16 << 20,
+	tick:          250 * time.Millisecond,
+	silenceTicks:  silenceTicks,
+	announceDelay: 50 * time.Millisecond,
 }
 
 var errClosed = errors.New("the broker is shutting down")
@@ -152,9 +157,11 @@ func (t *Transport) Accept(c *peer.Conn) {
 	}
 }
 
-// Send carries out the action isr.Send. It does not block, and may be called under the replica's lock. A message
-// replaces an unsent one for the same partition and broker, which it makes obsolete. A leader calls Send only to refuse a
-// subscription, because its frames go through a Sender. The refusal is dropped if the follower has no stream.
+// Send carries out the action isr.Send. It does not block, and may be called under the replica's lock. If an earlier
+// message for the same partition and broker is still unsent, it is obsolete, and m replaces it.
+//
+// A leader calls Send only to refuse a subscription, because its frames go through a Sender. The refusal is dropped if the
+// follower has no stream.
 func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 	if fromFollower(m.Kind) {
 		t.subscriberTo(m.To).send(id, m)
@@ -169,7 +176,8 @@ func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 // StartSending does not block.
 func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, now Offsets) *Sender {
 	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, offset: m.Offset, notified: now}
-	sender.exemption.usedUpTo = now.LogEndOffset // where the follower's backlog ends; see Throttle.BacklogOnly
+	// A Throttle with BacklogOnly exempts as many records as are appended from now on. None has been appended yet.
+	sender.exemption.usedUpTo = now.LogEndOffset
 	if s := t.streamTo(m.To); s != nil {
 		s.scheduler.add(sender)
 	}
