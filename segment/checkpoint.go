@@ -45,7 +45,7 @@ func (s *checkpointState) waitsFor(offset int64) bool {
 // Crash recovery reads everything appended since the last checkpoint, so that amount is bounded per log and per log
 // dir. Data appended during a checkpoint comes on top.
 const (
-	defaultCheckpointBytes = 64 << 20
+	defaultCheckpointBytes = 64 << 20 // of DirOptions.CheckpointBytes
 	// snapshotBytes is how much is appended to a log between producer snapshots. Recovery scans that much for
 	// producers. A smaller value would make 10,000 logs write a file each in every checkpoint.
 	snapshotBytes = 1 << 20
@@ -85,7 +85,7 @@ type checkpoint struct {
 }
 
 // runCheckpoint takes one checkpoint of all logs. It reports true if the checkpoint has succeeded and has recycled every
-// journal file that was full at its start. With rotate, the current file counts as full.
+// journal file that was full at its start. With rotate, the current file counts as full however little it holds.
 func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	// The checkpoint makes room in the journal only at its end, so the writer paces its commit groups until then.
 	d.writer.CheckpointStarted()
@@ -97,8 +97,8 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	// Choose each log's new recovery point, start its write-back, and write its producer snapshot.
 	var points []*checkpoint
 	for _, l := range d.Logs() {
-		c, ok := l.beginCheckpoint()
-		recyclable = recyclable && ok
+		c, releasesJournal := l.beginCheckpoint()
+		recyclable = recyclable && releasesJournal
 		if c != nil {
 			defer c.abandon() // does nothing if c.end has completed c
 			c.writeSnapshot() // one at a time: all snapshots together may not fit in memory
@@ -127,11 +127,13 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		logs[i] = c.log
 	}
 	d.replaceStaleEpochFiles(logs)
-	if err := d.flushWritten(points); vfs.IsOutOfFiles(err) {
+	err := d.flushWritten(points)
+	if vfs.IsOutOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
 		d.housekeeping.wake() // it closes idle logs if too many are open
 		return false
-	} else if err != nil {
+	}
+	if err != nil {
 		d.fail(err)
 		return false
 	}
@@ -147,9 +149,11 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 			c.end()
 		}
 	}
-	err := d.recoveryPoints.Write()
-	if vfs.IsNoSpace(err) && d.space.Release() { // giving up the disk space reserve has made room
-		err = d.recoveryPoints.Write()
+	err = d.recoveryPoints.Write()
+	if vfs.IsNoSpace(err) {
+		if madeRoom := d.space.Release(); madeRoom { // gives up the disk space reserve
+			err = d.recoveryPoints.Write()
+		}
 	}
 	if err != nil {
 		d.log.Warn("failed to write recovery points; the next startup will take longer",
@@ -163,8 +167,11 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 		}
 	}
 	d.stats.Checkpoints.Add(1)
-	if !recyclable || generation == 0 || d.offline() != nil {
-		return recyclable && d.offline() == nil // true if the only reason is that no file was full
+	if !recyclable || d.offline() != nil {
+		return false
+	}
+	if generation == 0 {
+		return true // no file was full, so there is nothing to recycle
 	}
 	if err := d.journal.Recycle(generation); err != nil {
 		d.fail(err)
@@ -174,8 +181,8 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 }
 
 // beginCheckpoint chooses the log's next recovery point, and starts the write-back of its data. c is nil if the log takes
-// no part in this checkpoint. ok is false if the journal must be kept for this log.
-func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
+// no part in this checkpoint. releasesJournal is false if the journal must be kept for this log.
+func (l *Log) beginCheckpoint() (c *checkpoint, releasesJournal bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.closed() {
@@ -199,7 +206,7 @@ func (l *Log) beginCheckpoint() (c *checkpoint, ok bool) {
 		// The checkpoint therefore ends where the segment begins. It gets no snapshot, because the producer state is that
 		// at the log end offset.
 		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
-			return nil, true
+			return nil, true // the recovery point cannot advance until the file has its name
 		}
 		c.offset = unnamed.baseOffset
 	} else if l.checkpoint.snapshotDue(l.producers) {
@@ -232,7 +239,7 @@ func (c *checkpoint) writeSnapshot() {
 		return
 	}
 	snapshot, path := c.snapshot, c.path
-	c.snapshot, c.path = nil, ""
+	c.snapshot, c.path = nil, "" // c.path is set again once the file is written
 	l.mu.Lock()
 	if !l.canModify() || l.checkpoint.pending != c {
 		l.mu.Unlock()
@@ -295,7 +302,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
-		c.epochs = c.log.epochFile.beginFlush()
+		c.epochs = c.log.epochFile.beginFlush() // 0 if the file needs no flush
 		if c.epochs != 0 {
 			paths = append(paths, c.log.files.epochPath())
 		}
@@ -318,21 +325,24 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 			f.flushed()
 		}
 	}
+	if err != nil {
+		return err
+	}
 	for _, t := range times {
-		if err == nil {
-			t.flushed()
-		}
+		t.flushed()
 	}
 	for _, c := range points {
-		if c.epochs != 0 && err == nil {
+		if c.epochs != 0 {
 			c.log.epochFile.endFlush(c.epochs)
 		}
 	}
-	return err
+	return nil
 }
 
-// Retention depends on a segment's largest timestamp, which is kept in the time index. The index may reach the disk later
-// than the log, so a crash can lose the entry. Two rules together let recovery find the timestamp anyway:
+// timestampScanBytes is how much of a segment recovery scans for its largest timestamp.
+//
+// Retention depends on that timestamp, which is kept in the time index. The index may reach the disk later than the log,
+// so a crash can lose the entry. Two rules together let recovery find the timestamp anyway:
 //
 //   - Recovery scans the last timestampScanBytes before the recovery point.
 //   - If the batch with the timestamp is more than timestampScanBytes/2 from the segment's end, a checkpoint flushes the
@@ -357,9 +367,10 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
-		// A flush is of use only if the index file has an entry for the largest timestamp. The closed index of an idle
-		// segment always has that entry. An open index may lack the entry, or may be only in memory. In the latter case
-		// there is no file to flush, and recovery reads the whole segment.
+		// A flush is of use only if the index file has an entry for the largest timestamp:
+		//   - The closed index of an idle segment always has that entry.
+		//   - An open index may lack it.
+		//   - An index that is only in memory has no file to flush, and recovery reads the whole segment.
 		hasEntry := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
@@ -441,7 +452,7 @@ func (c *checkpoint) end() {
 	}
 }
 
-// abandon clears the log's pending checkpoint if c has not reached end. A log with a pending checkpoint cannot become
+// abandon clears the log's pending checkpoint, unless c.end has done so. A log with a pending checkpoint cannot become
 // idle, and on a full disk retention needs the log to become idle.
 func (c *checkpoint) abandon() {
 	c.log.mu.Lock()

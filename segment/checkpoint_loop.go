@@ -10,11 +10,11 @@ import (
 
 // checkpointer is the goroutine that takes the checkpoints of a log dir. A checkpoint covers all logs:
 //
-//  1. Rotate the journal, if its current file is nearly full or a caller waits for it to be recycled.
+//  1. Rotate the journal, which begins a new file, if the current one is nearly full or a caller waits for it to be recycled.
 //  2. Write producer snapshots that are due.
 //  3. Write committed data back to the segment files, and flush them.
 //  4. Advance the recovery points on disk.
-//  5. Recycle the full journal files.
+//  5. Recycle the full journal files, so that they can be written again.
 type checkpointer struct {
 	*worker
 	dir *Dir
@@ -61,13 +61,17 @@ func (r *checkpointer) run() {
 		waiting := r.waiting
 		r.waiting = nil
 		r.mu.Unlock()
-		due := r.due.Swap(false)
+		requested := r.due.Swap(false)
 		awaited := len(waiting) > 0
-		if !due && !awaited && !r.needed() {
+		wanted := requested || awaited || r.needed()
+		if !wanted {
 			continue
 		}
-		// Callers of recycle need the journal's current file to be recycled too, so awaited forces a rotation.
-		ok := r.dir.offline() == nil && r.dir.runCheckpoint(awaited)
+		ok := false
+		if r.dir.offline() == nil {
+			rotate := awaited // callers of recycle need the journal's current file to be recycled too
+			ok = r.dir.runCheckpoint(rotate)
+		}
 		for _, c := range waiting {
 			c <- ok
 		}

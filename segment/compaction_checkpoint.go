@@ -17,9 +17,9 @@ import (
 // a gap normally means that a file was lost. Kafka's compaction does leave them. A log that Kafka may have compacted is
 // therefore allowed gaps until Millrace has compacted that part of it again.
 
-// Compaction is the part of a log through which package compact works. A pass calls Cleanable and Begin, then NewCleaned
-// for each group of adjacent segments, and finally End. Each group is replaced by one segment that covers the same
-// offsets. Only sealed segments below the recovery point are replaced.
+// Compaction is the part of a log through which package compact works. A pass, which is one compaction of the log, calls
+// Cleanable and Begin, then NewCleaned for each group of adjacent segments, and finally End. Each group is replaced by one
+// segment that covers the same offsets. Only sealed segments below the recovery point are replaced.
 type Compaction struct {
 	log *Log // its mu guards the other fields
 	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
@@ -51,7 +51,8 @@ const (
 	afterKafkaFile = ".millrace_after_kafka"
 )
 
-// NoHorizon is the delete horizon of a log in which no tombstone or marker is waiting to be removed.
+// NoHorizon is the delete horizon of a log in which no tombstone or marker is waiting to be removed. A delete horizon is the
+// time from which a tombstone or transaction marker may be removed.
 const NoHorizon = math.MaxInt64
 
 // compactionState records how far the logs of a log dir are compacted.
@@ -59,11 +60,9 @@ const NoHorizon = math.MaxInt64
 // firstDirty holds the first offset that has never been compacted. A log's entry is durable before its first segment is
 // replaced, so a log without an entry has lost no records to its own compaction.
 //
-// horizons holds the earliest delete horizon that the last pass left in a log. A delete horizon is the time from which a
-// tombstone or marker may be removed.
-//
-// An entry in horizons has a second meaning: the log has no legal gaps between segments. A log therefore gets its entry
-// only when Millrace has recompacted everything that Kafka may have compacted.
+// horizons holds the earliest delete horizon that the last pass left in a log. The presence of an entry also says that the
+// log has no legal gaps between segments. A log therefore gets its entry only when Millrace has recompacted everything that
+// Kafka may have compacted.
 type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
 	afterKafka           bool // afterKafkaFile exists
@@ -213,7 +212,7 @@ func (p *Compaction) Begin(firstDirty int64) error {
 	p.validBelow = math.MaxInt64 // no truncation yet
 	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
 		c.firstDirty.Set(l.topic, l.partition, firstDirty)
-		if p.gapsBelow == 0 { // the entry tells recovery that the log has no gaps between segments
+		if p.gapsBelow == 0 { // an entry in horizons tells recovery that the log has no legal gaps between segments
 			c.horizons.Set(l.topic, l.partition, NoHorizon)
 		}
 	}

@@ -23,10 +23,9 @@ const (
 	swapSuffix    = ".swap"
 )
 
-// cleanedStep is how many bytes of a compacted segment are preallocated at a time.
-const cleanedStep = 16 << 20
-
 const (
+	// cleanedStep is how many bytes of a compacted segment are preallocated at a time.
+	cleanedStep = 16 << 20
 	// cleanedPieceBytes is the size of the largest write to a compacted segment.
 	cleanedPieceBytes = 1 << 20
 	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. A commit's flush also flushes what
@@ -39,20 +38,20 @@ const (
 // batches that it keeps. They go to files with the suffix .cleaned, which are not part of the log until Replace
 // (compaction_swap.go) renames them. One goroutine uses a Cleaned, and ends with Replace or Discard.
 type Cleaned struct {
-	swap // the log, the group, and the new segment seg
+	swap // provides log, group (the segments to replace) and seg (the new segment)
 	cfg  LogConfig
 
 	fd         int    // of the .log.cleaned file; -1 while it is not open
 	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
 	fill       int    // bytes in buf
 	written    int64  // bytes written to the file
-	synced     int64  // written at the last fsync
+	synced     int64  // the value of written at the last fsync
 	allocated  int64  // bytes preallocated
 	groupBytes int64  // total size of the group
 
 	x     *indexes   // the offset and time indexes of the new segment
-	txns  index.Txns // its aborted transactions, which finish writes
-	epoch int32      // the leader epoch of the last call of Passed, or -1
+	txns  index.Txns // its aborted transactions; kept in memory until finish
+	epoch int32      // the leader epoch of the last batch that compaction has read, or -1; see Passed
 }
 
 // NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
@@ -91,7 +90,8 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	for _, s := range c.group {
 		c.groupBytes += s.Size
 	}
-	// Size the offset index for the case that the whole group is kept, with two entries to spare, within segment.index.bytes.
+	// The offset index must be large enough even if every batch is kept. It gets two spare entries, but is no larger than
+	// segment.index.bytes.
 	const entryBytes = 8
 	entries := c.groupBytes/c.cfg.IndexStride() + 2
 	indexBytes := int(min(entries*entryBytes, int64(max(c.cfg.SegmentIndexBytes, entryBytes))))
@@ -289,10 +289,11 @@ func (c *Cleaned) close() {
 // all commits on the disk. The case is common, because every rewrite that has changed nothing is discarded.
 func (c *Cleaned) shrink() {
 	d := c.log.dir
-	// Do not shrink a closed file: Replace has closed it, and may have made it part of the log. Do not take the time either
-	// if the disk is short of space, because the blocks are then needed at once.
-	if c.fd < 0 || d.space.Low() {
-		return
+	if c.fd < 0 {
+		return // Replace has closed the file, and may have made it part of the log
+	}
+	if d.space.Low() {
+		return // the blocks are needed at once, so let Discard free them all
 	}
 	var err error
 	for size := c.written - deleter.StepBytes; size > 0 && err == nil; size -= deleter.StepBytes {

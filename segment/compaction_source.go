@@ -23,7 +23,7 @@ type Sealed struct {
 
 	log         *Log
 	seg         *segment
-	truncations int64 // Log.truncations when the segment was listed; Replace fails if that has changed
+	truncations int64 // Log.truncations when the segment was listed; after another truncation, Cleaned.Replace fails
 }
 
 // Cleanable describes the part of a log that may be compacted.
@@ -186,12 +186,13 @@ func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 			return err
 		}
 	}
-	// minOffset is now the offset after the segment's last batch. Up to the offset gapsBelow, Kafka's compaction may have
-	// left gaps between segments. Above it, a segment must end where the next one begins.
+	// The segment must end where the next one begins. The exception is a log that Kafka has compacted, which may have gaps
+	// between segments up to the offset gapsBelow.
 	l.mu.Lock()
-	gapsBelow := l.compaction.gapsBelow
+	gapAllowed := s.NextOffset <= l.compaction.gapsBelow
 	l.mu.Unlock()
-	if minOffset != s.NextOffset && s.NextOffset > gapsBelow {
+	endsEarly := minOffset != s.NextOffset // minOffset is now the offset after the last batch
+	if endsEarly && !gapAllowed {
 		return fmt.Errorf("%w: the segment ends before offset %d, but the next one begins at %d",
 			ErrCorrupt, minOffset, s.NextOffset)
 	}

@@ -49,7 +49,8 @@ type swap struct {
 // cases the log is unchanged.
 //
 // After the commit point, Replace waits for space on a full disk, until ctx is done. An error from then on takes the log
-// dir offline, unless the log was deleted during that wait. So does an earlier error whose renames cannot be undone.
+// dir offline, unless the log was deleted during that wait. An error before the commit point takes the log dir offline only
+// if the renames cannot be undone.
 func (c *Cleaned) Replace(ctx context.Context) error {
 	defer c.Discard()
 	if err := c.finish(); err != nil {
@@ -58,7 +59,7 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	c.close()
 	l := c.log
 	// After a crash, recovery must not write old data of the group over the new segment. So wait until the journal holds
-	// none of that data. The recovery point in memory is above the group, and must be on disk too.
+	// none of that data. Then write the recovery point, which so far may be above the group only in memory.
 	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
@@ -73,24 +74,28 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	if err == nil {
 		err = c.install(ctx)
+		if err == nil {
+			return nil
+		}
 	}
+
+	// The swap can be neither finished nor undone.
 	if vfs.IsNoSpace(err) && l.isClosed() {
-		// The log was deleted while the swap waited for space, so the unfinished swap does not matter. During a shutdown
-		// the log is closing but not closed yet. The other branch then applies, and keeps the shutdown from being clean.
-		return ErrClosed
-	} else if err != nil {
-		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
-		l.dir.failSoon(err)
-		return err
+		return ErrClosed // the log was deleted while the swap waited for space, so the unfinished swap does not matter
 	}
-	return nil
+	// A shutdown that interrupts the wait for space comes here too, because the log is then closing but not closed yet.
+	// Taking the log dir offline keeps that shutdown from being clean.
+	err = fmt.Errorf("replace %s: %w", c.seg.path, err)
+	l.dir.failSoon(err)
+	return err
 }
 
 // awaitUnjournaled takes checkpoints until the journal holds no data of the group. Recovery could otherwise replay that
 // data over the new segment. It gives up if the log is closing or the log dir is offline, and begin then refuses the
 // swap.
 func (w *swap) awaitUnjournaled() {
-	for l := w.log; w.isJournaled() && !l.isClosing() && l.dir.offline() == nil; {
+	l := w.log
+	for w.isJournaled() && !l.isClosing() && l.dir.offline() == nil {
 		l.dir.checkpointer.recycle()
 	}
 }
@@ -117,7 +122,9 @@ func (w *swap) begin() bool {
 		return false
 	}
 	if group[0].truncations != l.truncations.Load() {
-		return false // the pass dropped records because newer ones had the same keys, and a truncation may have removed those
+		// The log was truncated during the pass. The pass has dropped records in favor of newer ones with the same keys, and
+		// the truncation may have removed the newer ones.
+		return false
 	}
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
 		return false // only segments below the recovery point may be replaced
@@ -238,7 +245,8 @@ func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, res
 	if first, err = l.dir.renameDeleted(path, try); err != nil {
 		return first, rest, err
 	}
-	// renameDeleted only logs a failure with the transaction index. Here the new segment would inherit that index.
+	// renameDeleted returns no error if it fails to rename the transaction index. The new segment would inherit the old
+	// index, so make sure that it is gone.
 	if err := try(func() error { return removeFiles(disk, path, txnSuffix, txnChecksumSuffix) }); err != nil {
 		return first, rest, err
 	}
@@ -262,12 +270,12 @@ func (w *swap) removeSnapshots(keep string) {
 	offsets, _ := w.log.files.snapshotOffsets() // newest first
 	for i, at := range offsets {
 		path := w.log.files.snapshotPath(at)
-		state := producer.New(0) // only for reading the snapshot, so the expiration time does not matter
 		if at >= w.seg.nextOffset || path == keep {
 			continue
 		}
 		isOldest := i == len(offsets)-1
 		if isOldest && at <= w.seg.baseOffset {
+			state := producer.New(0) // only for reading the snapshot, so the expiration time does not matter
 			hasOpenTxn := state.ReadSnapshot(path) == nil && state.OpenTxns() > 0
 			if !hasOpenTxn {
 				continue
@@ -280,13 +288,14 @@ func (w *swap) removeSnapshots(keep string) {
 // retryUntilSpace retries f while it lacks disk space or descriptors. f is a step of a committed swap.
 // retryUntilSpace gives up when the log is closing or ctx is done, and the next start then finishes the swap.
 func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
-	for l := w.log; ; {
+	l := w.log
+	for {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })
 		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
 		}
-		l.dir.deleter.Expedite() // frees space by removing deleted files without their delay
-		if !wait.Sleep(ctx.Done(), memoryPollInterval) {
+		l.dir.deleter.Expedite()                         // frees space by removing deleted files without their delay
+		if !wait.Sleep(ctx.Done(), memoryPollInterval) { // polls for space as often as appends poll for memory
 			return err
 		}
 	}
@@ -320,7 +329,7 @@ func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
 		}
 		path := filepath.Join(r.path, stem)
 		switch kind := strings.TrimSuffix(suffix, swapSuffix); {
-		case kind == logSuffix: // the swap was committed; in all other cases the file is an index
+		case kind == logSuffix: // the swap was committed; in the cases below, the file is an index
 			if err := r.redoSwap(path, base, entries); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
@@ -378,9 +387,11 @@ func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
 		return 0, err
 	}
 	defer s.Close()
-	const anyLeaderEpoch, headerOnly = -1 << 31, false
-	for pos, next := int64(0), base; ; {
-		b, err := s.BatchAt(pos, next, anyLeaderEpoch, headerOnly)
+	const anyLeaderEpoch = -1 << 31
+	const checkCRC = false // so only the header is read
+	pos, next := int64(0), base
+	for {
+		b, err := s.BatchAt(pos, next, anyLeaderEpoch, checkCRC)
 		if err != nil || b == nil { // the end of the file, or corruption, which recovery of the segment reports
 			return next, err
 		}

@@ -56,9 +56,9 @@ type Dir struct {
 	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
 	directFlag  int             // O_DIRECT or 0
 	align       int64           // alignment of writes: blockSize, or 1 with buffered I/O
-	engineName  string
-	ioName      string
-	clean       bool // the last process shut down cleanly
+	engineName  string          // see Engine
+	ioName      string          // see IO
+	clean       bool            // the last process shut down cleanly
 
 	// From meta.properties.
 	id          string // directory.id
@@ -77,7 +77,7 @@ type Dir struct {
 	// Files and disk space.
 	space          *space.Manager
 	files          *filecache.Cache
-	openLogs       openLogs
+	openLogs       openLogs // the logs whose active segment has open files
 	segmentCreator segmentCreator
 	deleter        *deleter.Deleter
 	temporaryFiles atomic.Int64 // numbers the segment files that have no final name yet
@@ -212,10 +212,11 @@ func (d *Dir) open() (err error) {
 	go d.stalls.run(d)
 	// The stall detector watches the jobs of the file worker. Whenever the worker becomes idle, it saves the recovery
 	// points, which sealing a segment advances.
-	d.fileWorker = startWorkQueue(func(job func()) {
+	runWatched := func(job func()) {
 		defer d.stalls.track()()
 		job()
-	}, d.saveRecoveryPoints)
+	}
+	d.fileWorker = startWorkQueue(runWatched, d.saveRecoveryPoints)
 	d.locator = startWorkQueue(func(job func()) { job() }, func() {}) // is not watched, and does nothing when idle
 	go d.checkpointer.run()
 	go d.preallocator.run()
@@ -334,14 +335,16 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	// the offset.
 	d.replayed.forget(l.name)
 	// Two things may need a sync: the result of recovery, and the change of d.replayed if d.replayed is stored in a file.
-	// During startup, add returns false and keeps the log for SyncRecovered, which syncs all logs together. After startup,
-	// add returns true and the log is synced here.
 	mustSync := l.recovery.needsSync || d.replayed.persisted.Load()
-	if mustSync && d.unsyncedLogs.add(l) {
-		d.mu.Unlock()
-		err = d.syncRecovered([]*Log{l})
-		d.mu.Lock()
+	if !mustSync {
+		return l, nil
 	}
+	if syncNow := d.unsyncedLogs.add(l); !syncNow {
+		return l, nil // the broker is starting, and SyncRecovered will sync all logs together
+	}
+	d.mu.Unlock()
+	err = d.syncRecovered([]*Log{l})
+	d.mu.Lock() // for the deferred Unlock
 	return l, err
 }
 
@@ -352,9 +355,11 @@ func (d *Dir) AwaitName(topic string, partition int32) {
 	d.mu.Lock()
 	generation := d.deletedInJournal[topicPartition{topic, partition}]
 	d.mu.Unlock()
-	// Journal files are numbered by generation, and Live is the oldest one whose data is still needed. A generation of 0
-	// means that the map has no entry.
-	for generation != 0 && generation >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
+	if generation == 0 { // the map has no entry
+		return
+	}
+	// Journal files are numbered by generation, and Live is the oldest one whose data is still needed.
+	for generation >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
 		d.checkpointer.recycle()
 	}
 }
@@ -388,7 +393,7 @@ func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	}
 }
 
-// Logs returns the open logs of the log dir, in no particular order.
+// Logs returns the logs that OpenLog has opened, including the idle ones, in no particular order.
 func (d *Dir) Logs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()

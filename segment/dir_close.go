@@ -28,6 +28,7 @@ func (d *Dir) Close() error {
 	d.deleter.Close()
 	d.segmentCreator.close()
 	var errs []error
+	anythingFailed := func() bool { return errors.Join(errs...) != nil || d.Err() != nil }
 	logs := d.Logs()
 	for _, l := range logs {
 		l.beginClose()
@@ -41,14 +42,14 @@ func (d *Dir) Close() error {
 		}
 	}
 
-	// Stop the goroutines that serve the writes. Then bring the list of damaged logs, the leader epochs and the high
-	// watermarks up to date, while the logs are still open.
+	// Stop the goroutines that serve the writes. Then, while the logs are still open, bring three things up to date: the
+	// list of damaged logs (those that have lost records), the leader epochs and the high watermarks.
 	d.ends.stop()
 	d.checkpointer.stop()
 	d.preallocator.stop()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
-		d.saveDamage() // first, because new recovery points replace the old ones that revealed the damage
+		d.saveDamage() // before the recovery points advance, because the old ones are the evidence of the damage
 		d.replaceStaleEpochFiles(logs)
 		for _, l := range logs {
 			l.noteHighWatermark()
@@ -72,7 +73,7 @@ func (d *Dir) Close() error {
 	for _, l := range logs {
 		if l.lifecycle == logAbandoned {
 			abandoned = append(abandoned, l.name)
-		} else if errors.Join(errs...) == nil && d.Err() == nil {
+		} else if !anythingFailed() {
 			l.markClosedCleanly()
 		}
 	}
@@ -96,30 +97,30 @@ func (d *Dir) Close() error {
 	d.startOffsets.Close()
 	d.damage.Close()
 
-	// Remove the journal, unless the next start must replay it. The file of end offsets also lists the journal's files, and
-	// the next start would report a listed file that is missing as lost. So unlistJournal first takes them off that list.
-	// keepJournal is evaluated twice, because unlistJournal can fail.
-	keepJournal := func() bool { return errors.Join(errs...) != nil || d.Err() != nil }
-	if !keepJournal() {
+	// Remove the journal. If anything has failed, keep it for the next start to replay. The file of end offsets, d.ends,
+	// also lists the journal's files. The next start would report a listed file that is missing as lost, so unlistJournal
+	// first takes them off that list.
+	if !anythingFailed() {
 		errs = append(errs, d.unlistJournal())
 	}
 	d.ends.Close()
-	errs = append(errs, d.journal.Close(keepJournal()))
+	keepJournal := anythingFailed() // unlistJournal may have failed too
+	errs = append(errs, d.journal.Close(keepJournal))
 	err := errors.Join(errs...)
 	if err == nil && !offlineBefore {
 		err = d.Err() // something failed after the logs were drained
 	}
 
-	// Mark the shutdown as clean, unless the log dir is offline. It can be offline although err is nil; see offlineBefore.
+	// Mark the shutdown as clean, unless the log dir is offline. err may be nil if it was offline before Close began.
 	if err == nil && d.Err() == nil {
-		d.replayed.prune(d) // removes the logs that were recovered from .millrace_replayed
+		d.replayed.prune(d) // the file .millrace_replayed must no longer list the logs that have been opened
 		// Apache Kafka refuses a log dir that has a directory other than a partition, so the journal's directory must go.
 		// After a crash that refusal is useful, because the journal then holds data that Kafka would miss.
 		if d.preallocator.hasDir {
 			err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		}
-		// If the last process crashed, the marker is written only if every log has been recovered since. The marker would make
-		// Kafka skip the recovery of the other logs.
+		// If the last process crashed (d.clean is false), write the marker only if every log has been recovered since. The
+		// marker would make Kafka skip the recovery of the other logs.
 		if d.clean || d.allOpened() {
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}

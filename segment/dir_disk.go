@@ -63,10 +63,14 @@ func (d *Dir) syncfs() error {
 
 // RetryWithReserve calls f, which writes a small file in the log dir that the node cannot do without. If the disk is
 // full, it frees space from the reserves and calls f again.
-func (d *Dir) RetryWithReserve(f func() error) error { return d.space.Retry(space.Metadata, f(), f) }
+func (d *Dir) RetryWithReserve(f func() error) error {
+	firstErr := f()
+	return d.space.Retry(space.Metadata, firstErr, f)
+}
 
 // CanSpare reports whether n bytes may be used for an optional file, such as the key index of a queue.
 func (d *Dir) CanSpare(n int64) bool { return d.space.CanSpare(n) }
 
-// PauseGrowth sets whether all logs but the metadata log are refused further space, as on a full disk. It does not block.
+// PauseGrowth begins or ends a pause, during which only the metadata log gets further disk space. The other logs are
+// refused as on a full disk. PauseGrowth does not block.
 func (d *Dir) PauseGrowth(paused bool) { d.space.Pause(paused) }

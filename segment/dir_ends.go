@@ -17,14 +17,15 @@ import (
 const (
 	// endsFile exists from the first commit until a clean shutdown. See package endfile.
 	endsFile = ".millrace_ends"
-	// The pause after an update of the file is endsPauseFactor times as long as the update, within these limits.
+	// After each update of the file, its goroutine pauses for endsPauseFactor times the duration of the update. The pause
+	// is at least minEndsPause and at most maxEndsPause.
 	minEndsPause    = 10 * time.Millisecond
 	maxEndsPause    = time.Second
 	endsPauseFactor = 50
 )
 
-// durableEnds is endsFile, and the goroutine that updates it. Housekeeping flushes the file every second. An entry never
-// exceeds the durable offset of its log, so a log that ends below its entry has lost records.
+// durableEnds is endsFile, and the goroutine that updates it. The file has an entry for each log, which never exceeds the
+// log's durable offset. So a log that ends below its entry has lost records. Housekeeping flushes the file every second.
 type durableEnds struct {
 	*endfile.File
 	*worker
@@ -54,8 +55,10 @@ func (e *durableEnds) remove() error {
 
 // markChanged queues a log whose durable offset has advanced. It does not block.
 func (e *durableEnds) markChanged(l *Log) {
-	// The log may be queued already. The Load saves an atomic write in that case.
-	if l.endChanged.Load() || l.endChanged.Swap(true) {
+	if l.endChanged.Load() { // queued already; this check saves the atomic write below
+		return
+	}
+	if wasQueued := l.endChanged.Swap(true); wasQueued {
 		return
 	}
 	e.mu.Lock()
@@ -78,13 +81,22 @@ func (e *durableEnds) run() {
 			l.noteDurableEnd()
 		}
 		clear(logs)
-		// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged
-		// logs must be on disk before a lower offset replaces the entry.
-		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
-			_ = e.Update() // writes the entries to the page cache; housekeeping tries again, and reports a failure
-		}
+		e.updateFile()
 		wait.Sleep(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
 	}
+}
+
+// updateFile writes the entries to the page cache. It ignores failures, because housekeeping tries again and reports them.
+func (e *durableEnds) updateFile() {
+	if e.dir.Err() != nil {
+		return
+	}
+	// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged logs
+	// must be on disk before a lower offset replaces the entry.
+	if err := e.dir.damage.Write(); err != nil {
+		return
+	}
+	_ = e.Update()
 }
 
 // Write makes all entries durable. It takes the log dir offline if the flush fails.
@@ -113,7 +125,8 @@ func (l *Log) noteDurableEnd() {
 	//   - A truncation is removing records below the durable offset.
 	//   - What recovery found has not been synced yet.
 	//   - The log dir is offline, perhaps because a truncation failed after it had removed records.
-	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync && l.dir.Err() == nil {
-		l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
+	if l.lifecycle.closed() || l.truncating() || l.recovery.needsSync || l.dir.Err() != nil {
+		return
 	}
+	l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
 }

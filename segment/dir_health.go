@@ -25,7 +25,7 @@ func (d *Dir) Err() error {
 	return nil
 }
 
-// offline is Err wrapped in ErrDirOffline.
+// offline returns Err wrapped in ErrDirOffline, or nil if the log dir is online.
 func (d *Dir) offline() error {
 	if err := d.Err(); err != nil {
 		return fmt.Errorf("%w: %w", ErrDirOffline, err)
@@ -101,9 +101,12 @@ func (d *Dir) checkFilesExist() {
 			}
 		}
 	}
-	// The rest does the same as Dir.fail, with one more step between going offline and telling the owners.
-	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
+	if err == nil {
 		return
+	}
+	// The rest does the same as Dir.fail, with one more step between going offline and telling the owners.
+	if isFirstFailure := d.failure.CompareAndSwap(nil, &err); !isFirstFailure {
+		return // whoever took the log dir offline tells the owners
 	}
 	// The records of a deleted file are gone, and the next start must not assign their offsets again. That start treats
 	// missing records as lost only if they are below the recovery point. So move the recovery point past them. This must come
@@ -124,8 +127,9 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
 	seg := l.segments.active()
 	end := l.end.Load()
-	var out *file
-	if seg != nil && seg.named && end != l.directory.checkedTo {
+	appendedSinceCheck := end != l.directory.checkedTo
+	var out *file // stays nil if there is nothing to check
+	if seg != nil && seg.named && appendedSinceCheck {
 		out = seg.retainOut()
 		l.directory.checkedTo = end
 	}
@@ -160,7 +164,8 @@ func (l *Log) checkDirectoryExists(err error) {
 	l.mu.Unlock()
 	// The broker closes a log before it renames the directory to delete it. So if the log is still open after the Stat, the
 	// broker is not the cause.
-	if _, statErr := os.Stat(l.path); created && errors.Is(statErr, fs.ErrNotExist) && !l.isClosed() {
+	_, statErr := os.Stat(l.path)
+	if created && errors.Is(statErr, fs.ErrNotExist) && !l.isClosed() {
 		l.dir.failSoon(&os.PathError{Op: "check", Path: l.path, Err: errRemoved})
 	}
 }
@@ -188,31 +193,33 @@ func (d *Dir) Full() bool {
 	return at != nil && time.Since(*at) < fullPeriod
 }
 
-// spaceAgainAfter is how much time must pass after the last refusal before HasSpaceAgain trusts the free space of the file
-// system. Clients and followers repeat a refused write sooner, so a disk that is still full would have refused again.
+// spaceAgainAfter is how much time must pass after the last refusal before the free space of the file system is
+// trusted. Clients and followers repeat a refused write sooner, so a disk that is still full would have refused again.
 const spaceAgainAfter = 5 * time.Second
 
-// HasSpaceAgain reports whether a log dir that is still Full appears to have space, and for how much longer it will
-// count as full. It does not block.
-func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
-	at := d.stats.lastNoSpace.Load()
-	// The pointers are equal if checkSpaceAgain has seen space since the last refusal.
-	if at == nil || at != d.stats.spaceSince.Load() {
-		return 0, false
+// checkSpaceAgain looks whether a Full log dir has ample space again. If so, it stores the last refusal (the pointer
+// lastNoSpace) in spaceSince, and otherwise nil. The next refusal replaces lastNoSpace, so the two pointers are equal only
+// while nothing was refused since space was seen. Housekeeping calls checkSpaceAgain every second.
+func (d *Dir) checkSpaceAgain() {
+	refusal := d.stats.lastNoSpace.Load()
+	hasSpace := d.Full() && refusal != nil && time.Since(*refusal) >= spaceAgainAfter && d.space.Ample()
+	if hasSpace {
+		d.stats.spaceSince.Store(refusal)
+	} else {
+		d.stats.spaceSince.Store(nil)
 	}
-	left = fullPeriod - time.Since(*at)
-	return left, left > 0
 }
 
-// checkSpaceAgain examines the file system for HasSpaceAgain. If there is ample space, it copies the pointer lastNoSpace to
-// spaceSince. The next refusal replaces lastNoSpace, so the two are equal only while nothing was refused since the check.
-// Housekeeping calls checkSpaceAgain every second.
-func (d *Dir) checkSpaceAgain() {
-	at := d.stats.lastNoSpace.Load()
-	if !d.Full() || at == nil || time.Since(*at) < spaceAgainAfter || !d.space.Ample() {
-		at = nil // HasSpaceAgain will report false
+// HasSpaceAgain reports whether checkSpaceAgain has seen space in a log dir that is still Full, and for how much longer the
+// log dir will count as full. It does not block.
+func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
+	refusal := d.stats.lastNoSpace.Load()
+	sawSpaceSince := refusal != nil && refusal == d.stats.spaceSince.Load()
+	if !sawSpaceSince {
+		return 0, false
 	}
-	d.stats.spaceSince.Store(at)
+	left = fullPeriod - time.Since(*refusal)
+	return left, left > 0
 }
 
 // noteFull records that something was just refused for lack of space, which makes the log dir Full.
@@ -251,16 +258,19 @@ func (s *stallDetector) run(d *Dir) {
 		ended, writes := s.ended.Load(), d.stats.Writes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.InFlight.Load()
 		writeCompleted := writes != lastWrites
-		jobsIdleOrAdvance := running == 0 || ended != lastEnded
+		jobsStuck := running != 0 && ended == lastEnded
 		// Not every job needs the disk, so jobs count as progress only while no write is in flight.
-		progress := writeCompleted || (writing == 0 && jobsIdleOrAdvance)
+		progress := writeCompleted || (writing == 0 && !jobsStuck)
 		lastWrites, lastEnded = writes, ended
 		if progress {
 			if s.stalled.Swap(false) {
 				d.log.Info("log dir is no longer stalled", "dir", d.opts.Path, "duration", time.Duration(samples)*interval)
 			}
 			samples = 0
-		} else if samples++; samples == stallSamples {
+			continue
+		}
+		samples++
+		if samples == stallSamples {
 			d.stats.Stalls.Add(1)
 			s.stalled.Store(true)
 			d.log.Error("log dir is stalled: its disk completes no operations, and writes to its partitions time out",
@@ -271,10 +281,12 @@ func (s *stallDetector) run(d *Dir) {
 
 // reviewPauses updates whether the log dir is Slow, and logs a change.
 func (s *stallDetector) reviewPauses(d *Dir) {
-	switch changed := s.pauses.sample(d.opts.StallTimeout); {
-	case changed && d.Slow():
+	if changed := s.pauses.sample(d.opts.StallTimeout); !changed {
+		return
+	}
+	if d.Slow() {
 		d.log.Warn("log dir is slow: its disk completes no write for most of the time", "dir", d.opts.Path)
-	case changed:
+	} else {
 		d.log.Info("log dir is no longer slow", "dir", d.opts.Path)
 	}
 }

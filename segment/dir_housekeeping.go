@@ -33,8 +33,9 @@ type housekeeping struct {
 	// saving holds a value while offsets are being written to the checkpoint files.
 	saving chan struct{}
 
-	rechecks retentionRechecks
+	rechecks retentionRechecks // extra retention checks of logs whose limits have changed
 
+	// When each of the less frequent tasks was last due.
 	lastRetention, lastExpiry, lastCheckpoint, lastHighWatermarks time.Time
 }
 
@@ -90,13 +91,16 @@ func (h *housekeeping) tick(now time.Time) {
 
 	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a pass does not start
 	// while the previous one is running.
-	checkpointDue := due(&h.lastCheckpoint, now, checkpointInterval)
-	expire := due(&h.lastExpiry, now, producerExpiryInterval)
+	checkpointDue := restartIfDue(&h.lastCheckpoint, now, checkpointInterval)
+	expire := restartIfDue(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval
 	if diskFull {
 		interval = min(interval, diskFullRetentionInterval)
 	}
-	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
+	retain := false
+	if interval > 0 && len(h.retaining) == 0 {
+		retain = restartIfDue(&h.lastRetention, now, interval)
+	}
 	h.dir.evictIdle() // closes the files of some logs if too many are open
 
 	// Most ticks visit only the logs whose active segment is open. Producer expiry and retention concern idle logs too.
@@ -121,7 +125,8 @@ func (h *housekeeping) tick(now time.Time) {
 	}
 	if len(h.saving) == 0 && h.dir.Err() == nil {
 		h.saving <- struct{}{}
-		go h.saveOffsets(due(&h.lastHighWatermarks, now, h.dir.opts.HighWatermarkCheckpointInterval))
+		withHighWatermarks := restartIfDue(&h.lastHighWatermarks, now, h.dir.opts.HighWatermarkCheckpointInterval)
+		go h.saveOffsets(withHighWatermarks)
 	}
 }
 
@@ -157,8 +162,8 @@ func (h *housekeeping) applyRetention(logs []*Log) {
 	}
 }
 
-// due reports whether the interval every has passed since *last. If so, it sets *last to now.
-func due(last *time.Time, now time.Time, every time.Duration) bool {
+// restartIfDue reports whether the interval every has passed since *last. If so, it sets *last to now.
+func restartIfDue(last *time.Time, now time.Time, every time.Duration) bool {
 	if now.Sub(*last) < every {
 		return false
 	}
@@ -168,7 +173,7 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 
 // maintain does the periodic work of one log: it rolls an old segment, expires producers if expire is set, and closes the
 // files of an idle log. It reports whether the log has data for a checkpoint. It does not wait for a log that is busy with
-// a file operation (see log_fileop.go), but skips it.
+// a file operation (see log_fileop.go), but leaves it to a later tick.
 func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,18 +182,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	}
 	now := l.dir.nowMs()
 	l.tail.releaseIdle(slabIdleTimeout)
-	// Roll a segment that is open for writing once it has reached segment.ms. An idle segment, whose files are closed,
-	// rolls only if its records are overdue for compaction, and not while other work is replacing or removing segments
-	// (swapping). In both cases mayRollEarly postpones the roll of a small segment if there are too many segments.
-	seg := l.segments.active()
-	aged := seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.roller.maxAgeMs(&l.cfg)
-	var err error
-	if aged && l.roller.mayRollEarly(seg, now) {
-		err = l.roller.rollActive(now)
-	} else if seg != nil && !l.swapping && l.roller.compactionOverdue(seg, now) && l.roller.mayRollEarly(seg, now) {
-		err = l.roller.rollIdle(seg, now)
-	}
-	if err != nil {
+	if err := l.rollIfOld(now); err != nil {
 		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
 	// Free memory: cached aborted transactions, and with expire also inactive producers and references to recycled slabs.
@@ -211,6 +205,26 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 		}
 	}
 	return l.checkpoint.bytesSinceCheckpoint > 0
+}
+
+// rollIfOld rolls the active segment if its age calls for that. mayRollEarly postpones the roll of a small segment if there
+// are too many segments. Log.mu must be held, and is released during a roll.
+func (l *Log) rollIfOld(now int64) error {
+	seg := l.segments.active()
+	if seg == nil {
+		return nil
+	}
+	// A segment that is open for writing rolls once it has reached segment.ms.
+	aged := seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.roller.maxAgeMs(&l.cfg)
+	if aged && l.roller.mayRollEarly(seg, now) {
+		return l.roller.rollActive(now)
+	}
+	// An idle segment, whose files are closed, rolls only if its records are overdue for compaction. It does not roll while
+	// other work is replacing or removing segments (swapping).
+	if !l.swapping && l.roller.compactionOverdue(seg, now) && l.roller.mayRollEarly(seg, now) {
+		return l.roller.rollIdle(seg, now)
+	}
+	return nil
 }
 
 // elapsedMs returns the time since *since. If the clock has been set back it resets *since to now, so that nothing

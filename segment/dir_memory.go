@@ -31,13 +31,14 @@ type memoryWaiters struct {
 	mu        sync.Mutex
 	available wait.Event
 	since     time.Time // when the first waiter arrived; reset to zero when memory is available again
-	timedOut  bool      // a waiter has found memory exhausted for memoryWaitTimeout
+	timedOut  bool      // memory has been exhausted for memoryWaitTimeout, so nobody waits until it is available again
 }
 
 // memoryWaitTimeout is how long memory may be exhausted before appenders stop waiting for it.
 const memoryWaitTimeout = 10 * time.Second
 
-// wait returns a channel that is closed when memory is available, or nil if memory has been exhausted for too long.
+// wait registers a waiter, and does not block. It returns a channel that is closed when memory is available, or nil if memory
+// has been exhausted for too long.
 func (w *memoryWaiters) wait() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,7 +55,8 @@ func (w *memoryWaiters) wait() <-chan struct{} {
 func (w *memoryWaiters) wakeIfAvailable(full func() bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.since.IsZero() || full() {
+	nobodyWaits := w.since.IsZero()
+	if nobodyWaits || full() {
 		return
 	}
 	w.since = time.Time{}
@@ -62,12 +64,15 @@ func (w *memoryWaiters) wakeIfAvailable(full func() bool) {
 	w.available.Signal()
 }
 
-// giveUp is called by a waiter whose own deadline has passed. The others keep waiting, unless memory has been exhausted
-// for memoryWaitTimeout.
+// giveUp is called by a waiter whose own deadline has passed. If memory has been exhausted for memoryWaitTimeout, it ends
+// the waits of the others too.
 func (w *memoryWaiters) giveUp() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.since.IsZero() && time.Since(w.since) >= memoryWaitTimeout { // zero means that memory was available a moment ago
+	if w.since.IsZero() {
+		return // memory was available a moment ago
+	}
+	if time.Since(w.since) >= memoryWaitTimeout {
 		w.timedOut = true
 	}
 }
@@ -87,7 +92,8 @@ const (
 func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	d := l.dir
 	if !d.memoryFull() {
-		// Memory is free again, or ErrBusy had a cause whose end wakes no waiter; see busyRetryDelay.
+		// Memory is free again, or the ErrBusy had another cause (see busyRetryDelay). Nothing would wake this waiter
+		// then, so it only pauses.
 		time.Sleep(min(busyRetryDelay, timeout))
 		return true
 	}
@@ -119,14 +125,15 @@ func (l *Log) AwaitMemory(timeout time.Duration) bool {
 // starts the write-backs that are due. reclaimMemory does not wait for the job, and any lock may be held.
 func (d *Dir) reclaimMemory() {
 	if d.memoryWaiters.reclaimPending.Swap(true) {
-		return
+		return // a job is queued already
 	}
 	d.fileWorker.SubmitUrgent(func() {
 		d.memoryWaiters.reclaimPending.Store(false)
 		pressure := d.pool.Pressure()
 		for _, l := range d.openLogs.list() {
 			l.mu.Lock()
-			l.tail.releaseIdle(0)               // however recently the slab was opened
+			const anyAge = 0
+			l.tail.releaseIdle(anyAge)
 			if l.write.writebackDue(pressure) { // the threshold falls as memory gets short
 				l.write.submit()
 			}

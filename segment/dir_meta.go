@@ -14,7 +14,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Files in a log dir, named as Kafka names them.
+// Files in a log dir. All but manifestFile are Kafka's, and have Kafka's names.
 const (
 	metaFile          = "meta.properties"
 	recoveryPointFile = "recovery-point-offset-checkpoint"
@@ -81,9 +81,10 @@ func matchIdentity(props map[string]string, clusterID string, nodeID int32) erro
 	return nil
 }
 
-// writeMeta writes meta.properties for a log dir that has no directory.id, and gives the log dir a new ID. If the log dir
-// already has partitions, the new ID stays in memory and the file is written without it. The cluster's metadata may assign
-// those partitions to a former ID, which the caller of OpenDir can restore with SetID.
+// writeMeta writes meta.properties for a log dir that has no directory.id, and gives the log dir a new ID.
+//
+// If the log dir already has partitions, the cluster's metadata may assign them to a former ID, which the caller of OpenDir can
+// restore with SetID. In that case the new ID stays in memory, and the file is written without it (d.missingID).
 func (d *Dir) writeMeta(path string) error {
 	d.id = dirmeta.NewDirectoryID()
 	entries, err := os.ReadDir(d.opts.Path)
@@ -155,7 +156,7 @@ func (d *Dir) Starts() (n int64, dirIDs []string) {
 		return 0, nil
 	}
 	fields := strings.Fields(string(b))
-	if len(fields) == 0 || b[len(b)-1] != '\n' {
+	if len(fields) == 0 || b[len(b)-1] != '\n' { // the file is empty or incomplete
 		return 0, nil
 	}
 	if n, err = strconv.ParseInt(fields[0], 10, 64); err != nil {

@@ -91,10 +91,11 @@
 //
 // # Hooks
 //
-// The log does not import the features that are built on it. They use these hooks:
+// The log does not import the features that are built on it. One of them is the queue, a topic that deletes its records once
+// they are consumed, and that may delay messages. The features use these hooks:
 //
 //   - [Log.RaiseHold]: queues with delays keep retention from deleting messages that still wait.
-//   - [Log.TookHidden]: queues with delays append records that consumers must not see.
+//   - [Log.TookHidden]: queues with delays learn whether the log has got records that consumers must not see.
 //   - [Log.SideFiles]: queues keep their delay index and their key indexes in the partition directory.
 //   - [AppendLimit]: a queue refuses appends at queue.max.bytes.
 //   - [Log.LimitRetention]: tiering keeps retention from deleting segments that are not uploaded yet.
@@ -119,8 +120,10 @@
 //
 // AssignLeaderEpoch changes only memory, because recovery finds the epochs in the batches above the recovery point.
 // leader-epoch-checkpoint is written when a checkpoint or a seal is about to move the recovery point past a record of a new
-// epoch. An epoch without records costs no I/O, and may be lost. In a compacted log the batches may not show where an epoch
-// began. A copy of such a log therefore takes the epochs from its source, and writes them first (AppendWithEpochs).
+// epoch. An epoch without records costs no I/O, and may be lost.
+//
+// In a compacted log the batches may not show where an epoch began. A copy of such a log therefore takes the epochs from its
+// source, and writes them before the batches (AppendWithEpochs).
 //
 // Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
 // the log's data. Concurrent calls share that checkpoint. The file OFFSET.restart makes a Restart atomic.
@@ -131,8 +134,8 @@
 // # Transactions
 //
 // The log tracks the first offset that is not stable yet (log_stable.go), and the aborted transactions (log_txn.go).
-// A Read with Committed returns those that overlap its batches. A marker may use the disk space reserve and exceed the memory
-// budget.
+// A Read with ReadOptions.Committed returns the aborted transactions that overlap its batches. A transaction marker may use
+// the disk space reserve and exceed the memory budget.
 //
 // # Recovery
 //

@@ -15,9 +15,6 @@ import (
 // A full disk fails the same operation for every partition, again and again. This file has a slog.Handler that keeps such a
 // fault from flooding the broker's log output.
 
-// faultRate allows one line a minute. Each faultLine has its own limiter, so a limiter sees only one key, the empty struct.
-var faultRate = fair.LogRate{Interval: time.Minute, Keys: 1, LinesPerKey: 1}
-
 // diskFaults are the faults of a disk, and the lack of file descriptors.
 var diskFaults = []error{
 	ErrNoSpace, ErrDirOffline, ErrBusy, unix.ENOSPC, unix.EDQUOT, unix.EIO, unix.EROFS, unix.EACCES, unix.EPERM, unix.EMFILE, unix.ENFILE,
@@ -27,7 +24,8 @@ var diskFaults = []error{
 // first line with a given message and fault passes. For the next minute, its repetitions are logged at level Debug. The
 // next line that passes has their number in the attribute "repeated".
 //
-// If logger came from LimitDiskFaults, the result does not share its limit, but replaces it. So each log dir has its own.
+// If logger itself came from LimitDiskFaults, the result replaces that limit with a new one. Each log dir thus gets a limit
+// of its own.
 func LimitDiskFaults(logger *slog.Logger) *slog.Logger {
 	next := logger.Handler()
 	if h, ok := next.(faultHandler); ok {
@@ -35,6 +33,16 @@ func LimitDiskFaults(logger *slog.Logger) *slog.Logger {
 	}
 	return slog.New(faultHandler{next, new(sync.Map)})
 }
+
+// faultLine identifies the log lines that count as repetitions of each other.
+type faultLine struct {
+	message string
+	fault   error
+}
+
+// faultRate allows one line a minute. A fair.LogLimit can tell several keys apart, but each faultLine has a LogLimit of its
+// own. The only key is therefore the empty struct.
+var faultRate = fair.LogRate{Interval: time.Minute, Keys: 1, LinesPerKey: 1}
 
 // faultHandler is the handler of LimitDiskFaults. It passes records on to the embedded Handler.
 type faultHandler struct {
@@ -57,22 +65,16 @@ func (h faultHandler) Handle(ctx context.Context, r slog.Record) error {
 	}
 	limit, _ := h.limits.LoadOrStore(faultLine{r.Message, fault}, new(fair.LogLimit[struct{}]))
 	repeated, passes := limit.(*fair.LogLimit[struct{}]).Admit(faultRate, struct{}{})
-	switch {
-	case !passes && !h.Enabled(ctx, slog.LevelDebug):
-		return nil
-	case !passes:
+	if !passes {
+		if !h.Enabled(ctx, slog.LevelDebug) {
+			return nil
+		}
 		r.Level = slog.LevelDebug
-	case repeated > 0:
+	} else if repeated > 0 {
 		r = r.Clone()
 		r.AddAttrs(slog.Int("repeated", repeated))
 	}
 	return h.Handler.Handle(ctx, r)
-}
-
-// faultLine identifies the log lines that count as repetitions of each other.
-type faultLine struct {
-	message string
-	fault   error
 }
 
 // faultIn returns the fault that a warning or an error reports, or nil.

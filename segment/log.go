@@ -23,20 +23,20 @@ type Log struct {
 	durable atomic.Int64 // one past the last offset known to be on disk
 	end     atomic.Int64 // one past the last appended offset
 
-	// These are read without mu too. An append stores flushEnd and plainFrom before it stores end, so both already cover
-	// every batch that a reader can see. "The owner" is the user of the log, usually package replication.
-	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
+	// These are read without mu too.
+	highWatermark atomic.Int64 // set without mu by the log's owner, usually package replication; at first noHighWatermark
 	unstable      unstableTxn  // where the first transaction begins that is not stable yet
 	integrity     integrity    // what is lost or corrupt
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
-	failed      atomic.Bool  // LogOptions.OnFailed was called
-	replicated  atomic.Bool  // the log has other replicas; see SetReplicated
-	flushEnd    atomic.Int64 // end of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush
-	plainFrom   atomic.Int64 // end of the last empty batch or mirror's reset marker; see PlainFrom
-	tookHidden  atomic.Bool  // a batch with records that consumers must not see was appended; see TookHidden
-	endChanged  atomic.Bool  // the log is queued in Dir.ends, which will store its durable offset
+	failed      atomic.Bool // LogOptions.OnFailed was called
+	replicated  atomic.Bool // the log has other replicas; see SetReplicated
+	tookHidden  atomic.Bool // a batch with records that consumers must not see was appended; see TookHidden
+	endChanged  atomic.Bool // the log is queued in Dir.ends, which will store its durable offset
+	// An append stores these two before it stores end, so both already cover every batch that a reader can see.
+	flushEnd  atomic.Int64 // end of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush
+	plainFrom atomic.Int64 // end of the last batch that is empty, or is the reset marker of a mirror; see PlainFrom
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ type Log struct {
 	recovery   recoveryState   // whether the result of recovery is on disk yet
 	trim       trimState       // the state of AdvanceStartOffset, which deletes records on request
 
-	// The parts; see the package documentation.
+	// Each of these does one job for the log. The package documentation lists most of them under "Structure".
 	write      committer // the log's side of the commit pipeline
 	roller     roller
 	epochFile  epochFile
@@ -100,7 +100,8 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
-	l.dir.keepHeadroom(&c) // producers must leave free space if the log now gets dead letters or delayed messages
+	// If the log now gets dead letters or copies of delayed messages, producers must leave free disk space for those.
+	l.dir.keepHeadroom(&c)
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 }
 
@@ -147,9 +148,10 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	// A log that the broker cannot work without is urgent: it may exceed the memory budget.
 	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
 	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
-	// math.MaxInt64 means none here: no truncation has invalidated a compaction pass, and nothing limits retention.
-	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: math.MaxInt64}
-	l.retention = retention{log: l, limit: math.MaxInt64}
+	// No truncation has invalidated a compaction pass yet, and no offset limits retention.
+	const noLimit = math.MaxInt64
+	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: noLimit}
+	l.retention = retention{log: l, limit: noLimit}
 	l.write.log = l
 	l.roller.log = l
 	l.aborts.log = l

@@ -67,7 +67,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
-	if l.cfg.Refusal.RefusesAll() { // a mirrored topic
+	if l.cfg.Refusal.RefusesAll() { // a mirrored topic, which refuses even retries and markers
 		return info, next, l.cfg.Refusal.Err
 	}
 	dup, err := l.checkProducer(b, rules)
@@ -86,8 +86,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err
 	}
-	// The broker's own batches, such as copies of delayed messages, are exempt from segment.bytes and the AppendLimit. No producer
-	// could react to a refusal, and the log start offset may be unable to advance without them.
+	// Check the size limits: segment.bytes and the AppendLimit. The broker's own batches, such as copies of delayed messages,
+	// are exempt from both. No producer could react to a refusal, and the log start offset may be unable to advance without
+	// those batches.
 	fromBroker := b.ProducerID() == batch.BrokerProducerID
 	if len(b) > int(l.cfg.SegmentBytes) && !fromBroker {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
@@ -96,14 +97,15 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	// The priority says how much of the last free disk space the batch may use. space.Data, that of producers, is the
 	// lowest.
 	priority := l.leaderPriority(b, rules)
-	err = l.limit.check(b.IsControl() || fromBroker)
+	exemptFromLimit := b.IsControl() || fromBroker
+	err = l.limit.check(exemptFromLimit)
 	if rules.FollowersFull && priority == space.Data {
 		err = errFollowersFull // takes precedence over an error from the AppendLimit
 	}
 	if err != nil {
-		// The producer will retry b, and may have pipelined more batches behind it. An unknown producer may start at any
-		// sequence, so the log could accept one of those first, and the retry of b would be out of order. Expect makes the
-		// log refuse them until b is retried.
+		// The producer will retry b, and may already have sent later batches. If the log does not know the producer yet, it
+		// accepts any first sequence number. It could thus accept a later batch, and would then refuse the retry of b as out
+		// of order. Expect makes the log refuse the later batches until b is retried.
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
@@ -112,8 +114,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	last := base + int64(b.LastOffsetDelta())
 	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
 	if err == nil {
-		const following = false // this log is the leader
-		err = l.reserveMemory(seg, b, following)
+		err = l.reserveMemory(seg, b, false /* following */)
 	}
 	if err != nil {
 		err = l.dir.busyIfOutOfFiles(err)
@@ -122,10 +123,12 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		}
 		return info, next, err
 	}
+	// Store the batch, and queue the log for the writer.
 	l.copyIn(seg, b, base, leaderEpoch)
 	l.recordAppend(seg, b, base, last, leaderEpoch, now)
 	if b.IsControl() {
-		// The marker ends a transaction. A batch that was verified for that transaction must not be appended after it.
+		// The marker ends a transaction. The coordinator may have confirmed that transaction for a batch that has not been
+		// appended yet. Revoke keeps that batch from following the marker.
 		l.producers.Revoke(b, rules.BumpsEpoch)
 	}
 	next = l.write.schedule()
@@ -136,12 +139,12 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	return info, next, nil
 }
 
-// reserveMemory reserves slab memory for a batch. following is set if the batch comes from a leader. A marker may exceed the
-// memory budget, because consumers and producers wait for it. For any other batch that does not fit, reserveMemory returns
-// batch.ErrTooLarge if the batch exceeds the whole budget. Otherwise it starts to free memory and returns ErrBusy.
+// reserveMemory reserves slab memory for a batch. following is set if this log is a follower. If the batch does not fit now,
+// reserveMemory starts to free memory and returns ErrBusy. If it is larger than the whole budget, the error is
+// batch.ErrTooLarge.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch, following bool) error {
-	l.tail.following = following // a follower caches its slabs only while it has consumers
-	mayExceedBudget := b.IsControl()
+	l.tail.following = following     // a follower caches its slabs only while it has consumers
+	mayExceedBudget := b.IsControl() // consumers and producers wait for a marker
 	if l.tail.reserve(seg, len(b), mayExceedBudget) {
 		return nil
 	}
@@ -198,13 +201,13 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		seg.maxTimestamp, seg.maxTimestampAt, seg.timesAt = ts, last, pos
 	}
 	interval := l.cfg.IndexIntervalBytes
-	// A full index normally rolls the segment, but the roll of a small segment may be postponed. Add no more entries then,
-	// because they would pile up in memory.
+	// A full index normally rolls the segment, but the roll of a small segment may be postponed. Further index entries would
+	// then pile up in memory. The largest interval between entries prevents them.
 	if pos < smallSegmentBytes && seg.indexFull(&l.cfg) {
 		interval = math.MaxInt32
 	}
-	// addIndexEntry reports whether the indexes should be enlarged.
-	if seg.addIndexEntry(last, pos, len(b), interval) && seg.indexBytes < maxIndexBytes(&l.cfg) {
+	needsLargerIndexes := seg.addIndexEntry(last, pos, len(b), interval)
+	if needsLargerIndexes && seg.indexBytes < maxIndexBytes(&l.cfg) {
 		seg.growAt = math.MaxInt // requested; do not ask again
 		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
@@ -219,8 +222,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
 	l.epochFile.require(l.epochs.Last()) // the epoch has a record now, so leader-epoch-checkpoint needs it
-	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
-		l.aborts.record(seg, done)
+	txn, endsTxn := l.producers.Update(b, base, now)
+	if endsTxn && txn.Aborted {
+		l.aborts.record(seg, txn)
 	}
 	if b.IsTransactional() || b.IsControl() {
 		l.publishUnstable(l.highWatermark.Load())
@@ -257,9 +261,10 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 }
 
-// segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b. If
-// that needs a system call, segmentFor records what is missing with fileOp.request and returns ErrWouldBlock, and
-// AwaitAppends does the work. If the previous AwaitAppends has failed, request returns its error instead.
+// segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
+//
+// segmentFor makes no system call. If a file must be opened, created or extended, it leaves that to AwaitAppends by
+// calling fileOp.request. That call returns ErrWouldBlock, or the error of the previous AwaitAppends if it has failed.
 func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
 	// The headroom is disk space that producers must leave for dead letters and copies of delayed messages. While the
 	// headroom is in use, the room that this log has preallocated may be a part of it. So producers are refused even if the
@@ -270,7 +275,8 @@ func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, lea
 	size := int64(len(b))
 	seg := l.segments.active()
 	needs := appendNeeds{batchBytes: size, priority: priority}
-	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
+	if seg == nil || seg.out == nil {
+		// No segment is open for writing. Even one that is due to roll is opened, because sealing needs its files.
 		return nil, l.fileOp.request(needs)
 	}
 	// A log whose records are all deleted accepts any leader epoch. A lower epoch needs a new segment, because recovery

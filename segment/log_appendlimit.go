@@ -24,7 +24,7 @@ type CountedPrefix struct {
 
 // Position is a place between two batches of a log. A truncation invalidates it.
 type Position struct {
-	appended    int64 // bytes from where the log ended when it was opened; negative for a place before that
+	appended    int64 // distance in bytes from the end that the log had when it was opened; negative before that end
 	truncations int64 // Log.truncations when the position was taken
 }
 
@@ -38,8 +38,15 @@ type appendLimiter struct {
 	log      *Log
 	appended int64          // bytes since the log was opened
 	prefix   *CountedPrefix // nil if all bytes from the log start offset on count
-	position startPosition  // the last log start offset that was located; it may lag behind the current one
+	located  startPosition  // the last log start offset whose batch was found; it may lag behind the current one
 	locating bool           // locateStart is queued or running
+}
+
+// startPosition is a log start offset, with the segment and the file position of the batch that holds it.
+type startPosition struct {
+	offset int64
+	seg    *segment
+	pos    int64
 }
 
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
@@ -87,14 +94,8 @@ func (a *appendLimiter) countedBytes() int64 {
 	if c == nil || c.Before.truncations != a.log.truncations.Load() { // a truncation invalidates the prefix
 		return a.liveBytes()
 	}
-	return min(a.liveBytes(), c.Bytes+a.appended-c.Before.appended)
-}
-
-// startPosition is the position of the batch that holds a log start offset.
-type startPosition struct {
-	offset int64
-	seg    *segment
-	pos    int64
+	afterPrefix := a.appended - c.Before.appended
+	return min(a.liveBytes(), c.Bytes+afterPrefix)
 }
 
 // LiveBytes returns the size of the batches from the log start offset on. Unlike Size, it leaves out deleted records whose
@@ -118,7 +119,7 @@ func (a *appendLimiter) liveBytes() (n int64) {
 	live := l.segments[l.segments.index(start):]
 	n = live.size()
 	first := live[0]
-	known := &a.position
+	known := &a.located
 	switch {
 	case start <= first.baseOffset: // nothing in the first segment is deleted
 		return n
@@ -144,7 +145,7 @@ func (a *appendLimiter) locateStart() {
 	defer a.log.mu.Unlock()
 	a.locating = false
 	if err == nil {
-		a.position = startPosition{offset: start, seg: p.seg, pos: p.pos}
+		a.located = startPosition{offset: start, seg: p.seg, pos: p.pos}
 	}
 }
 

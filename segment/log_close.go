@@ -23,8 +23,8 @@ func (l *Log) beginClose() {
 	l.awaitFileOp()
 }
 
-// close truncates the files to size and writes a producer snapshot. Dir.Close then syncs all logs at once. No write may
-// be queued or in flight, unless the log dir is offline.
+// close cuts the preallocated space off the files, writes a producer snapshot, and closes the files. Dir.Close then syncs
+// all logs at once. No write may be queued or in flight, unless the log dir is offline.
 //
 // close calls the file system under Log.mu. That is safe only because no event loop uses the log any more.
 func (l *Log) close() error {
@@ -39,8 +39,8 @@ func (l *Log) close() error {
 		return nil // the log was deleted, or abandoned on a full disk, so errs no longer matters
 	}
 	l.setLifecycle(logClosed)
-	// In an offline log dir, the files are left as after a crash. The slabs are not released either, because a write may
-	// still be in flight.
+	// In an offline log dir, the files are left as after a crash. The log's buffers in l.tail are not released either,
+	// because a write may still be in flight.
 	if l.dir.offline() == nil {
 		if !l.directory.absent() {
 			errs = append(errs, l.closeCleanly())
@@ -65,13 +65,13 @@ func (l *Log) close() error {
 // snapshot up to date. Log.mu must be held.
 func (l *Log) closeCleanly() error {
 	for _, s := range l.segments {
-		if s.out == nil {
+		if s.out == nil { // not open for writing
 			continue
 		}
 		if err := l.dir.disk.Truncate(s.out.Fd, s.size); err != nil {
 			return fmt.Errorf("truncate %s to %d: %w", s.path+logSuffix, s.size, err)
 		}
-		_ = s.indexes.Load().addLargestTimestamp(s) // a full index merely lacks its last entry
+		_ = s.indexes.Load().addLargestTimestamp(s) // if the time index is full, it merely lacks this last entry
 	}
 	if l.epochFile.writeFailed() || l.epochFile.stale() {
 		write := func() error {
@@ -89,7 +89,7 @@ func (l *Log) closeCleanly() error {
 	_, statErr := os.Stat(path)
 	mayBeStale := l.producers.Len() > 0 && l.checkpoint.snapshotPath != path
 	if statErr != nil || mayBeStale {
-		// Without space, the next start takes the producers from the clean-shutdown manifest or from the batches.
+		// A full disk is no error. The next start then takes the producers from the clean-shutdown manifest or from the batches.
 		if err := l.files.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !vfs.IsNoSpace(err) {
 			return fmt.Errorf("write producer snapshot: %w", err)
 		}
@@ -106,7 +106,7 @@ func (l *Log) markClosedCleanly() {
 	l.dir.recoveryPoints.Set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 }
 
-// closeIndexes seals and unmaps the indexes.
+// closeIndexes seals the indexes, which cuts their files to size, and unmaps them.
 func (s *segment) closeIndexes() {
 	if x := s.indexes.Swap(nil); x != nil {
 		// If sealing fails, the next start truncates the files.

@@ -45,10 +45,10 @@ func (s *opState) set(next opState) { opTransitions.Move(s, next) }
 type committer struct {
 	log       *Log
 	commit    opState
-	path      commitPath // of the commit in flight
+	path      commitPath // the kind of commit that is in flight
 	writeback opState
-	groupEnd  mark         // the end of the log's commit in a commit group
-	write     segmentWrite // in flight; only the writer uses it
+	groupEnd  mark         // where the commit in flight ends, if it goes via the journal
+	write     segmentWrite // the write to a segment file that is in flight; only the writer uses it
 
 	writebackTo       int64     // a caller waits until everything committed below this offset is in the segment files
 	journalGeneration uint64    // the number of the last journal file that holds data of the log; 0 if none does
@@ -106,7 +106,10 @@ func (c *committer) resume(pressure int) (needsWriteback bool) {
 	}
 	c.log.changed.Broadcast()
 	// A queued commit goes first. If it is a direct commit, it writes the journaled bytes too, and no write-back is needed.
-	return c.commit != opQueued && c.queueWriteback(pressure)
+	if c.commit == opQueued {
+		return false
+	}
+	return c.queueWriteback(pressure)
 }
 
 // queueWriteback makes the write-back opQueued if it is idle and due, and reports whether it did.
@@ -143,8 +146,8 @@ func (c *committer) submit() {
 	}
 }
 
-// directPath returns viaSegment, or noCommit if a direct write to seg must wait for another operation. The end of that operation
-// queues the log again.
+// directPath decides whether seg can get a direct commit now. It returns viaSegment if so, and noCommit if the commit must wait
+// for a write-back, another write or a flush. The end of that operation queues the log again.
 func (c *committer) directPath(seg *segment) commitPath {
 	if oldest := c.log.segments.firstAwaitingWriteback(); oldest != nil {
 		// Earlier segments must be written back first. Otherwise:
@@ -201,8 +204,8 @@ func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool
 	return true
 }
 
-// prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
-// bytes that were committed through the journal and not yet written back.
+// prepareCommit makes w a durable write of the oldest segment with uncommitted bytes. The write includes any earlier bytes
+// that were committed through the journal and not yet written back. The result is that of beginWrite.
 func (c *committer) prepareCommit(w *commit.Write) bool {
 	seg := c.log.segments.firstUncommitted()
 	// End at the last batch boundary within maxWrite bytes, but include at least one uncommitted batch.
@@ -214,8 +217,11 @@ func (c *committer) prepareCommit(w *commit.Write) bool {
 // them, if there are enough for a large write, or if writing them frees a slab.
 func (c *committer) writebackDue(pressure int) bool {
 	l := c.log
-	if l.lifecycle.closed() || c.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
-		return false
+	if l.lifecycle.closed() || l.truncation == truncationCutting || l.dir.offline() != nil {
+		return false // the files must be left alone
+	}
+	if c.writingSegment() {
+		return false // resume asks again when that write has ended
 	}
 	seg := l.segments.firstAwaitingWriteback()
 	if seg == nil || !seg.named { // a new file is not written until it has its final name
@@ -233,7 +239,8 @@ func (c *committer) writebackDue(pressure int) bool {
 	return unwritten >= threshold || unwritten >= l.tail.firstFull(seg)
 }
 
-// prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
+// prepareWriteback makes w a write of the oldest committed bytes that are not in their segment file. The result is that of
+// beginWrite.
 func (c *committer) prepareWriteback(w *commit.Write) bool {
 	seg := c.log.segments.firstAwaitingWriteback()
 	committed := mark{seg, seg.durablePos, seg.durableOffset}
@@ -251,7 +258,7 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 }
 
 // gather adds the bytes of c.write to w. With direct I/O it widens them to whole blocks: the write repeats the start of its
-// first block, and its last block is padded with zeros. With buffered I/O align is 1, and nothing is added.
+// first block, and its last block is padded with zeros. With buffered I/O, Dir.align is 1 and the bytes are not widened.
 func (c *committer) gather(w *commit.Write) {
 	l, seg := c.log, c.write.upTo.seg
 	from := seg.written - seg.written%l.dir.align
@@ -261,9 +268,9 @@ func (c *committer) gather(w *commit.Write) {
 	// Whole blocks are written straight from the slabs.
 	i := l.tail.search(seg, from)
 	for pos := from; pos < whole; i++ {
-		ts := &l.tail.slabs[i]
-		n := min(ts.end(), whole) - pos
-		w.Add(ts.mem[pos-ts.pos : pos-ts.pos+n])
+		s := &l.tail.slabs[i] // holds the bytes of the segment from s.pos to s.end()
+		n := min(s.end(), whole) - pos
+		w.Add(s.mem[pos-s.pos : pos-s.pos+n])
 		pos += n
 	}
 	// The last, partial block is copied for padding, because its slab may hold later bytes or receive them during the
@@ -361,7 +368,7 @@ func (c *committer) drain() error {
 func (c *committer) needsJournal() bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	// Live is the generation of the oldest journal file whose data is still needed.
+	// Journal files are numbered by generation. Live returns that of the oldest file whose data is still needed.
 	return c.log.lifecycle == logAbandoned || c.journalGeneration >= c.log.dir.journal.Live()
 }
 
@@ -374,10 +381,10 @@ type earlyAcks struct {
 
 // countsOnlyOnDisk reports whether b must be durable before it counts as written, whatever the Durability.
 //
-// The coordinator never repeats a transaction marker. If a crash lost one, its transaction would stay open, or would be
-// ended by the marker of the producer's next transaction. Copies of delayed messages and dead letters allow the broker to
-// delete their originals, so a crash must not lose them either. The rule covers every batch of a dead-letter topic, because
-// a follower cannot tell which batches are dead letters.
+//   - A transaction marker must, because the coordinator never repeats it. If a crash lost one, its transaction would stay
+//     open, or would be ended by the marker of the producer's next transaction.
+//   - Copies of delayed messages (batch.BrokerProducerID) and dead letters must, because the broker then deletes their
+//     originals. This covers every batch of a dead-letter topic, because a follower cannot tell which are dead letters.
 func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
 	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID || c.DeadLetters
 }

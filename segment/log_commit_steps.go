@@ -56,12 +56,13 @@ const (
 //	a direct commit              StartCommit, FinishWrite
 //	a write-back                 StartWriteback, FinishWrite
 //
-// A method returns needsWriteback if the log has queued a write-back.
+// A method returns needsWriteback if the log has queued a write-back. The writer must then call StartWriteback.
 //
 // Only the writer calls these methods, and each takes Log.mu once. pass holds the room in the journal and the memory
 // pressure, which the writer reads once in each pass of its loop.
 
 // Dispatch chooses the path of the queued commit. It adds a small commit to group, if there is a group and the commit fits.
+// Otherwise the result tells the writer whether the commit needs a direct write or a later group, or was cancelled.
 func (c *committer) Dispatch(pass commit.Pass, group *journal.Group) (choice commit.Choice, needsWriteback bool) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
@@ -93,7 +94,8 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 	}
 	c.beginCommit(viaSegment)
 	// With buffered I/O, a durable write acts as a flush of the whole file. If another flush ran at the same time, the kernel
-	// would report a failure to only one of the two. writerHas therefore makes other flushes wait until FinishWrite.
+	// would report a failure to only one of the two. So other flushes wait while the file's flag writerHas is set.
+	// FinishWrite clears the flag.
 	c.write.out.writerHas = c.log.dir.buffered()
 	return true
 }
@@ -123,13 +125,13 @@ func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback boo
 		c.writeback.set(opIdle)
 	} else {
 		c.commit.set(opIdle)
-		w.out.writerHas = false // resume wakes a flush that waits for this
+		w.out.writerHas = false // c.resume below wakes a flush that waits for this
 	}
 	durable := int64(-1) // the offset to acknowledge; -1 for none
 	if err == nil && c.log.dir.offline() == nil {
 		durable = c.completed(w)
 	}
-	needsWriteback = c.resume(pass.Pressure)
+	needsWriteback = c.resume(pass.Pressure) // queues the log's remaining work
 	c.log.mu.Unlock()
 	w.out.Release() // the reference that beginWrite took
 	c.notifyDurable(durable)
@@ -166,8 +168,8 @@ func (c *committer) wakeWriter(n int) {
 	}
 }
 
-// notifyDurable calls OnDurable, and has the log's durable offset stored in Dir.ends. It does nothing if offset is
-// negative. No lock may be held.
+// notifyDurable calls OnDurable, and has the log's durable offset stored for recovery (dir_ends.go). It does nothing if
+// offset is negative. No lock may be held.
 func (c *committer) notifyDurable(offset int64) {
 	if offset < 0 {
 		return
@@ -178,8 +180,8 @@ func (c *committer) notifyDurable(offset int64) {
 	c.log.dir.ends.markChanged(c.log)
 }
 
-// choosePath chooses how to commit the next bytes of the log. It returns noCommit if there are none or if the commit
-// must wait. Log.mu must be held.
+// choosePath chooses how to commit the next bytes of the log. It returns noCommit if there are none, or if the commit must
+// wait for another operation. The end of that operation queues the log again. Log.mu must be held.
 func (c *committer) choosePath(journalRoom int64) commitPath {
 	l, d := c.log, c.log.dir
 	if !l.canModify() || d.offline() != nil {
@@ -195,15 +197,15 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 		if bytes+journal.Overhead(l.name) <= min(journalRoom, commit.MaxGroupBytes) {
 			return viaJournal
 		}
-		// Until the preallocator or a checkpoint has made room in the journal, the log writes to its segment.
+		// The commit does not fit. Ask for more room in the journal, and write to the segment in the meantime.
 		d.preallocator.wake()
 		d.checkpointer.wake()
 	}
-	return c.directPath(seg)
+	return c.directPath(seg) // viaSegment, or noCommit if a write-back or a flush must end first
 }
 
-// writerMayFlush reports whether the writer may make a durable write to the segment's file, because no other goroutine is
-// flushing the file or waiting to. file.flush submits the log again when it is done. Log.mu must be held.
+// writerMayFlush reports whether the writer may make a durable write to the segment's file. It may not while another
+// goroutine flushes the file or waits to do so. That goroutine queues the log again afterwards. Log.mu must be held.
 func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.flushWanted }
 
 // buffered reports whether the log dir uses buffered I/O. With buffered I/O, the kernel may report the failure of an

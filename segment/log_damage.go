@@ -15,24 +15,25 @@ import (
 //   - It is damaged (Log.Damaged) if it may lack records that were once on disk. Such a replica must not be trusted to have
 //     everything that it acknowledged, and can be repaired from another one. Damage is mostly found by recovery, and is
 //     remembered across restarts.
-//   - It is corrupt (Log.Corrupt) if it has unreadable ranges, which reads and the scrubber find while the log is open.
+//   - It is corrupt (Log.Corrupt) while it has unreadable ranges. A range that recovery finds also makes the log damaged.
+//     One that a read or the scrubber finds makes it only corrupt.
 
 const (
 	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
 	damageFile = ".millrace_damaged"
 	// notDamaged is the first damaged offset of a log that has no damage.
 	notDamaged = math.MaxInt64
-	// damagedAtEnd is the entry of a log that may have lost records after its end, while that end is unknown because the
-	// log has not been opened yet.
+	// damagedAtEnd stands for the log end offset in damageFile, as long as the log has not been opened and its end is unknown.
+	// Such a log may have lost records after its end.
 	damagedAtEnd = notDamaged - 1
 )
 
-// integrity records what an open log has lost or cannot read. Reads, the scrubber and checks of files report to it, and it tells the
-// log's owner. It never changes a segment's file: that is left to a patch or a truncation. Its fields are written under Log.mu.
+// integrity records what an open log has lost or cannot read. Reads, the scrubber and checks of files report to it, and it
+// tells the log's owner. It repairs nothing: that is left to Patch and Truncate. Its fields are written under Log.mu.
 type integrity struct {
 	log          *Log
 	damagedAt    atomic.Int64 // first damaged offset, or notDamaged; setDamage copies it to the log's entry in damageFile
-	mayBeCorrupt atomic.Bool  // set whenever Log.Corrupt would return true
+	mayBeCorrupt atomic.Bool  // if false, Log.Corrupt returns false without a lock; may stay true after a repair
 }
 
 // Damaged reports whether the log may lack records that were once on disk. That is the case if recovery has found
@@ -95,7 +96,9 @@ func (l *Log) ClearDamage() error {
 // segments. The result reports whether the log was damaged and no longer is. Log.mu must be held.
 func (g *integrity) endDamageFrom(end int64) bool {
 	l := g.log
-	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
+	offset, damaged := l.FirstDamagedOffset()
+	damageWasRemoved := damaged && offset >= end
+	if !damageWasRemoved || l.lifecycle.closed() {
 		return false
 	}
 	g.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
@@ -138,7 +141,7 @@ func (d *Dir) saveDamage() {
 // loadDamage reads damageFile. If the file is corrupt, it may have listed any log, so all logs count as damaged at their
 // end.
 func (d *Dir) loadDamage() (err error) {
-	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile()) // after an error too, d.damage is usable, and empty
+	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile()) // d.damage is an empty list after an error
 	if err == nil && d.damage.Len() == 0 {
 		return d.damage.Delete() // an empty list is not kept, because its corruption would mark all logs as damaged
 	}
@@ -149,7 +152,8 @@ func (d *Dir) loadDamage() (err error) {
 	names, err := d.Subdirectories()
 	for name := range names {
 		if partition, ok := dirmeta.ParseFuture(name); ok {
-			d.damage.Set(name, partition, damagedAtEnd) // a copy from another log dir is listed under its directory name
+			// The entry of a future log, which is being copied from another log dir, has its directory name as the topic.
+			d.damage.Set(name, partition, damagedAtEnd)
 		} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 			d.damage.Set(topic, partition, damagedAtEnd)
 		}

@@ -61,11 +61,11 @@ type deletion struct {
 
 // delete finishes the deletion of closed logs of d, and stores each log's result in its err.
 func (d *Dir) delete(list []*deletion) {
+	// Wait until nothing writes to the logs. That includes the jobs of the file worker: one that still ran when the names
+	// became free could touch the files of a re-created partition.
 	for _, x := range list {
 		x.awaitQuiescent()
 	}
-	// No job of the file worker may be running when the names become free, or it could touch the files of a re-created
-	// partition.
 	d.fileWorker.Drain()
 	// Rename the directories, and free the names. The stall detector watches each rename.
 	for _, x := range list {
@@ -79,8 +79,7 @@ func (d *Dir) delete(list []*deletion) {
 	}
 	d.noteDeletedInJournal(list) // a new log of the same name must wait until the journal has no data of the old one
 
-	// Make the renames and the removal of the checkpoint entries durable, except for logs that failed or have nothing on
-	// disk.
+	// Nothing more is to be done for the logs whose rename has failed, and for those that have nothing on disk.
 	list = slices.DeleteFunc(list, func(x *deletion) bool {
 		// A log without a directory has left nothing on disk, unless it starts above offset 0. That happens if its
 		// directory was removed from outside: the log then starts where the lost records ended, and has entries in the
@@ -91,6 +90,12 @@ func (d *Dir) delete(list []*deletion) {
 	if len(list) == 0 {
 		return
 	}
+	d.persistDeletions(list)
+}
+
+// persistDeletions makes the renames of the logs durable, removes their checkpoint entries, and hands their directories
+// to the deleter. It stores the result in each log's err.
+func (d *Dir) persistDeletions(list []*deletion) {
 	for _, x := range list {
 		d.removeCheckpointEntries(x.log.topic, x.log.partition)
 	}
@@ -116,7 +121,7 @@ func (d *Dir) delete(list []*deletion) {
 	}
 }
 
-// beginDelete closes the log.
+// beginDelete marks the log as closed. Its files stay open until releaseAndRename.
 func (l *Log) beginDelete() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -188,8 +193,8 @@ func (d *Dir) renameDeletedDir(path string) (to string, err error) {
 	to = filepath.Join(d.opts.Path, dirmeta.DeletedName(filepath.Base(path)))
 	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) })
 	if vfs.IsNoSpace(err) {
-		// The longer name needs a block, and the reserve did not provide one. Free space by removing the segments now,
-		// without the usual delay. If that fails, the second rename reports the error.
+		// The new name is longer and needs a disk block. Releasing the log dir's reserved space did not provide one. Free
+		// space by removing the segments now, without the usual delay. If that fails, the second rename reports the error.
 		d.files.AwaitClosed() // open files keep their space
 		entries, _ := os.ReadDir(path)
 		for _, e := range entries {
@@ -230,8 +235,9 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 	if err != nil {
 		return nil, fmt.Errorf("list log dir: %w", err)
 	}
-	var aside, gone []string // the directories that were set aside, and those to delete
-	leftovers := 0           // directories of deleted topics
+	var aside []string // the new paths of the directories that were set aside
+	var gone []string  // the directories to delete, of both kinds
+	leftovers := 0     // how many of them are of the second kind
 	// Even after an error, the directories found so far are deleted, without a delay.
 	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(gone, entries)...) }()
 	for _, e := range entries {
@@ -247,15 +253,17 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 		if !ok || d.isOpen(topic, partition) {
 			continue
 		}
-		// The manifest of the last clean shutdown saves reading partition.metadata. If the read fails, the ID is zero.
+		// Take the topic ID from the manifest that the last clean shutdown has written, or else from partition.metadata.
 		id, ok := d.manifest.topicID(topic, partition, path)
 		if !ok {
-			id, _ = dirmeta.ReadTopicID(path)
+			id, _ = dirmeta.ReadTopicID(path) // zero if the read fails
 		}
 		if isKnown(topic, partition, id) {
 			continue
 		}
-		d.replayed.forget(e.Name()) // what the journal held for this directory says nothing about the next log of that name
+		// The directory is about to lose its name. The offsets that the journal's replay has recorded under that name must
+		// not apply to the next log that has it.
+		d.replayed.forget(e.Name())
 		if isDeleted(id) {
 			to, err := d.renameDeletedDir(path)
 			if err != nil {
@@ -283,7 +291,7 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 	if len(aside)+leftovers == 0 {
 		return nil, nil
 	}
-	d.saveRecoveryPoints()
+	d.saveRecoveryPoints() // the entries of the renamed directories were removed only in memory
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
 }
 
@@ -318,8 +326,9 @@ func (d *Dir) ForgetGone() {
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
+			// The entry of a future log, which is being copied from another log dir, has its directory name as the topic.
 			if _, future := dirmeta.ParseFuture(tp.Topic); future {
-				path = filepath.Join(d.opts.Path, tp.Topic) // a copy from another log dir is listed under its directory name
+				path = filepath.Join(d.opts.Path, tp.Topic)
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 				c.Remove(tp.Topic, tp.Partition)
@@ -338,7 +347,7 @@ func (d *Dir) SetAside(name string) (to string, err error) {
 		return "", fmt.Errorf("set aside orphan partition directory: %w", err)
 	}
 	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
-		// With these entries, recovery would conclude that the next log of that name has lost records.
+		// If these entries stayed, recovery would conclude that the next log of that name has lost records.
 		d.recoveryPoints.Remove(topic, partition)
 		d.ends.Remove(topic, partition)
 	}

@@ -20,13 +20,13 @@ import (
 
 const epochFileName = "leader-epoch-checkpoint"
 
-// epochFileState says how far the last write of leader-epoch-checkpoint got.
+// epochFileState says whether the last write of leader-epoch-checkpoint is on disk.
 type epochFileState uint8
 
 const (
-	epochsDurable     epochFileState = iota
-	epochsUnsynced                   // the file is up to date, but may not be on disk
-	epochsWriteFailed                // the file may be out of date; only a durable write ends this state
+	epochsDurable     epochFileState = iota // it is on disk
+	epochsUnsynced                          // it has succeeded, but may not be on disk
+	epochsWriteFailed                       // it has failed (but see adoptEpochs); only a durable write ends this state
 )
 
 var epochFileTransitions = invariant.Transitions[epochFileState]{
@@ -47,7 +47,8 @@ type epochFileStatus struct {
 	state   epochFileState
 	version int // counts transitions, so that a flush can tell whether the file was replaced meanwhile
 
-	// The file is stale while required and saved differ. An epoch without records does not make it stale.
+	// These fields tell whether the file is stale, which it is while required and saved differ. An epoch without records does
+	// not make it stale.
 	newest   epoch.Entry // the newest entry that the file must have
 	required int         // counts the changes of newest
 	saved    int         // the value that required had when the file's current content was formatted
@@ -78,7 +79,8 @@ type epochContent struct {
 	required int // epochFile.required when the content was formatted
 }
 
-// content returns the content for the file. Log.mu must be held.
+// content returns the content for the file. That includes the newest epoch even if it has no records, so content also makes
+// that epoch a required one. Log.mu must be held.
 func (f *epochFile) content() epochContent {
 	f.require(f.log.epochs.Last())
 	return epochContent{f.log.epochs.Format(), f.required}
@@ -92,7 +94,7 @@ func (f *epochFileStatus) set(next epochFileState) {
 
 func (f *epochFileStatus) writeFailed() bool { return f.state == epochsWriteFailed }
 
-// markUnsynced notes that the file may not be on disk.
+// markUnsynced notes that the file may not be on disk. It does not end the state epochsWriteFailed.
 func (f *epochFileStatus) markUnsynced() {
 	if !f.writeFailed() {
 		f.set(epochsUnsynced)
@@ -163,9 +165,12 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	}
 	// The file needs the partition directory. runFileOp releases Log.mu while it creates the directory.
 	l.awaitFileOp()
-	err := l.runFileOp(l.createDirectory)
+	if err := l.runFileOp(l.createDirectory); err != nil {
+		l.mu.Unlock()
+		return err
+	}
 	for _, e := range entries {
-		if err == nil && l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
+		if l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
 			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
 			// write normally does not flush the file while the directory is new, but these epochs must be durable. The state
 			// epochsWriteFailed forces the flush, so it is set here although no write has failed.
@@ -173,9 +178,6 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 		}
 	}
 	l.mu.Unlock()
-	if err != nil {
-		return err
-	}
 	return l.epochFile.write()
 }
 
@@ -210,9 +212,11 @@ func (f *epochFile) write() error {
 	path := l.files.epochPath()
 	content := f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
-	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush.
-	next := epochsDurable
-	if !l.directory.durable() && !f.writeFailed() {
+	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush. But only a flush
+	// ends the state epochsWriteFailed.
+	flush := l.directory.durable() || f.writeFailed()
+	next := epochsDurable // the state after the write
+	if !flush {
 		next = epochsUnsynced
 		f.markUnsynced() // before the write, so that no checkpoint assumes that the new file is durable
 	}
@@ -224,11 +228,10 @@ func (f *epochFile) write() error {
 		return nil // the file is written when the directory is created
 	}
 	err := l.files.retryWithReserve(func() error {
-		if next == epochsUnsynced {
-			const flush = false
-			return vfs.Replace(l.dir.disk, path, content.bytes, flush)
+		if flush {
+			return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
 		}
-		return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
+		return vfs.Replace(l.dir.disk, path, content.bytes, false /* sync */)
 	})
 	if err != nil {
 		next = epochsWriteFailed
@@ -243,7 +246,7 @@ func (f *epochFile) write() error {
 	return err
 }
 
-// save is write as a job for the file worker. A failure is only logged, because recovery finds a lost entry
+// save calls write, as a job of the file worker. A failure is only logged, because recovery finds a lost entry
 // again in the batches.
 func (f *epochFile) save() {
 	if err := f.write(); err != nil && !errors.Is(err, ErrClosed) && !f.log.isClosed() {
@@ -334,7 +337,8 @@ func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.mu.Lock()
-	if !f.stale() || f.writeFailed() || !l.canModify() || l.directory.absent() {
+	canStage := f.stale() && !f.writeFailed() && l.canModify() && !l.directory.absent()
+	if !canStage {
 		l.mu.Unlock()
 		return s, false
 	}
@@ -359,9 +363,13 @@ func (s stagedEpochs) finish(flushed bool) {
 		return // the path may belong to a re-created partition
 	}
 	from := filepath.Join(l.path, stagedEpochFile)
-	if !flushed || !unchanged || l.dir.disk.Rename(from, l.files.epochPath()) != nil {
+	renamed := false
+	if flushed && unchanged {
+		renamed = l.dir.disk.Rename(from, l.files.epochPath()) == nil
+	}
+	if !renamed {
 		_ = l.dir.disk.Remove(from) // after a failure, recovery removes it
-		return
+		return                      // if the log's file is still stale, syncDerivedState or the closing of the log writes it
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,8 +13,10 @@ import (
 //   - truncation, deletion, closing, retention and index rebuilds wait, and
 //   - reads and the writer continue.
 //
-// An append never runs a file operation itself. It records what it lacks (request) and returns ErrWouldBlock. Its caller then
-// calls AwaitAppends on a goroutine that may block, which runs the operation, and tries the append again.
+// An append never runs a file operation itself. It records what it lacks in fileOpState.wanted and returns ErrWouldBlock.
+// Its caller then calls AwaitAppends on a goroutine that may block, which runs the operation, and tries the append again.
+//
+// Work on sealed segments need not stop appends. It holds Log.swapping instead of being a file operation; see whileSwapping.
 
 // maxFileOps is how many file operations of a log dir may be in system calls at once. Each of them occupies a thread
 // for as long as the disk hangs.
@@ -35,8 +37,8 @@ type appendNeeds struct {
 	batchBytes int64
 	roll       bool           // the batch belongs in the next segment
 	priority   space.Priority // how much of the last free disk space the batch may use; its log may allow more
-	// below is how many offsets before the log end offset the first segment must begin. It is 0 unless an empty follower
-	// gets a batch that begins before its log end offset.
+	// below is for an empty follower whose first batch begins before its log end offset. The first segment must then begin
+	// that many offsets before the log end offset. In all other cases below is 0.
 	below int64
 }
 
@@ -81,7 +83,7 @@ func (l *Log) runFileOp(op func() error) error {
 	return err
 }
 
-// notMaintainable returns the reason why canMaintain is false, so that no new work may begin on the log.
+// notMaintainable returns the error that says why canMaintain is false. Call it only in that case.
 func (l *Log) notMaintainable() error {
 	if err := l.dir.offline(); err != nil {
 		return err
@@ -117,10 +119,14 @@ func (l *Log) AwaitAppends() {
 	}
 	needs := l.fileOp.wanted
 	l.fileOp.wanted = appendNeeds{}
-	if needs.batchBytes > 0 && l.canMaintain() { // with 0, the append only had to wait, or another caller did the work
-		l.fileOp.err = l.runFileOp(func() error { return l.prepareAppend(needs) })
-		l.fileOp.errPriority = needs.priority
+	if needs.batchBytes == 0 {
+		return // the append only had to wait, or another caller has done the work
 	}
+	if !l.canMaintain() {
+		return // the next attempt of the append finds out why
+	}
+	l.fileOp.err = l.runFileOp(func() error { return l.prepareAppend(needs) })
+	l.fileOp.errPriority = needs.priority
 }
 
 // prepareAppend provides the first thing that an append lacks: an active segment, its open files, the file of the next
@@ -136,7 +142,7 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	switch seg := l.segments.active(); {
 	case seg == nil:
 		return l.roller.createFirstActive(priority, needs.below)
-	case seg.out == nil:
+	case seg.out == nil: // the segment is idle, and its files are closed
 		return l.activate(seg, priority)
 	case needs.roll:
 		return l.roller.prepareNextFile(priority)
@@ -145,9 +151,10 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	}
 }
 
-// whileSwapping releases Log.mu while it calls f, and holds Log.swapping meanwhile, which is the exclusive right to remove
-// or replace sealed segments. It is not a file operation: appends go on, and the log may roll, or begin to close or to be
-// truncated. The caller holds Log.mu, and has checked that swapping is not set.
+// whileSwapping calls f without Log.mu and with Log.swapping set. Log.swapping is the exclusive right to remove or replace
+// sealed segments. The caller holds Log.mu, and has checked that Log.swapping is not set.
+//
+// f is not a file operation: appends go on, and the log may roll, or begin to close or to be truncated.
 func (l *Log) whileSwapping(f func()) {
 	l.swapping = true
 	l.mu.Unlock()

@@ -60,7 +60,7 @@ func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 	return err
 }
 
-// allocateAs calls f, which takes a little disk space. On a full disk, the priority decides what happens:
+// allocateAs calls f, which takes a little disk space. On a full disk, the given priority decides what happens:
 //
 //   - If the priority may use the reserve, allocateAs releases the reserve after f has failed, and calls f again.
 //   - If it may not, and the reserve is already released, allocateAs returns ENOSPC without calling f.
@@ -69,8 +69,9 @@ func (lf *logFiles) allocateAs(priority space.Priority, f func() error) error {
 	return lf.dir.space.Retry(priority, firstErr, f)
 }
 
-// retryWithReserve calls f, which writes a small file. If the disk is full, it releases the reserve and calls f again. It
-// uses the log's own priority, but at least space.Marker, the lowest one that may use the reserve.
+// retryWithReserve calls f, which writes a small file. If the disk is full, it releases the reserve and calls f again.
+// Unlike allocateAs it does so for every log, because it raises the log's priority to at least space.Marker, the lowest
+// one that may use the reserve.
 func (lf *logFiles) retryWithReserve(f func() error) error {
 	firstErr := f()
 	return lf.dir.space.Retry(max(lf.priority, space.Marker), firstErr, f)
@@ -111,9 +112,9 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		return nil, err
 	}
 	var read *filecache.File
-	// Preallocate as much as an empty file gets for its first byte. If space is short, Allocate settles for leastStep.
-	const emptyFile, firstByte = 0, 1
-	to, err := lf.dir.space.Allocate(fd, emptyFile, allocateTo(emptyFile, firstByte, c), leastStep, c.SpacePriority)
+	const allocated, need = 0, 1 // the file is empty, and grows as it would for its first byte
+	want := allocateTo(allocated, need, c)
+	to, err := lf.dir.space.Allocate(fd, allocated, want, leastStep, c.SpacePriority) // only leastStep if space is short
 	if err != nil {
 		err = lf.allocationFailed(path, 0, err)
 	} else {
@@ -225,13 +226,13 @@ func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, e
 		if len(s.badRanges()) > 0 {
 			s.removeCorruptMarker(lf.dir.disk)
 		}
-		if removeErr := lf.dir.disk.Remove(s.path + snapshotSuffix); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+		if removeErr := ignoreMissing(lf.dir.disk.Remove(s.path + snapshotSuffix)); removeErr != nil {
 			err = removeErr // go on; the next start removes the snapshot
 		}
 		// A power loss can undo a rename that is not synced. This segment could then come back while the next one stays
 		// deleted, or after its leader epochs were dropped. So sync after each segment. If the sync fails for lack of space or
 		// descriptors, go on despite that risk, because deleting is what frees space and descriptors.
-		if syncErr := vfs.SyncDir(lf.dir.disk, lf.path); syncErr != nil && !IsTransient(syncErr) && !errors.Is(syncErr, fs.ErrNotExist) {
+		if syncErr := ignoreMissing(vfs.SyncDir(lf.dir.disk, lf.path)); syncErr != nil && !IsTransient(syncErr) {
 			lf.dir.failSoon(syncErr) // takes the log dir offline
 			return paths, i + 1, syncErr
 		}
@@ -239,7 +240,7 @@ func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, e
 	return paths, len(segments), err
 }
 
-// writeTxnIndex is replaceTxnIndex with the disk space reserve.
+// writeTxnIndex durably replaces the transaction index of the segment at path. On a full disk it uses the reserve.
 func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
 	if err := lf.dir.space.RetryWithReserve(func() error { return replaceTxnIndex(lf.dir.disk, path, txns) }); err != nil {
 		return fmt.Errorf("write transaction index %s: %w", path+txnSuffix, err)
@@ -276,7 +277,8 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 // removes both files. After a crash between the two files they do not match, and the index is rebuilt.
 func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 	if len(txns) > 0 {
-		const flush = true // only the content; WriteAtomic syncs the directory for both files
+		// Replace flushes the file but not the directory. WriteAtomic below syncs the directory for both files.
+		const flush = true
 		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), flush); err != nil {
 			return err
 		}
@@ -378,5 +380,6 @@ func (l *Log) SideFiles() vfs.Dir {
 
 // ownsFile reports whether a file in a partition directory belongs to the log, or is one of its side files.
 func (d *Dir) ownsFile(name string) bool {
-	return dirmeta.IsPartitionFile(name) || slices.ContainsFunc(d.opts.SideFilePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return dirmeta.IsPartitionFile(name) || slices.ContainsFunc(d.opts.SideFilePrefixes, hasPrefix)
 }

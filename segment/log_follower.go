@@ -10,10 +10,13 @@ import (
 	"millrace/segment/epoch"
 )
 
-// This file appends batches that already have offsets and leader epochs from another log. A follower copies them from its
-// leader, a future log from the replica that is being moved, and the leader of a mirrored partition from the source
-// cluster. The parameter named following is false only for the leader of a mirrored partition, which is subject to the same
-// limits as a producer.
+// This file appends batches that already have offsets and leader epochs from another log. There are three kinds of caller:
+//
+//   - A follower copies the batches from its leader.
+//   - A future log, which is a replica's new copy in another log dir, copies them from that replica.
+//   - The leader of a mirrored partition copies them from the source cluster. It is subject to the same limits as a producer.
+//
+// The parameter named following is true for the first two.
 
 // followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
 const followerMemoryTimeout = 2 * time.Second
@@ -21,8 +24,8 @@ const followerMemoryTimeout = 2 * time.Second
 // followerRunBytes is roughly how much a follower copies before it releases Log.mu, which event loops may be waiting for.
 const followerRunBytes = 64 << 10
 
-// errSegmentsOverlap means that the log has no live records, but its segments still cover some offsets of the batch with
-// deleted ones. The log must discard those segments before it can store the batch whole.
+// errSegmentsOverlap concerns a batch that begins below the end of a log whose records are all deleted. The log's segments
+// still cover some offsets of the batch. The log must discard those segments before it can store the batch whole.
 var errSegmentsOverlap = fmt.Errorf("%w: deleted records overlap the batch", ErrWouldBlock)
 
 // AppendAsFollower appends whole batches, and keeps the offsets and leader epochs that another log gave them. Producers'
@@ -63,10 +66,14 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 			if deadline.IsZero() {
 				deadline = time.Now().Add(followerMemoryTimeout)
 			}
-			if left := time.Until(deadline); left <= 0 || !l.AwaitMemory(left) {
+			left := time.Until(deadline)
+			if left <= 0 {
 				return err
 			}
-		default:
+			if ready := l.AwaitMemory(left); !ready {
+				return err
+			}
+		default: // all batches are appended, or waiting would not help
 			return err
 		}
 	}
@@ -157,7 +164,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 	wake := false
 	acknowledged := int64(-1) // the offset to report to OnDurable, or -1 for none
 	for len(batches) > 0 && err == nil {
-		l.mu.Lock()
+		l.mu.Lock() // for one run of about followerRunBytes
 		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
 			b := batch.Batch(batches)
 			b = b[:b.Size()]
@@ -168,7 +175,7 @@ func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err er
 				break
 			}
 			wake = wake || next.wakeWriter
-			if next.durable {
+			if next.durable { // the batch counts as written already
 				acknowledged = stored.NextOffset()
 			}
 			copied += len(stored)
@@ -209,7 +216,7 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 // appendAt appends one batch at its own offsets. Log.mu must be held.
 func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err error) {
 	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
-	if epoch < l.epochs.Latest() && !l.appendsBlocked() {
+	if epoch < l.epochs.Latest() && !l.appendsBlocked() { // a blocked append changes nothing, and is tried again
 		// The log may have a higher epoch without records, if it was the leader and was deposed before its first write.
 		// Drop that epoch, or checkAppendable would refuse the batch.
 		l.dropEpochsWithoutRecords()
@@ -247,9 +254,9 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	l.tail.write(seg, seg.size, b)
 	l.recordAppend(seg, b, base, last, epoch, now)
 	if b.IsControl() {
-		// A marker may invalidate a verification that is in progress for its producer (see BeginVerification). Whether it does
-		// depends on whether the marker has bumped the producer epoch, which a copied marker does not show. Assume that it has
-		// not, because the verification is then always invalidated.
+		// A marker may invalidate a verification that is in progress for its producer (see BeginVerification). That depends
+		// on whether the marker has bumped the producer epoch, which a copied marker does not show. The safe assumption is
+		// that it has not, because Revoke then always invalidates the verification.
 		const bumpsEpoch = false
 		l.producers.Revoke(b, bumpsEpoch)
 	}

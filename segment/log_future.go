@@ -12,8 +12,12 @@ import (
 
 // A future log is a copy of a partition's log in another log dir, which will replace it. As in Kafka, its directory is
 // named TOPIC-PARTITION.HEXID-future. A long topic name is shortened there, so the log is identified by topic ID and
-// partition. It is an ordinary log, except that its checkpoint entries are keyed by its directory name, because those
-// under the partition's name may belong to another log.
+// partition.
+//
+// It is an ordinary log, except that its directory name takes the place of the topic name (Log.topic). Its entries in the log
+// dir's checkpoint files are thus kept apart from those under the partition's name, which may belong to another log.
+//
+// A move has these steps:
 //
 //	CreateFuture, AppendAsFollower ...     the copy catches up
 //	Seal                                   the copy is complete and durable
@@ -73,8 +77,8 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Create the directory now. It tells the next start that there is a move to resume.
-	// runFileOp lets createDirectory release Log.mu around its system calls.
+	// An ordinary log gets its directory with its first append. Create this one now, because it tells the next start that
+	// there is a move to resume. runFileOp lets createDirectory release Log.mu around its system calls.
 	l.mu.Lock()
 	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
@@ -124,7 +128,8 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 			unsynced = append(unsynced, s.path)
 		}
 	}
-	// Sync before closing, because the journal discards the data of a closed log.
+	// Sync before closing, because the journal discards the data of a closed log. The log is closed even after an error, so
+	// the errors are collected.
 	for _, path := range unsynced {
 		err = errors.Join(err, syncFiles(l.dir.disk, path+logSuffix))
 	}
@@ -184,7 +189,7 @@ func (d *Dir) Promote(name, topic string, partition int32) error {
 	})
 }
 
-// promote is one attempt of Promote. Each step can be repeated.
+// promote is one attempt of Promote. Each step can be repeated. name is that of the future log's directory.
 func (d *Dir) promote(name, topic string, partition int32) error {
 	path := d.logPath(topicPartition{topic, partition})
 	from := filepath.Join(d.opts.Path, name)
@@ -193,8 +198,8 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 			return d.forgetFuture(name, partition)
 		}
 	}
-	// Copy the checkpoint entries to the partition's name before the rename. Those under the future log's name remain
-	// until after it, so the directory has its entries under either name.
+	// Copy the checkpoint entries to the partition's name. Those under the future log's name are removed only after the
+	// rename. So after a crash, the entries exist under whichever name the directory has.
 	for _, c := range d.checkpoints() {
 		if o, ok := c.Get(name, partition); ok {
 			c.Set(topic, partition, o)

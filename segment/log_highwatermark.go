@@ -18,8 +18,8 @@ const (
 // offset passes a transaction marker.
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
-	// markerOffset is the marker of the earliest transaction that is not stable yet. Once the high watermark has passed
-	// the marker, FirstUnstableOffset can advance.
+	// A transaction is stable once the high watermark has passed its marker. If offset passes the marker of the earliest
+	// unstable transaction, FirstUnstableOffset advances.
 	if offset > l.unstable.markerOffset.Load() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -58,17 +58,20 @@ func (l *Log) noteHighWatermark() {
 	}
 }
 
-// saveOffsets writes the checkpoint files whose entries logs change in memory only: the first damaged offsets, the log
-// start offsets, the durable end offsets and, if withHighWatermarks is set, the high watermarks. It skips unchanged
-// files.
+// saveOffsets writes four checkpoint files: the first damaged offsets, the log start offsets, the durable end offsets
+// and, if withHighWatermarks is set, the high watermarks. Logs change their entries in these files only in memory.
+// saveOffsets skips unchanged files.
 func (d *Dir) saveOffsets(withHighWatermarks bool) error {
 	// Write the damage first. Recovery detects lost records by a stored high watermark above the log end offset, and that
 	// evidence is gone once a lower high watermark is on disk.
 	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil {
 		return err
 	}
-	if err := d.ends.Write(); err != nil || !withHighWatermarks {
+	if err := d.ends.Write(); err != nil {
 		return err
+	}
+	if !withHighWatermarks {
+		return nil
 	}
 	for _, l := range d.Logs() {
 		l.noteHighWatermark()

@@ -27,7 +27,7 @@ func (r *retention) held(name string) int64 {
 			continue
 		}
 		offset := r.log.start.Load()
-		if h := r.raised[hold]; h.truncations == r.log.truncations.Load() {
+		if h := r.raised[hold]; h.truncations == r.log.truncations.Load() { // not truncated since the hold was raised
 			offset = max(offset, h.offset)
 		}
 		lowest = min(lowest, offset)
@@ -40,7 +40,9 @@ func (r *retention) held(name string) int64 {
 func (l *Log) Held(name string) (held, wanted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.retention.held(name), min(max(l.retention.expired, l.retention.requested), l.end.Load())
+	held = l.retention.held(name)
+	wanted = min(max(l.retention.expired, l.retention.requested), l.end.Load())
+	return held, wanted
 }
 
 // RaiseHold raises the named hold to offset, so that the hold no longer keeps the records below offset. It never lowers a
@@ -54,7 +56,8 @@ func (l *Log) RaiseHold(name string, offset int64) {
 	before := l.retention.held(name)
 	l.retention.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
 	// If the hold has kept expired records from being deleted, run retention now instead of at its next periodic pass.
-	if offset > before && l.retention.expired > before && !l.lifecycle.closed() {
+	keptExpired := l.retention.expired > before // expired is how far the last pass would have deleted without holds
+	if offset > before && keptExpired && !l.lifecycle.closed() {
 		l.dir.fileWorker.Submit(l.retention.job)
 	}
 }
@@ -77,8 +80,8 @@ func (l *Log) LimitRetention(offset int64) {
 	defer l.mu.Unlock()
 	// Have housekeeping apply retention soon if the new limit may allow more deletion. There are two cases:
 	//   - The limit rises.
-	//   - The log has AwaitsLimit, and gets its first limit. Retention has deleted nothing so far (keepFrom). The first limit
-	//     replaces math.MaxInt64, so it shows here as a limit that falls.
+	//   - The log gets its first limit, and LogConfig.AwaitsLimit has kept retention from deleting anything until now. The
+	//     first limit replaces math.MaxInt64, so it shows here as a limit that falls.
 	raised := offset > l.retention.limit
 	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit
 	if raised || mayBeFirstLimit {

@@ -30,11 +30,16 @@ const idleTimeout = time.Minute
 // idleTimeoutDiskFull replaces idleTimeout while the disk is full, because other logs may need the preallocated space.
 const idleTimeoutDiskFull = 2 * time.Second
 
-// evictBatchSize is how many logs evictIdle tries to close at least, or half of the open logs if that is fewer. Logs are
-// closed in batches because closing needs a checkpoint first.
+// evictBatchSize is the least number of logs that evictIdle tries to close in one call, unless that is more than half of
+// the open logs. Logs are closed in batches because closing needs a checkpoint first.
 const evictBatchSize = 256
 
-// openLogs is the set of logs whose active segment is open. Housekeeping visits them every second.
+// openLogs is the set of logs whose active segment is open. Housekeeping visits them every second, and closes some
+// (evictIdle) in three cases:
+//
+//   - More than 90% of limit are open.
+//   - The process is close to its limit of open files (filesShort).
+//   - A system call has failed for lack of a descriptor (outOfFiles).
 type openLogs struct {
 	limit      int         // how many logs may be open at once
 	highFile   int         // the descriptor number from which filesShort is true; 0 if open files are not limited
@@ -84,8 +89,8 @@ func (o *openLogs) filesShort() bool {
 	return fd >= o.highFile
 }
 
-// highFile returns the value of openLogs.highFile, which is a little below the number of descriptors at which the broker
-// refuses clients. It returns 0 if the process has no limit, or the limit is unknown.
+// highFile returns the value for openLogs.highFile. It is a little below the descriptor number from which the broker
+// refuses clients. It is 0 if the process has no limit of open files, or the limit is unknown.
 func highFile() int {
 	var r unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil || r.Cur >= math.MaxInt32 {
@@ -175,7 +180,8 @@ func (d *Dir) evictIdle() {
 	if len(logs) <= limit*9/10 {
 		return
 	}
-	excess := max(len(logs)-limit*8/10, min(len(logs)/2, evictBatchSize))
+	leastBatch := min(len(logs)/2, evictBatchSize)
+	excess := max(len(logs)-limit*8/10, leastBatch)
 	type aged struct {
 		log *Log
 		at  int64
@@ -204,12 +210,15 @@ func (d *Dir) evictIdle() {
 // busy reports whether the log has work in progress, or data that is not on disk in its own files. seg is the active
 // segment. Log.mu must be held.
 func (l *Log) busy(seg *segment) bool {
-	// The work is a file operation, a change of sealed segments (swapping), a write or a checkpoint. Or the file worker
-	// has yet to name seg, or is preallocating it or enlarging its indexes.
-	working := l.fileOp.running || l.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
-		!seg.named || seg.extending || seg.growing
+	changingFiles := l.fileOp.running || l.swapping // swapping: sealed segments are being replaced or removed
+	writing := !l.write.idle() || l.checkpoint.pending != nil
+	// The file worker gives seg its final name, preallocates it (extending) and enlarges its indexes (growing).
+	awaitsFileWorker := !seg.named || seg.extending || seg.growing
+	working := changingFiles || writing || awaitsFileWorker
+
 	previousUnsealed := len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
-	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.segments.firstUnflushed() != nil || previousUnsealed
+	notDurable := l.recovery.needsSync || l.durable.Load() < l.end.Load()
+	unsynced := notDurable || l.segments.firstUnflushed() != nil || previousUnsealed
 	return !l.canMaintain() || working || unsynced
 }
 
@@ -226,7 +235,11 @@ func (l *Log) closeIdle() bool {
 		}
 		return false
 	}
-	return !l.busy(seg) && l.runFileOp(func() error { return l.deactivate(seg) }) == nil
+	if l.busy(seg) {
+		return false // the log stays in openLogs, so housekeeping tries again
+	}
+	err := l.runFileOp(func() error { return l.deactivate(seg) })
+	return err == nil
 }
 
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
@@ -266,7 +279,7 @@ func (l *Log) deactivate(seg *segment) error {
 	seg.closeOut()     // the descriptor for writing
 	seg.handle.Close() // the descriptor for reading
 	seg.allocated = seg.size
-	l.tail.parkAll()
+	l.tail.parkAll()                                         // the pool may now reuse the slabs
 	l.write.marks, l.write.points = markQueue{}, pointRing{} // frees the remembered batch boundaries
 	l.dir.openLogs.remove(l)
 	l.dir.stats.IdleCloses.Add(1)
@@ -349,9 +362,9 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old.release()
 	seg.out = out
 	l.tail.partial = partial
-	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, but reads do
-	// not verify slabs. reopenedAt makes a replicated log serve the bytes below it from the file, where reads are verified.
-	// That is unnecessary if an older slab still has the same bytes as the block.
+	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, and reads
+	// verify only what they take from files. So set reopenedAt, below which a replicated log reads from the file. That is
+	// unnecessary if an older slab still has the same bytes, which shows that the block is intact.
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
 		seg.reopenedAt = size
 	}

@@ -26,7 +26,7 @@ type batchLocation struct {
 	base, last int64 // first and last offset
 }
 
-// end returns the boundary after the batch.
+// end returns the batch boundary (a mark) after the batch.
 func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.last + 1} }
 
 // headerSize is how much of a batch a lookup reads.
@@ -166,16 +166,18 @@ func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error
 // errBadIndex means that an index entry does not match the batch at its position.
 var errBadIndex = errors.New("index does not match log")
 
-// headerWalk says where walkHeaders begins: at a known batch boundary (checked is true), or at a position from an index
-// entry, which may be wrong (checked is false).
+// headerWalk says where walkHeaders begins. There are two kinds of beginning:
+//
+//   - If checked is true, pos is a known batch boundary, and least is the lowest base offset that the batch there may have.
+//     A header that does not fit means that the segment is corrupt.
+//   - If checked is false, pos and least come from an index entry, which may be wrong. least is the last offset of the
+//     batch. A header that does not fit means errBadIndex.
 type headerWalk struct {
-	seg    *segment
-	pos    int64
-	least  int64 // if checked, the lowest offset that the batch at pos may have; otherwise its last offset
-	wanted int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
-	// checked also decides what a mismatch at pos means. If it is true, an invalid header means a corrupt segment. If it is
-	// false, a batch that does not match the index entry means errBadIndex.
+	seg     *segment
+	pos     int64
+	least   int64
 	checked bool
+	wanted  int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
 }
 
 // walkHeaders follows batch headers to the first batch for which done returns true, and returns that batch. It returns
@@ -183,9 +185,7 @@ type headerWalk struct {
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
 	seg, pos, checked := walk.seg, walk.pos, walk.checked
-	// While checked is true, expected is the lowest base offset that the batch at pos may have. While checked is false,
-	// expected is the last offset of that batch according to the index.
-	expected := walk.least
+	expected := walk.least // for the batch at pos; its meaning depends on checked, as in headerWalk
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
 	windowPos, windowLen := int64(0), 0 // the window holds windowLen bytes of the segment, starting at windowPos
@@ -203,7 +203,7 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 		var h []byte
 		l.mu.Lock()
 		size, endOffset := seg.size, seg.nextOffset
-		if !checked && pos+headerSize > size {
+		if !checked && pos+headerSize > size { // the index entry points beyond the last header
 			l.mu.Unlock()
 			return batchLocation{}, false, errBadIndex
 		}
@@ -236,7 +236,7 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			}
 			// If the header straddles the end of the written bytes, its rest is already in the window, copied from the
 			// slab.
-			if n == int(readEnd-pos) && n < headerSize {
+			if reachedReadEnd := n == int(readEnd-pos); reachedReadEnd && n < headerSize {
 				n += fromSlab
 			}
 			windowPos, windowLen = pos, n
@@ -266,9 +266,10 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			return p, true, nil
 		}
 		pos, expected = pos+p.size, p.last+1
-		readSize = len(w.b)
-		if p.size >= int64(readSize) {
+		if p.size >= int64(len(w.b)) {
 			readSize = headerSize // batches are large, so read only their headers
+		} else {
+			readSize = len(w.b)
 		}
 	}
 }

@@ -33,13 +33,16 @@ func (r *markQueue) add(m mark) {
 	r.Push(m)
 }
 
-// upTo returns where a write of seg that should not go beyond pos ends: at the last mark at or before pos or, if there is
-// none, at the first mark after pos. seg must be the segment of the oldest mark; otherwise the result is the zero mark.
+// upTo returns the mark at which a write of seg should end, given that it should not go beyond pos. That is the last mark
+// at or before pos. If there is none, it is the first mark after pos. seg must be the segment of the oldest mark; otherwise
+// the result is the zero mark.
 func (r *markQueue) upTo(seg *segment, pos int64) mark {
 	best := mark{}
 	for _, m := range r.Items() {
-		foundBest := best.seg != nil && m.pos > pos
-		if m.seg != seg || foundBest {
+		if m.seg != seg {
+			break
+		}
+		if isFirst := best.seg == nil; m.pos > pos && !isFirst {
 			break
 		}
 		best = m
@@ -54,8 +57,8 @@ func (r *markQueue) written(m mark) {
 	}
 }
 
-// pointRing holds the batch boundaries of the most recent commits and reads for followers. The high watermark and readers at
-// the tail are usually at one of them, so most reads need no index lookup.
+// pointRing holds the marks at which the most recent commits, and reads for followers, have ended. The high watermark
+// and readers at the tail are usually at one of them, so most reads need no index lookup.
 type pointRing struct {
 	points [8]mark
 	next   int // counts the additions; modulo len(points), it is the slot to overwrite next

@@ -16,8 +16,8 @@ import (
 //
 // An empty batch is only a header, so a lookup recognizes it by a size of headerSize.
 
-// IsOnlyPadding reports whether b, a batch of this log, is padding that holds no state of an active producer. A copy of
-// the log has its own segment boundaries, and must leave such a batch out unless it is the last batch of the log.
+// IsOnlyPadding reports whether b, a batch of this log, is padding that holds no state of an active producer. Another replica
+// or copy of the log has its own segment boundaries, and must leave such a batch out unless it is the last batch of the log.
 func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	if b.Count() > 0 {
 		return false
@@ -25,14 +25,15 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 	l.mu.Lock()
 	endsSegment := len(l.segments) > 0 && l.segments.at(b.LastOffset()).nextOffset == b.NextOffset()
 	l.mu.Unlock()
+	if !endsSegment {
+		return false
+	}
 	// LastRecords lists the active producers. The header of an emptied batch still matters to its producer if it is a
 	// marker, or is needed to continue the sequence or to recognize a retry.
-	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
-		if r.ProducerID != b.ProducerID() {
-			return false
-		}
-		return r.NeedsDataBatch(b) || b.IsControl()
+	holdsState := slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
+		return r.ProducerID == b.ProducerID() && (r.NeedsDataBatch(b) || b.IsControl())
 	})
+	return !holdsState
 }
 
 // skipPadding returns the first batch that is not padding, beginning with the batch at. If only padding follows below the
@@ -54,7 +55,8 @@ func (r reader) skipPadding(at batchLocation, upTo int64) (_ batchLocation, err 
 // takes up to budget bytes, and would otherwise end at limit. Only the segments whose end the read reaches are examined,
 // so most reads cost no I/O here.
 func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (mark, error) {
-	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
+	seg, pos := at.seg, at.pos // where the read enters the segment that is being examined
+	for seg != nil {
 		r.log.mu.Lock()
 		budget -= seg.size - pos // what is left at the end of seg; negative if the read ends before
 		end := seg.nextOffset
@@ -64,13 +66,15 @@ func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (
 			next = nil // files after seg may be lost, so the read (reader.collect) does not go beyond it
 		}
 		r.log.mu.Unlock()
-		// There is nothing to leave out in four cases:
-		//   - The segment is not sealed, so it was never compacted.
-		//   - limit is in the segment or at its end. Padding there is the last batch below limit, which may be sent.
-		//   - The budget ends before the place of any padding.
-		//   - The segment is suspected of corruption, so the read takes at most one batch of it.
-		if !sealed || end >= limit.offset || budget+headerSize <= 0 || seg.suspect.Load() {
-			break
+		switch {
+		case !sealed: // the segment was never compacted
+			return limit, nil
+		case end >= limit.offset: // the read ends in seg anyway; padding there is the last batch below limit, and may be sent
+			return limit, nil
+		case budget <= -headerSize: // the budget ends before the last headerSize bytes of seg, where padding would be
+			return limit, nil
+		case seg.suspect.Load(): // seg may be corrupt, so the read takes at most one batch of it
+			return limit, nil
 		}
 		last, found, err := r.locateIn(seg, end-1)
 		switch {
@@ -79,9 +83,9 @@ func (r reader) limitBeforePadding(at batchLocation, limit mark, budget int64) (
 		case err != nil:
 			return limit, nil // the batches before the failure may be readable; a read that reaches it reports it
 		case found && last.size == headerSize:
-			return mark{seg, last.pos, last.base}, nil
+			return mark{seg: seg, pos: last.pos, offset: last.base}, nil
 		}
-		seg = next
+		seg, pos = next, 0
 	}
 	return limit, nil
 }

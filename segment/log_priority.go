@@ -16,14 +16,16 @@ import (
 //	Broker   dead letters and copies of delayed messages; they may use all of the headroom
 //	Marker   transaction markers; they may also use the reserve
 //
-// The headroom exists for queues. A queue has to store a dead letter or a copy before it can delete the original.
+// The headroom exists for queues. Before a queue can delete an old record, it may have to store the record again: as a dead
+// letter, or as a copy of a message that is still delayed.
 
-// maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
+// maxReservedHiddenBytes is the size limit for a batch that gets the priority space.Marker without being a transaction
+// marker; see hasMarkerPriority.
 const maxReservedHiddenBytes = 256 << 10
 
 // hasMarkerPriority reports whether b has the priority space.Marker. Transaction markers have it, and so do the small
-// batches that the broker appends to a queue and hides from consumers. The queue may have to append such a batch before
-// it can raise its hold on retention (Log.RaiseHold), and only then can retention free space.
+// batches that the broker appends to a queue and hides from consumers. Retention deletes nothing above a queue's hold
+// (Log.RaiseHold), and the queue may have to append such a batch before it can raise the hold and so free space.
 func hasMarkerPriority(b batch.Batch) bool {
 	smallHiddenFromBroker := b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
 	return b.IsControl() || smallHiddenFromBroker
@@ -31,7 +33,7 @@ func hasMarkerPriority(b batch.Batch) bool {
 
 // leaderPriority returns the priority with which a leader appends b. Log.mu must be held.
 func (l *Log) leaderPriority(b batch.Batch, rules TxnRules) space.Priority {
-	deadLetters := l.cfg.DeadLetters && rules.FromBroker
+	deadLetters := l.cfg.DeadLetters && rules.FromBroker // what the broker writes to a dead-letter topic
 	switch {
 	case hasMarkerPriority(b):
 		return space.Marker

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -23,7 +22,7 @@ type ReadMode uint8
 const (
 	// ForBroker is for the broker's own reads. It returns padding, and leaves the check of CRCs to the caller.
 	ForBroker ReadMode = iota
-	// ForConsumer omits padding that is followed by another batch below UpTo. It skips padding at Offset and stops before
+	// ForConsumer hides padding, unless the padding is the last batch below UpTo. It skips padding at Offset and stops before
 	// any later padding, so it may return fewer than MaxBytes although more is available.
 	ForConsumer
 	// ForVerifier is for tools that compare replicas. It is like ForConsumer, but prefers the segment files to memory,
@@ -47,7 +46,7 @@ type ReadOptions struct {
 
 	// Committed is set for a read_committed consumer, whose UpTo is at most the last stable offset.
 	Committed bool
-	Aborted   []AbortedTxn // ReadInfo.Aborted is appended to it
+	Aborted   []AbortedTxn // memory for the result: ReadInfo.Aborted is this slice with the transactions appended
 }
 
 // ReadInfo describes the batches that Read has returned.
@@ -99,7 +98,7 @@ func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 		return dst, ErrOffsetOutOfRange
 	}
 	if r.mode == ForConsumer {
-		l.tail.consumed.Mark() // a follower caches new data only while it has consumers
+		l.tail.consumed.Mark() // notes that the log has consumers; a follower caches new data only while it has some
 	}
 	o.UpTo = min(o.UpTo, end)
 	if o.Offset >= o.UpTo {
@@ -171,16 +170,19 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	oldLen := len(dst)
 	dst, err = r.collect(dst, at, limit, budget)
 	if err != nil {
+		// If only a later file cannot be opened, return what was found so far. The file may be missing or unreadable
+		// (isPersistent), or may already count as a corrupt range for that reason (ErrCorrupt from openByName).
 		hasFirstBatch := int64(BytesIn(dst[oldLen:])) >= at.size
-		// isPersistent covers a missing file and I/O errors. ErrCorrupt is how openByName reports a file that stays unopenable.
 		cannotOpenFile := vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)
-		if hasFirstBatch && cannotOpenFile {
-			err = nil // only a later file has failed, so return what was found so far
+		if onlyLaterFileFailed := hasFirstBatch && cannotOpenFile; !onlyLaterFileFailed {
+			return releaseFrom(dst, oldLen), r.outOfRangeIfDeleted(offset, err)
 		}
+		err = nil
 	}
-	if err == nil && r.mode == ForConsumer { // ForBroker leaves the CRCs to the caller
+	switch r.mode { // ForBroker leaves the CRCs to the caller
+	case ForConsumer:
 		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCsOnce)
-	} else if err == nil && r.mode == ForVerifier {
+	case ForVerifier:
 		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCs)
 	}
 	if err != nil {
@@ -212,15 +214,15 @@ func (r reader) boundary(upTo int64) (mark, error) {
 		l.mu.Unlock()
 		return m, nil
 	}
-	m, ok := l.write.points.find(upTo)
-	if !ok {
+	m, known := l.write.points.find(upTo) // the ends of recent commits and reads
+	if !known {
 		if seg := l.segments.at(upTo); seg.baseOffset == upTo {
-			m, ok = mark{seg, 0, upTo}, true // do not read the batch at upTo, which may be corrupt
+			m, known = mark{seg, 0, upTo}, true // a lookup would read the batch at upTo, which may be corrupt
 		}
 	}
-	ok = ok && !m.seg.dropped
+	usable := known && !m.seg.dropped
 	l.mu.Unlock()
-	if ok {
+	if usable {
 		return m, nil
 	}
 	p, err := r.locate(upTo)
@@ -228,8 +230,8 @@ func (r reader) boundary(upTo int64) (mark, error) {
 }
 
 // collect appends the ranges between the batch first and the boundary limit, up to budget bytes. It takes them from the
-// tail slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and where a gap
-// may follow. It may return ranges together with an error.
+// tail slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and after a
+// segment that may be followed by lost files. It may return ranges together with an error.
 func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int64) ([]Range, error) {
 	l := r.log
 	seg, pos := first.seg, first.pos
@@ -250,7 +252,7 @@ func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int
 			endsHere = true
 		}
 		if seg.suspect.Load() {
-			if !seg.scrubRequested.Swap(true) { // only once, because the scrub may fail
+			if requested := seg.scrubRequested.Swap(true); !requested { // request it only once, because the scrub may fail
 				l.dir.scrubber.suspect(l, seg)
 			}
 			if seg != first.seg {
@@ -271,7 +273,8 @@ func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int
 			pos = 0
 			continue
 		}
-		// Take the next range from a slab if possible. Bytes at or above seg.written are nowhere else.
+		// Take the next range from a slab if possible, and otherwise from the file. Bytes at or above seg.written are only
+		// in slabs.
 		n := min(budget, end-pos)
 		var part Range
 		fileEnd := seg.written // where a range of the file would have to end
@@ -343,7 +346,7 @@ func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 			return nil, err
 		}
 	}
-	if f.TakeUnreadable() { // an earlier read of this file has failed
+	if f.TakeUnreadable() { // reports that an earlier read of this file has failed, and clears that mark
 		r.log.dir.scrubber.suspect(r.log, seg)
 	}
 	return f, nil
@@ -397,7 +400,7 @@ func (r reader) fillHandle(seg *segment) (*filecache.File, error) {
 	return f, err
 }
 
-// readChunk is how many bytes Batches reads at a time, unless it has MaxBytes.
+// readChunk is how many bytes Batches reads at a time, unless BatchOptions.MaxBytes is set.
 const readChunk = 1 << 20
 
 // BatchOptions selects what Batches reads, and into which memory.
@@ -426,11 +429,14 @@ func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
 	if o.Buffer == nil {
 		o.Buffer = new(BatchBuffer)
 	}
-	singleRead := o.MaxBytes != 0
-	o.MaxBytes = cmp.Or(o.MaxBytes, readChunk)
-	for singleRead || o.Offset < o.UpTo {
+	if o.MaxBytes != 0 { // a single read
+		_, err := l.readBatches(o, f)
+		return err
+	}
+	o.MaxBytes = readChunk
+	for o.Offset < o.UpTo {
 		next, err := l.readBatches(o, f)
-		if singleRead || err != nil || next == o.Offset {
+		if err != nil || next == o.Offset {
 			return err
 		}
 		o.Offset = next
@@ -443,7 +449,9 @@ func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
 func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	buf := o.Buffer
 	read := func() (err error) {
-		buf.ranges, _, err = l.Read(buf.ranges[:0], ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: o.MaxBytes, MinOne: true, Block: true, Mode: o.Mode})
+		buf.ranges, _, err = l.Read(buf.ranges[:0], ReadOptions{
+			Offset: o.Offset, UpTo: o.UpTo, MaxBytes: o.MaxBytes, MinOne: true, Block: true, Mode: o.Mode,
+		})
 		return err
 	}
 	if o.Mode == ForBroker {
@@ -457,7 +465,7 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	// A background read loads its file ranges into the page cache first, at the pace of the I/O scheduler.
 	for _, r := range buf.ranges {
 		if o.Background && r.Mem == nil {
-			_ = r.Ref.(*filecache.File).LoadForReplica(r.Off, r.Len) // copyBatches meets any error again
+			_ = r.Ref.(*filecache.File).LoadForReplica(r.Off, r.Len) // if this fails, the read in copyBatches reports the error
 		}
 	}
 	if o.Slot == nil {

@@ -12,27 +12,35 @@ import (
 // that overlap the returned batches, so that the consumer can drop their records. The two steps are not atomic, so it
 // starts over if compaction or a truncation has changed the segments in between.
 func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
-	for oldLen := len(dst); ; {
+	oldLen := len(dst)
+	for {
 		replacements, truncations := r.log.aborts.replacements.Load(), r.log.truncations.Load()
 		var err error
-		if dst, err = r.readRanges(dst, o); err != nil || len(dst) == oldLen {
+		dst, err = r.readRanges(dst, o)
+		if err != nil || len(dst) == oldLen {
 			return dst, o.Aborted, err
 		}
-		all, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[oldLen:])), o.UpTo)
-		// If compaction or a truncation has removed segments since the read, their aborted transactions may be missing from all.
+		aborted, err := r.abortedInRead(o.Aborted, o.Offset, int64(BytesIn(dst[oldLen:])), o.UpTo)
+		// If compaction or a truncation has removed segments since the read, their aborted transactions may be missing.
 		changed := r.log.aborts.replacements.Load() != replacements || r.log.truncations.Load() != truncations
-		if err = r.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
-			return dst, all, nil
+		err = r.outOfRangeIfDeleted(o.Offset, err)
+		if err == nil && !changed {
+			return dst, aborted, nil
 		}
+
+		// The ranges cannot be served. Release them, and either read again or fail.
 		dst = releaseFrom(dst, oldLen)
 		// The outcome of a transaction is undecided if its marker may lie in a corrupt range. The records before such a
 		// transaction can still be served.
-		if e, ok := errors.AsType[*undecidedError](err); ok && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo {
-			o.UpTo = e.txn.FirstOffset // read again, up to the transaction whose outcome is unknown
-		} else if !changed {
+		e, undecided := errors.AsType[*undecidedError](err)
+		switch {
+		case undecided && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo:
+			o.UpTo = e.txn.FirstOffset // read again, up to that transaction
+		case changed:
+			// Read again from the new segments.
+		default:
 			return dst, o.Aborted, err
 		}
-		// UpTo was lowered or the segments have changed, so read again.
 	}
 }
 
@@ -88,18 +96,20 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	if x == nil { // an error, or the segment has no index
 		return end, err
 	}
-	entry, at, ok := x.offsets.TryLookupPosition(uint32(pos-1), r.block)
+	entryOffset, entryPos, ok := x.offsets.TryLookupPosition(uint32(pos-1), r.block)
 	if !ok {
 		return end, ErrWouldBlock
 	}
-	// Follow the headers from that index entry to the batch that reaches pos. walkHeaders compares the entry with the batch
-	// at its position, unless checked is set. Position 0 is the start of the segment and not an entry, so there is nothing to
-	// compare. wanted makes the walk skip all corrupt ranges.
-	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0}
-	last, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
+	// Follow the headers from that index entry to the batch that reaches pos.
+	walk := headerWalk{
+		seg: seg, pos: int64(entryPos), least: entryOffset,
+		wanted:  end,           // step over all corrupt ranges
+		checked: entryPos == 0, // the start of the segment is a batch boundary; any other position must be verified
+	}
+	final, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
 	switch {
 	case found:
-		return last.last + 1, nil
+		return final.last + 1, nil
 	case errors.Is(err, errBadIndex), errors.Is(err, ErrCorrupt):
 		return end, nil
 	}

@@ -26,16 +26,16 @@ func (r reader) readForReplica(dst []Range, offset int64, maxBytes int) (ranges 
 		}
 		dst, next, err = r.readWholeBatches(dst, offset, int64(maxBytes))
 		if r.log.truncations.Load() != truncations {
-			err = errReplaced
+			err = errReplaced // whatever was read may be gone
 		}
 		if err == nil {
 			return dst, next, nil
 		}
 		dst = releaseFrom(dst, oldLen)
-		switch {
-		case !errors.Is(err, errReplaced):
+		if !errors.Is(err, errReplaced) {
 			return dst, offset, r.outOfRangeIfDeleted(offset, err)
-		case !r.block:
+		}
+		if !r.block {
 			return dst, offset, ErrWouldBlock // the files of the new segment are not open
 		}
 	}
@@ -43,16 +43,7 @@ func (r reader) readForReplica(dst []Range, offset int64, maxBytes int) (ranges 
 
 // readWholeBatches is one attempt of readForReplica. It may return ranges together with an error.
 func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range, next int64, err error) {
-	// Find the first batch. Skip padding, unless it is the last batch of the log.
-	at, err := r.locate(offset)
-	for err == nil && at.size == headerSize && at.last+1 < r.log.end.Load() {
-		var isPadding bool
-		isPadding, err = r.isOnlyPaddingAt(at)
-		if !isPadding { // also after an error
-			break
-		}
-		at, err = r.locate(at.last + 1)
-	}
+	at, err := r.locateForReplica(offset)
 	if err != nil {
 		return dst, 0, err
 	}
@@ -84,6 +75,24 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	return dst, limit.offset, err
 }
 
+// locateForReplica finds the first batch of a read at offset. It skips padding, unless that is the last batch of the log.
+func (r reader) locateForReplica(offset int64) (batchLocation, error) {
+	for {
+		at, err := r.locate(offset)
+		if err != nil {
+			return at, err
+		}
+		mayBeSkipped := at.size == headerSize && at.last+1 < r.log.end.Load() // empty, and not the last batch
+		if !mayBeSkipped {
+			return at, nil
+		}
+		if isPadding, err := r.isOnlyPaddingAt(at); err != nil || !isPadding {
+			return at, err
+		}
+		offset = at.last + 1
+	}
+}
+
 // isOnlyPaddingAt reads the header of an empty batch, and reports whether the batch is padding that no producer needs
 // (see IsOnlyPadding).
 func (r reader) isOnlyPaddingAt(at batchLocation) (bool, error) {
@@ -106,7 +115,8 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	l.mu.Lock()
 	segEnd := mark{seg: seg, pos: seg.size, offset: seg.nextOffset}
 	sealed := seg.sealed()
-	if segEnd.pos <= maxPos && seg == l.segments.active() && !l.truncating() {
+	readsToLogEnd := segEnd.pos <= maxPos && seg == l.segments.active()
+	if readsToLogEnd && !l.truncating() {
 		// Remember the boundary, which saves index lookups: the follower's next read begins here, and the high watermark
 		// will stop here.
 		l.write.points.add(segEnd)
@@ -122,10 +132,7 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	case maxPos == segEnd.pos && !sealed: // the usual case: the reader is near the end of the log
 		return segEnd, nil
 	}
-	// Follow the headers after the first batch. accept moves limit past each batch that fits. There are two places to begin.
-	// walk begins at the end of the first batch, which is a known ("checked") batch boundary. indexed begins at an index
-	// entry near maxPos if there is one. That is faster, but the entry may be wrong.
-	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
+	// Follow the headers after the first batch. accept moves limit past each batch that fits.
 	accept := func(p batchLocation) (done bool) {
 		isPadding := sealed && p.size == headerSize && p.pos+p.size == segEnd.pos
 		if p.pos+p.size > maxPos || isPadding {
@@ -134,16 +141,19 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 		limit = p.end()
 		return limit.pos == maxPos
 	}
-	indexed, err := r.skipAhead(walk, maxPos)
+	// The walk can begin in two places. The end of the first batch is a known ("checked") batch boundary. An index entry near
+	// maxPos is faster, but may be wrong. Try the index entry first, if there is one.
+	fromFirst := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
+	fromIndex, err := r.skipAhead(fromFirst, maxPos)
 	if err != nil {
 		return limit, err
 	}
-	_, _, err = r.walkHeaders(indexed, accept)
+	_, _, err = r.walkHeaders(fromIndex, accept)
 	// If the walk began at an index entry and accepted no batch, the entry is wrong. Walk again from the first batch.
-	stuckAtIndexEntry := !indexed.checked && limit.pos <= indexed.pos
+	stuckAtIndexEntry := !fromIndex.checked && limit.pos <= fromIndex.pos
 	readFailed := err != nil && !errors.Is(err, errBadIndex)
 	if stuckAtIndexEntry && !readFailed {
-		_, _, err = r.walkHeaders(walk, accept) // rebuilding the index is left to a lookup by offset
+		_, _, err = r.walkHeaders(fromFirst, accept) // rebuilding the index is left to a lookup by offset
 	}
 	if errors.Is(err, ErrCorrupt) {
 		err = nil // return the batches before the corruption; the next read reports it
@@ -166,7 +176,7 @@ func (r reader) skipAhead(w headerWalk, maxPos int64) (headerWalk, error) {
 		}
 		entryOffset, entryPos = offset, int64(pos)
 		if entryPos <= w.pos {
-			return w, nil
+			return w, nil // the entry is not ahead of the walk
 		}
 	}
 	// In an unchecked walk, least is the last offset that the batch at pos must have. walkHeaders confirms that.

@@ -33,8 +33,9 @@ func (l *Log) Corrupt() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != notDamaged // notDamaged stands for "no such offset"
-	l.integrity.mayBeCorrupt.Store(corrupt)                                // once the log is repaired, later calls need no lock
+	const none = notDamaged // the result of firstCorruptOffset if there is no such offset
+	corrupt := l.segments.firstCorruptOffset(l.start.Load()) != none
+	l.integrity.mayBeCorrupt.Store(corrupt) // once the log is repaired, later calls need no lock
 	return corrupt
 }
 
@@ -44,8 +45,10 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, seg := range l.segments {
-		if seg.suspect.Load() && !seg.scrubRequested.Swap(true) {
-			l.dir.scrubber.suspect(l, seg) // requests the scrub
+		if seg.suspect.Load() {
+			if wasRequested := seg.scrubRequested.Swap(true); !wasRequested {
+				l.dir.scrubber.suspect(l, seg) // requests the scrub
+			}
 		}
 		for _, b := range seg.badRanges() {
 			if b.ToOffset > l.start.Load() {
@@ -67,7 +70,7 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	}
 	if b.From == b.To {
 		seg.addBadRanges(b)
-	} else if !seg.suspect.Swap(true) {
+	} else if wasSuspect := seg.suspect.Swap(true); !wasSuspect {
 		// The segment has just become suspect, and needs one scrub. Clearing corruptionLogged makes the caller,
 		// integrity.corrupt, request that scrub. Setting scrubRequested keeps others from requesting a second one.
 		seg.scrubRequested.Store(true)
@@ -78,7 +81,8 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 
 // noteCorruption tells the owner that the log is corrupt, unless the log already counts as corrupt. Log.mu must be held.
 func (g *integrity) noteCorruption() {
-	if !g.mayBeCorrupt.Swap(true) && g.log.opts.OnCorrupt != nil && !g.log.lifecycle.closed() {
+	wasCorrupt := g.mayBeCorrupt.Swap(true)
+	if !wasCorrupt && g.log.opts.OnCorrupt != nil && !g.log.lifecycle.closed() {
 		g.log.dir.fileWorker.Submit(g.log.opts.OnCorrupt)
 	}
 }
@@ -115,7 +119,7 @@ func (p *patch) apply() error {
 	if err != nil {
 		return err
 	}
-	defer l.endSwap()
+	defer l.endSwap() // clears Log.swapping, which beginPatch has set
 	seg.openMu.Lock() // keeps integrity.checkFile from changing the corrupt ranges
 	defer seg.openMu.Unlock()
 	if !slices.Contains(seg.badRanges(), r) { // they have changed since beginPatch
@@ -182,7 +186,7 @@ func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 	if !slices.Contains(seg.badRanges(), r) {
 		return nil, ErrSegmentGone
 	}
-	if !seg.sealed() { // the writer may rewrite its last block
+	if !seg.sealed() { // a write to the segment's last block could collide with the patch
 		l.dir.scrubber.suspect(l, seg) // the scrubber rolls a suspect segment, so that a later attempt finds it sealed
 		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
 	}
@@ -216,14 +220,15 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 	dropped := seg.dropped
 	g.noteFailedRead(seg, b)
 	l.mu.Unlock()
-	if dropped { // the segment has left the log, and a truncation may have shortened its file: this is no corruption
+	if dropped {
+		// This is no corruption: the segment has left the log, and a truncation may have shortened its file.
 		return l.explainOpenError(seg, ErrOffsetOutOfRange)
 	}
 	l.dir.stats.CorruptReads.Add(1)
 	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
 		return failure.err // the file exists and may become readable again, so readers must not skip it as corrupt
 	}
-	if !seg.corruptionLogged.Swap(true) {
+	if wasLogged := seg.corruptionLogged.Swap(true); !wasLogged {
 		l.dir.scrubber.suspect(l, seg)
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)

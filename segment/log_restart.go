@@ -20,7 +20,7 @@ import (
 //
 //  1. beginRestart creates the file OFFSET.restart.
 //  2. completeRestart makes that file durable, removes the log's files and moves its checkpoint entries to OFFSET.
-//  3. endRestart removes the file.
+//  3. endRestart, which completeRestart calls last, removes the file.
 //
 // A crash during step 2 can leave a part of the old records, or an empty log at the wrong offset. Recovery then finds the
 // file, and completes the restart.
@@ -46,17 +46,18 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 			return err
 		}
 	}
-	// trim.mu keeps AdvanceStartOffset away.
+	// trim.mu keeps AdvanceStartOffset from running during the restart.
 	l.trim.mu.Lock()
 	defer l.trim.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Wait until all appended records are durable. Truncate can skip that if it removes nothing, but a restart cannot.
+	// Wait until all appended records are durable. awaitDrained does so only for a caller that removes records.
 	removesRecords := func() bool { return true }
 	if err := l.awaitDrained(removesRecords); err != nil {
 		return err
 	}
-	if l.directory.absent() { // the log dir remembers no offsets for a log without a directory
+	// Create the directory if there is none, because the log dir remembers no offsets for a log without one.
+	if l.directory.absent() {
 		if err := l.runFileOp(l.createDirectory); err != nil {
 			return err
 		}
@@ -85,9 +86,10 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	if err := d.space.RetryWithReserve(begin); err != nil {
 		return err
 	}
-	// There is no way back from here. The restart waits for file descriptors, and a failure takes the log dir offline.
+	// OFFSET.restart exists, so the restart must now be completed. A lack of file descriptors is retried, and a failure takes
+	// the log dir offline.
 	const allSegments = math.MaxInt
-	l.detachSegments(allSegments, nil) // closes them and takes them out of the log, keeping none; their files remain
+	l.detachSegments(allSegments, nil /* kept */) // closes them and takes them out of the log; their files remain
 	l.mu.Lock()
 	l.epochs = epoch.Cache{} // before the epoch file is removed, so that no goroutine writes the old epochs again
 	l.mu.Unlock()
@@ -99,9 +101,11 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 		l.aborts.writeMu.Lock()
 		defer l.aborts.writeMu.Unlock()
 		err := d.space.RetryWithReserve(func() error { return l.files.completeRestart(offset) })
-		if errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err) && offset >= l.end.Load() {
-			// The disk is too full to write the checkpoint files. Finish anyway: the old entries are not above offset, so
-			// they hide no record. Until they are replaced, a crash leaves an empty log that counts as damaged.
+		noSpaceForCheckpoints := errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err)
+		if noSpaceForCheckpoints && offset >= l.end.Load() {
+			// The log's files are gone, but the checkpoint files still have its old offsets. Finish anyway: those offsets
+			// are not above the new start, so they hide no new record. Until they are replaced, a crash leaves an empty log
+			// that counts as damaged.
 			return l.files.endRestart(offset)
 		}
 		return err
@@ -183,10 +187,12 @@ var errStaleCheckpoints = errors.New("the checkpoint files describe the old log"
 func (lf *logFiles) endRestart(offset int64) error {
 	d := lf.dir
 	info, err := os.Stat(lf.restartPath(offset))
-	if err == nil && info.Size() > 0 {
-		err = d.disk.Rename(lf.restartPath(offset), lf.snapshotPath(offset))
-	} else if err == nil {
-		err = d.disk.Remove(lf.restartPath(offset))
+	if err == nil {
+		if hasProducers := info.Size() > 0; hasProducers {
+			err = d.disk.Rename(lf.restartPath(offset), lf.snapshotPath(offset))
+		} else {
+			err = d.disk.Remove(lf.restartPath(offset))
+		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -209,7 +215,8 @@ func (lf *logFiles) removeLogFiles() error {
 	suffixes := []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, snapshotSuffix, corruptMarkerSuffix}
 	for _, e := range entries {
 		_, suffix := splitName(strings.TrimSuffix(e.Name(), swapSuffix)) // compaction's *.swap files are removed too
-		if e.Name() != epochFileName && !slices.Contains(suffixes, suffix) {
+		isLogFile := e.Name() == epochFileName || slices.Contains(suffixes, suffix)
+		if !isLogFile {
 			continue
 		}
 		if err := d.disk.Remove(filepath.Join(lf.path, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -21,17 +21,19 @@ const (
 // retention decides which of a log's oldest segments are deleted. It changes the log only through Log.deleteOldest.
 // Passes run on the file worker and for housekeeping, possibly at the same time. Log.mu guards the fields.
 //
-// A segment is due if it exceeds retention.ms or retention.bytes. Two things can still keep it (log_hold.go). A hold is an
-// offset from which a feature, such as a queue with delayed messages, still needs the records. The field limit is a
-// similar offset for replication and tiering.
+// A segment is due if it exceeds retention.ms or retention.bytes. Two kinds of offset can still keep it (log_hold.go):
+//
+//   - A hold is an offset from which a feature, such as a queue with delayed messages, still needs the records. Its owner
+//     raises it when it needs fewer records. Log.Held tells the owner how far deletion would go without holds.
+//   - The limit is an offset from which replication or tiering still needs the records.
 //
 // Invariants: only sealed segments are deleted, oldest first. A record at or above the log start offset is deleted only
 // if it is durable, and lies below the high watermark, all holds and the limit.
 type retention struct {
 	log       *Log
-	raised    map[string]raisedHold // by the name of the hold
-	expired   int64                 // where the log would start without holds, or 0, as of the last pass; see Held
-	requested int64                 // the offset that was last passed to LimitToHolds
+	raised    map[string]raisedHold // how far each hold has been raised, by its name
+	expired   int64                 // for Held: where the last pass would have ended without holds; 0 if no hold stopped it
+	requested int64                 // for Held: the log start offset that a caller of LimitToHolds last asked for
 	limit     int64                 // set by LimitRetention; math.MaxInt64 if there is none
 }
 
@@ -63,7 +65,8 @@ func (r *retention) dropDue(now int64, mayRoll bool) (int, error) {
 	l := r.log
 	ages := r.statFileAges()
 	scope := l.dir.opts.RetentionScope(l)
-	n, belowStart, err := l.deleteOldest(now, func() (retentionPlan, error) { return r.plan(ages, scope, mayRoll) })
+	decide := func() (retentionPlan, error) { return r.plan(ages, scope, mayRoll) }
+	n, belowStart, err := l.deleteOldest(now, decide)
 	if n == 0 || err != nil {
 		return 0, err
 	}
@@ -151,7 +154,7 @@ func (r *retention) loadOldTimestamps() error {
 		return nil
 	}
 	for _, s := range segments {
-		ts, _, err := l.largestTimestamp(s)
+		ts, _, err := l.largestTimestamp(s) // loads it into s if necessary
 		if errors.Is(err, ErrClosed) || errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, errReplaced) {
 			return nil // deleted or compacted in the meantime; the next pass tries again
 		}
@@ -216,13 +219,12 @@ func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
 			break
 		}
 		// A segment is due by size only if the log still has retention.bytes without it. Otherwise it must be due by age.
-		// With RetentionBySize, age counts only for a segment whose records are all below the log start offset.
 		bySize := excess >= s.size && excess > 0
-		ageCounts := r.scope != RetentionBySize || s.nextOffset <= r.start
-		if !bySize && !ageCounts {
-			break
-		}
 		if !bySize {
+			// With RetentionBySize, age counts only for a segment whose records are all below the log start offset.
+			if r.scope == RetentionBySize && s.nextOffset > r.start {
+				break
+			}
 			if old, err := r.isExpired(s); err != nil || !old {
 				return retentionPlan{drop: n}, err
 			}
@@ -328,15 +330,17 @@ func (r *retention) statFileAges() fileAges {
 	if l.cfg.DeleteByRetention && l.cfg.RetentionMs >= 0 {
 		for i, s := range l.segments[:min(len(l.segments), maxDropBatch)] {
 			deletable := s.size > 0 || s.sealed()
-			if _, ok := r.timestampAge(s); !ok && s.timesKnown && deletable {
+			_, hasTimestampAge := r.timestampAge(s)
+			if deletable && s.timesKnown && !hasTimestampAge {
 				needed = append(needed, i)
 			}
 		}
 	}
 	// If any age is needed, list all segments, because statFileAge may have to look at later ones.
-	for i := 0; len(needed) > 0 && i < len(l.segments); i++ {
-		s := l.segments[i]
-		versions = append(versions, segmentVersion{s, s.size, s.sealed()})
+	if len(needed) > 0 {
+		for _, s := range l.segments {
+			versions = append(versions, segmentVersion{s, s.size, s.sealed()})
+		}
 	}
 	l.mu.Unlock()
 	ages := fileAges{}

@@ -30,7 +30,7 @@ const (
 
 // roller decides when a log begins a new segment, and provides the files and the space that appends need. Log.mu guards it.
 //
-// Invariants: a roll during an append makes no system call, because the file is prepared before. Each roll queues a
+// Invariants: a roll during an append makes no system call, because the file is created in advance. Each roll queues a
 // producer snapshot ahead of the job that seals the old segment.
 type roller struct {
 	log          *Log
@@ -83,6 +83,7 @@ func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, now int6
 	if seg.size == 0 {
 		return lastOffset-seg.baseOffset > math.MaxInt32
 	}
+	// The age is measured between the timestamps of the records if they have any, and otherwise by the clock.
 	ageMs := now - seg.createdMs
 	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
 		ageMs = maxTimestamp - seg.firstTimestamp
@@ -99,7 +100,7 @@ func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, now int6
 func allocateTo(allocated, need int64, c *LogConfig) int64 {
 	limit := alignUp(int64(c.SegmentBytes), blockSize)
 	next := allocated
-	for next < need || next == allocated {
+	for {
 		switch {
 		case c.Preallocate:
 			next = limit
@@ -110,12 +111,10 @@ func allocateTo(allocated, need int64, c *LogConfig) int64 {
 		default:
 			next += lastStep
 		}
-		if next >= limit {
-			next = limit
-			break
+		if next >= need || next >= limit {
+			return max(min(next, limit), alignUp(need, blockSize))
 		}
 	}
-	return max(next, alignUp(need, blockSize))
 }
 
 // extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
@@ -160,12 +159,14 @@ func (r *roller) extendAhead(seg *segment) {
 		out = seg.retainOut()
 	}
 	l.mu.Unlock()
-	err := error(unix.ENOSPC) // stays set if no allocation is attempted; only err == nil matters below
+	extended := false
 	if out != nil {
 		if l.dir.space.HasRoom(to - from) {
 			// The space is not needed yet, so ask with the lowest priority, which never uses the reserve.
 			minTo := to // all or nothing
+			var err error
 			to, err = l.dir.space.Allocate(out.Fd, from, to, minTo, space.Data)
+			extended = err == nil
 		}
 		out.Release()
 	}
@@ -173,7 +174,7 @@ func (r *roller) extendAhead(seg *segment) {
 	defer l.mu.Unlock()
 	seg.extending = false
 	// The space may be gone again if the file was truncated or closed while Log.mu was released.
-	if err == nil && !l.truncating() && seg.out == out {
+	if extended && !l.truncating() && seg.out == out {
 		seg.allocated = max(seg.allocated, to)
 	}
 }
@@ -201,8 +202,8 @@ func (r *roller) prepareNextFile(priority space.Priority) error {
 }
 
 // createFirstActive creates an active segment for a log that has none. It is a file operation. The segment begins
-// belowEnd offsets before the log end offset. belowEnd is 0 unless an empty follower must store a batch that contains
-// that offset.
+// belowEnd offsets before the log end offset. belowEnd is 0 unless an empty follower gets a batch that begins before its
+// log end offset.
 func (r *roller) createFirstActive(priority space.Priority, belowEnd int64) error {
 	l := r.log
 	if err := l.checkOpenLimit(); err != nil {
@@ -218,7 +219,7 @@ func (r *roller) createFirstActive(priority space.Priority, belowEnd int64) erro
 		return err
 	}
 	if !l.canMaintain() {
-		return nil // the next attempt of the append finds out why
+		return nil // the log is closing, offline or being truncated; the append sees that when it tries again
 	}
 	base := l.end.Load() - belowEnd
 	r.startSegment(base, l.dir.nowMs())
@@ -318,9 +319,9 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 func (r *roller) endSegment(old *segment) {
 	l := r.log
 	old.setState(segmentRolled)
-	// A segment without aborted transactions gets no transaction index. A reader that finds no index checks, with the
-	// producer snapshot at the segment's end, that the index was not lost. But that snapshot is not written yet. So keep the
-	// empty list cached, and no reader looks for the index.
+	// A segment without aborted transactions gets no transaction index. A reader that finds no index needs the producer
+	// snapshot at the segment's end to check that the index was not lost, but that snapshot is not written yet. So mark the
+	// empty list of transactions as cached, which keeps readers from looking for the index.
 	old.aborts.cached = len(old.aborts.txns) == 0
 	l.checkpoint.bytesSinceSnapshot = 0
 	l.queueSnapshot(l.end.Load())
@@ -349,8 +350,11 @@ func (l *Log) createDirectory() error {
 				return err
 			}
 			// checkPartitionMeta writes partition.metadata, or checks the topic ID in an existing one.
-			if err := l.files.checkPartitionMeta(&l.directory); err != nil || !hasEpochs {
+			if err := l.files.checkPartitionMeta(&l.directory); err != nil {
 				return err
+			}
+			if !hasEpochs {
+				return nil
 			}
 			const syncNow = false
 			return vfs.Create(l.dir.disk, l.files.epochPath(), epochs.bytes, syncNow)
@@ -376,14 +380,20 @@ func (l *Log) createDirectory() error {
 
 // rollExpired rolls the active segment so that it can be deleted or scrubbed. The segment may be what fills the disk, and
 // only an idle log can roll without free space. So rollExpired first tries to make the log idle, even if the log was just
-// appended to.
-// Log.mu must be held, and is released meanwhile.
+// appended to. Log.mu must be held, and is released meanwhile.
 func (r *roller) rollExpired(s *segment, now int64) error {
+	idle := s.idle()
+	if !idle {
+		idle = r.log.closeIdle() // fails if the log is busy
+	}
 	var err error
-	if s.idle() || r.log.closeIdle() { // closeIdle makes the log idle, unless it is busy
+	if idle {
 		err = r.rollIdle(s, now)
-	} else if err = r.rollActive(now); errors.Is(err, ErrNoSpace) {
-		r.log.dir.checkpointer.request() // flush the segment, so that the next attempt can make the log idle
+	} else {
+		err = r.rollActive(now)
+		if errors.Is(err, ErrNoSpace) {
+			r.log.dir.checkpointer.request() // flush the segment, so that the next attempt can make the log idle
+		}
 	}
 	if err == nil {
 		r.log.dir.fileWorker.Submit(r.log.retention.job) // runs after the segment is sealed
@@ -395,8 +405,11 @@ func (r *roller) rollExpired(s *segment, now int64) error {
 // max.compaction.lag.ms. The active segment is never compacted. The broker lowers LogConfig.SegmentMs to that lag, so the
 // segment is overdue when it exceeds maxAgeMs. Log.mu must be held.
 func (r *roller) compactionOverdue(seg *segment, now int64) bool {
-	// A lag of math.MaxInt64 means no limit. A segment cannot roll while it is empty or its indexes are being rebuilt.
-	if !r.log.cfg.Compact || r.log.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
+	hasLagLimit := r.log.cfg.Compact && r.log.cfg.MaxCompactionLagMs != math.MaxInt64
+	if !hasLagLimit || !seg.idle() {
+		return false
+	}
+	if seg.rebuildingIndex || seg.size == 0 { // the segment cannot roll
 		return false
 	}
 	since := seg.createdMs

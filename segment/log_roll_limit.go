@@ -9,12 +9,12 @@ import (
 // A client decides how often a log rolls: by segment.ms, by segment.index.bytes, or merely by the timestamps of its
 // records. Each segment costs memory and files, and until it is sealed also a descriptor and preallocated space. If
 // DirOptions.MaxSegments is set, the log therefore limits that cost: small segments roll later than those settings ask,
-// and appends wait when the file worker is behind with sealing.
+// and appends wait when the file worker is behind with sealing. A roll is early if the segment has not reached segment.bytes.
 const (
 	// smallSegmentBytes is the size below which a roll may be postponed. It is the smallest segment.bytes.
 	smallSegmentBytes = 1 << 20
-	// A log rolls its first promptSegments segments on time. Each further one raises the minimum age of a small segment
-	// by minAgeStepMs, so the number of segments grows only with the square root of time.
+	// The first promptSegments segments of a log have no minimum age. Each further segment raises the age that a small segment
+	// must reach before an early roll by minAgeStepMs. So the number of segments grows only with the square root of time.
 	promptSegments = 32
 	minAgeStepMs   = 1000
 	// Once the log dir has MaxSegments segments, a log with crowdedSegments or more no longer rolls small ones early.
@@ -28,11 +28,13 @@ const (
 // last recount, which housekeeping does periodically, plus the segments created since. Deletions show only at the next
 // recount.
 type segmentCount struct {
-	beyondCreated atomic.Int64 // the result of the last recount, minus DirStats.SegmentsCreated at that time
+	// correction is what must be added to DirStats.SegmentsCreated to get the estimate. It is the result of the last recount,
+	// minus SegmentsCreated at that time.
+	correction atomic.Int64
 }
 
 func (c *segmentCount) load(d *Dir) int64 {
-	return c.beyondCreated.Load() + d.stats.SegmentsCreated.Load()
+	return c.correction.Load() + d.stats.SegmentsCreated.Load()
 }
 
 // recount counts the segments of logs, which are all logs of d.
@@ -43,7 +45,7 @@ func (c *segmentCount) recount(d *Dir, logs []*Log) {
 		n += int64(len(l.segments))
 		l.mu.Unlock()
 	}
-	c.beyondCreated.Store(n)
+	c.correction.Store(n)
 }
 
 // mayRollEarly reports whether the active segment may roll because of its age or a full index, before it has reached
@@ -69,9 +71,12 @@ func (r *roller) mayRollEarly(seg *segment, now int64) bool {
 // never wait. Log.mu must be held.
 func (r *roller) mustAwaitSealing() bool {
 	l := r.log
+	if l.dir.opts.MaxSegments <= 0 || l.cfg.SpacePriority.UsesReserve() {
+		return false
+	}
 	n := len(l.segments)
-	return l.dir.opts.MaxSegments > 0 && !l.cfg.SpacePriority.UsesReserve() &&
-		n > 1 && l.segments[n-2].state == segmentSealing && l.dir.fileWorker.Len() >= maxSealBacklog
+	previousIsSealing := n > 1 && l.segments[n-2].state == segmentSealing
+	return previousIsSealing && l.dir.fileWorker.Len() >= maxSealBacklog
 }
 
 // ErrTooManySegments refuses a mirrored batch whose offsets are so far ahead that it would begin yet another small segment.
@@ -85,7 +90,8 @@ var ErrTooManySegments = errors.New("the offsets leap ahead so often that the lo
 // a small segment to roll can therefore get two errors:
 //
 //   - ErrTooManySegments, on a leader whose log dir has half of MaxSegments.
-//   - ErrBusy, until earlier segments are sealed. That slows the batches down to the pace of sealing.
+//   - ErrBusy, while the oldest of the last crowdedSegments segments is not sealed, and so still has its preallocated space.
+//     That slows the batches down to the pace of sealing.
 func (r *roller) checkLeap(last int64, following bool) error {
 	l := r.log
 	limit := l.dir.opts.MaxSegments
@@ -100,7 +106,7 @@ func (r *roller) checkLeap(last int64, following bool) error {
 		return nil
 	case !following && l.dir.segmentCount.load(l.dir) >= limit/2:
 		return ErrTooManySegments
-	case l.segments[n-crowdedSegments].state != segmentSealed: // that segment still has its preallocated space
+	case l.segments[n-crowdedSegments].state != segmentSealed:
 		return ErrBusy
 	}
 	return nil

@@ -15,8 +15,8 @@ type (
 )
 
 // unstableTxn describes the earliest transaction that is not stable: it is open, or its marker is at or above the high
-// watermark. It is a copy of producer state for goroutines that do not hold Log.mu. It is written under Log.mu, before
-// the log end offset passes the batch that has changed it.
+// watermark. It is a copy of producer state for goroutines that do not hold Log.mu. It is written under Log.mu. When a
+// batch changes it, it is written before the log end offset advances past that batch.
 type unstableTxn struct {
 	// Both are math.MaxInt64 if there is no such transaction. markerOffset is also math.MaxInt64 while the transaction is
 	// open.
@@ -24,8 +24,9 @@ type unstableTxn struct {
 }
 
 // FirstUnstableOffset returns the first offset of the earliest transaction that has no marker below the high watermark,
-// or math.MaxInt64. The result may be below the log start offset. The last stable offset is the minimum of the high
-// watermark and this offset, read in that order. It takes no lock.
+// or math.MaxInt64. The result may be below the log start offset. FirstUnstableOffset takes no lock.
+//
+// To get the last stable offset, read the high watermark first, then this offset, and take the lower one.
 func (l *Log) FirstUnstableOffset() int64 { return l.unstable.firstOffset.Load() }
 
 // publishUnstable brings Log.unstable up to date. Log.mu must be held.

@@ -15,8 +15,10 @@ import (
 
 // trimState is the state of AdvanceStartOffset.
 type trimState struct {
-	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
-	deletedTo int64      // highest log start offset set on request, not by retention; dropSegments never goes back below it
+	mu sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
+	// deletedTo is the highest log start offset that was set on request, as opposed to by retention. If dropSegments fails
+	// and lowers the log start offset again, it stops at deletedTo.
+	deletedTo int64
 }
 
 // AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
@@ -34,7 +36,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		l.mu.Unlock()
 		return ErrOffsetOutOfRange
 	}
-	// Retention raises the log start offset without storing it, so check the stored offset too.
+	// There is nothing to do if both Log.start and the stored offset have reached offset. Log.start alone is not enough,
+	// because retention raises it without storing it.
 	if stored, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(stored, l.start.Load()) {
 		l.mu.Unlock()
 		return nil
@@ -105,7 +108,9 @@ func (l *Log) SyncStartOffset() (int64, error) {
 // held.
 func (l *Log) startAdvanced(oldStart int64) {
 	l.checkOffsets()
-	if start := l.start.Load(); start > oldStart && l.integrity.damagedAt.Load() < start && !l.lifecycle.closed() {
+	start := l.start.Load()
+	passedDamage := start > oldStart && l.integrity.damagedAt.Load() < start
+	if passedDamage && !l.lifecycle.closed() {
 		l.integrity.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
 	}
 }
@@ -114,16 +119,18 @@ func (l *Log) startAdvanced(oldStart int64) {
 // held, and may be released meanwhile.
 //
 // Recovery usually takes the offset from the file name of segment n. But a new file begins with a temporary name, and on a
-// full disk may keep that name for a long time. Recovery then needs a recovery point that has reached segment n. If the
-// recovery point in memory has, canDropFirst writes it to disk.
-func (l *Log) canDropFirst(n int) (ok bool) {
+// full disk may keep that name for a long time. Recovery then needs a recovery point on disk that has reached segment n.
+// canDropFirst writes the recovery point if that is all that is missing.
+func (l *Log) canDropFirst(n int) bool {
 	if l.segments[n].named { // the file has its final name
 		return true
 	}
-	if l.checkpoint.recoveryPoint >= l.segments[n].baseOffset {
-		l.whileSwapping(func() { ok = l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) == nil })
+	if l.checkpoint.recoveryPoint < l.segments[n].baseOffset {
+		return false
 	}
-	return ok
+	var err error
+	l.whileSwapping(func() { err = l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) })
+	return err == nil
 }
 
 // dropSegments removes the first n segments from the log and schedules their files for deletion. After an error, only
@@ -142,22 +149,22 @@ func (l *Log) dropSegments(n int) error {
 	if len(l.segments) > 0 {
 		start = max(start, l.segments[0].baseOffset)
 	} else {
-		start = l.end.Load() // no segment is left; the last one can be sealed if it ends with a corrupt range
+		start = l.end.Load() // no segment is left
 	}
 	l.start.Store(start)
 	delay := l.cfg.deleteDelay()
 	var paths []string
+	var renamed int // the number of segments whose files were renamed
 	var err error
 	// Rename the files to *.deleted. whileSwapping releases Log.mu, and keeps others from removing or replacing segments.
-	// From here on, n is the number of segments that were renamed.
 	l.whileSwapping(func() {
 		for _, s := range gone {
 			s.forgetIndexes()
 		}
-		paths, n, err = l.files.renameDropped(gone)
+		paths, renamed, err = l.files.renameDropped(gone)
 	})
 	// Put back the segments that were not renamed. Lower the log start offset again, unless it has changed meanwhile.
-	if stay := gone[n:]; len(stay) > 0 {
+	if stay := gone[renamed:]; len(stay) > 0 {
 		for _, s := range stay {
 			s.dropped = false
 		}
@@ -173,7 +180,7 @@ func (l *Log) dropSegments(n int) error {
 		}
 	}
 	l.startAdvanced(oldStart)
-	l.dir.stats.SegmentsDeleted.Add(int64(n))
+	l.dir.stats.SegmentsDeleted.Add(int64(renamed))
 	l.dir.fileWorker.Submit(func() { l.deleteDropped(delay, paths) })
 	return err
 }
@@ -184,7 +191,7 @@ func (l *Log) dropSegments(n int) error {
 // must show that. deleteDropped therefore writes the leader epochs, which now begin at the new start of the log. If that
 // fails, it writes the log start offset instead.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
-	l.epochFile.save() // writeFailed has the result
+	l.epochFile.save() // returns nothing; epochFile.writeFailed reports the result
 	l.mu.Lock()
 	needsStartOffset := l.epochFile.writeFailed() && !l.lifecycle.closed()
 	if needsStartOffset {
@@ -196,7 +203,7 @@ func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 		err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 		if err != nil && !IsTransient(err) {
 			l.dir.failSoon(fmt.Errorf("write the log start offset of %s: %w", l.path, err))
-			return
+			return // the renamed files stay, because nothing else on disk shows the deletion
 		}
 	}
 	l.dir.deleter.Schedule(delay, paths...)

@@ -54,11 +54,11 @@ func (l *Log) setTruncation(next truncationState) { truncationTransitions.Move(&
 // truncating reports whether Truncate or Restart is in progress. Log.mu must be held.
 func (l *Log) truncating() bool { return l.truncation != truncationNone }
 
-// canModify reports whether work that has already begun may go on changing the log's files and state. Log.mu must be
-// held.
+// canModify reports whether work that has already begun may go on changing the log's files and state. Unlike canMaintain,
+// it stays true while the log is closing, and while the log dir is offline. Log.mu must be held.
 func (l *Log) canModify() bool { return !l.lifecycle.closed() && !l.truncating() }
 
-// canMaintain reports whether new background work, such as a roll or a compaction, may begin. Log.mu must be held.
+// canMaintain reports whether new work, such as a roll or a compaction, may begin. It implies canModify. Log.mu must be held.
 func (l *Log) canMaintain() bool {
 	return !l.lifecycle.stopping() && !l.truncating() && l.dir.Err() == nil
 }
@@ -82,7 +82,7 @@ var directoryTransitions = invariant.Transitions[directoryState]{
 type partitionDirectory struct {
 	state           directoryState
 	metadataMtimeNs int64 // when partition.metadata was last changed, if known
-	checkedTo       int64 // the log end offset when checkActiveFile last looked whether the segment's file still exists
+	checkedTo       int64 // the log end offset when checkActiveFile last made sure that the active segment's file exists
 }
 
 func (d *partitionDirectory) set(next directoryState) { directoryTransitions.Move(&d.state, next) }
@@ -113,7 +113,7 @@ func (s *segment) setState(next segmentState) { segmentTransitions.Move(&s.state
 func (s *segment) idle() bool                 { return s.state == segmentIdle }
 func (s *segment) sealed() bool               { return s.state == segmentSealed }
 
-// rolled reports whether the segment takes no more appends. A sealed segment is rolled too.
+// rolled reports whether the segment takes no more appends: it is in segmentRolled, segmentSealing or segmentSealed.
 func (s *segment) rolled() bool { return s.state >= segmentRolled }
 
 // checkOffsets asserts the order of the log's offsets. Log.mu must be held.

@@ -30,7 +30,7 @@ func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 // reserve and then write to copy a batch into them. The writer and readers take the bytes from there. Guarded by Log.mu.
 //
 //	slabs  [ parked | parked | ... | owned | owned | current ]
-//	                                 ^ owned
+//	                                 ^ slabs[owned]
 //
 // The log owns a slab until all of its bytes are in the segment's file. It then parks the slab: it hands its reference to
 // the pool, but keeps the entry for readers. The pool may recycle a parked slab, or move it to its cache, at any time.
@@ -42,7 +42,7 @@ type tail struct {
 	urgent bool
 
 	slabs   []tailSlab
-	owned   int  // index of the first slab the log still holds a reference to
+	owned   int  // index of the first owned slab, which is also the number of parked ones
 	current bool // the last slab accepts more bytes
 
 	// partial is the log's last, partial block while no slab is current (direct I/O only): bytes
@@ -53,7 +53,7 @@ type tail struct {
 	openedAt time.Time    // when the current slab was opened
 	spare    []*slab.Slab // reserved and not yet used
 
-	// These decide whether new slabs are worth a place in the cache.
+	// These decide whether the pool should keep new slabs in its cache; see cacheable.
 	following bool        // the last batch came from a leader
 	consumed  wait.Moment // the last read by a consumer; needs no lock
 	sparse    bool        // the last slab was parked when it was mostly empty
@@ -80,8 +80,18 @@ func (t *tail) room() int {
 	return len(last.mem) - last.used
 }
 
-// fastFill is the time within which a slab must fill up for the next one to be larger.
-const fastFill = time.Second
+const (
+	// fastFill is the time within which a slab must fill up for the next one to be larger.
+	fastFill = time.Second
+	// slowFill is the time after which a slab has filled so slowly that the next one is smaller.
+	slowFill = 8 * fastFill
+	// targetSlabsPerBatch is how many slabs a batch may span before a larger class is used. If it were 1, a log whose
+	// batches just exceed the smallest slab would use eight times as much memory as it has data.
+	targetSlabsPerBatch = 4
+	// maxSlabsPerBatch limits the slabs of one batch, because each needs an iovec in a write that also covers other
+	// batches. The limit matters when memory is short and the pool returns smaller slabs than requested.
+	maxSlabsPerBatch = uring.MaxIovecs / 2
+)
 
 // reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
 // is used up. Urgent bytes may exceed the budget.
@@ -131,16 +141,8 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 
 // needsSmallerSlabs reports whether the current slab has filled slowly, or the pool has little memory to spare.
 func (t *tail) needsSmallerSlabs(fillTime time.Duration) bool {
-	return fillTime > 8*fastFill || !t.pool.LowUsage()
+	return fillTime > slowFill || !t.pool.LowUsage()
 }
-
-// maxSlabsPerBatch limits the slabs of one batch, because each needs an iovec in a write that also covers other
-// batches. The limit matters when memory is short and the pool returns smaller slabs than requested.
-const maxSlabsPerBatch = uring.MaxIovecs / 2
-
-// targetSlabsPerBatch is how many slabs a batch may span before a larger class is used. With 1, thousands of logs whose
-// batches just exceeded the smallest slab used eight times as much memory as they had data.
-const targetSlabsPerBatch = 4
 
 // releaseSpare returns the reserved slabs to the pool.
 func (t *tail) releaseSpare() {
@@ -365,7 +367,7 @@ func (t *tail) search(seg *segment, pos int64) int {
 		if ts.seg == seg {
 			return ts.pos > pos
 		}
-		return ts.seg.baseOffset >= seg.baseOffset
+		return ts.seg.baseOffset >= seg.baseOffset // the slab belongs to a later segment
 	})
 	return after - 1
 }
@@ -377,7 +379,7 @@ func (t *tail) copyOut(seg *segment, pos int64, b []byte) (n int) {
 		if ts == nil {
 			break
 		}
-		from := int(pos-ts.pos) + n
+		from := int(pos-ts.pos) + n // where the next byte is within the slab
 		part := b[n:min(len(b), n+ts.used-from)]
 		if !ts.slab.Copy(part, ts.gen, from) {
 			break

@@ -16,8 +16,8 @@ import (
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
 
-// TimeSearch searches a log by time. Slot bounds the memory that the node uses for work on batches. The search holds it
-// while it decompresses a batch or has a large read in memory.
+// TimeSearch searches a log by time. Slot is the search's access to the node's limited memory for work on batches. The
+// search holds the slot while it decompresses a batch or has a large read in memory.
 type TimeSearch struct {
 	*Log
 	Slot batch.Slot
@@ -44,16 +44,21 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		return none, err
 	}
 	for _, s := range segments {
-		if s.maxTimestamp < ts || s.next <= l.start.Load() { // too old, or about to be deleted
+		if s.maxTimestamp < ts {
 			continue
 		}
-		// Search the whole segment if it has no indexes, or if compaction has replaced it (errReplaced). The search reads by
-		// offset, so in the second case it reads the new segment.
-		from := s.seg.baseOffset
+		if s.next <= l.start.Load() {
+			continue // the segment is about to be deleted
+		}
 		const block = true
-		if x, err := l.indexesOf(s.seg, block); err != nil && !errors.Is(err, errReplaced) {
+		x, err := l.indexesOf(s.seg, block)
+		if err != nil && !errors.Is(err, errReplaced) {
 			return none, err
-		} else if x != nil {
+		}
+		// x is nil if the segment has no indexes, or if compaction has replaced it (errReplaced). Then search the whole
+		// segment. The search reads by offset, so in the second case it reads the new segment.
+		from := s.seg.baseOffset
+		if x != nil {
 			from = l.searchStart(s.seg, x, ts)
 		}
 		found, err := l.firstAtOrAfter(max(from, l.start.Load()), s.next, ts)
@@ -94,10 +99,13 @@ func (l TimeSearch) MaxTimestamp() (TimestampOffset, error) {
 		if errors.Is(err, ErrOffsetOutOfRange) && l.start.Load() > start {
 			continue // as in OffsetForTimestamp
 		}
-		if err != nil || found.Offset >= 0 || seg == nil || !seg.replaced.Load() {
+		if err != nil || found.Offset >= 0 {
 			return found, err
 		}
-		// The record was not found because compaction has replaced its segment in the meantime, so search again.
+		if seg != nil && seg.replaced.Load() {
+			continue // the record was not found because compaction has replaced its segment in the meantime
+		}
+		return found, nil
 	}
 }
 
@@ -124,9 +132,12 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 		s := &segments[best]
 		start := l.start.Load()
 		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.next, s.maxTimestamp)
-		mayBeDeleted := s.seg.baseOffset < start && !s.recomputed // maxTimestamp may be that of a deleted record
-		if err != nil || found.Offset >= 0 || !mayBeDeleted {
+		if err != nil || found.Offset >= 0 {
 			return found, s.seg, err
+		}
+		maxMayBeDeleted := s.seg.baseOffset < start && !s.recomputed
+		if !maxMayBeDeleted {
+			return found, s.seg, nil // the caller checks whether compaction has replaced the segment
 		}
 		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without the
 		// deleted records, and pick again.
@@ -212,11 +223,11 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 		}
 		l.mu.Lock()
 		out = append(out, segmentTime{seg: s, next: s.nextOffset, maxTimestamp: ts, searchFrom: max(at, s.baseOffset)})
-		unknown := !s.timesKnown && s.nextOffset > l.start.Load()
+		mayHoldAnswer := !s.timesKnown && s.nextOffset > l.start.Load()
 		l.mu.Unlock()
-		// A segment whose file cannot be opened may hold the answer, so the search fails. It goes on without the segment
-		// only if the records are lost for good: the file is gone, and no other replica can restore it.
-		if failure := s.openFailure.Load(); unknown && failure != nil {
+		// If the file of such a segment cannot be opened, the search fails. It goes on without the segment only if the
+		// records are lost for good: the file is gone, and no other replica can restore it.
+		if failure := s.openFailure.Load(); mayHoldAnswer && failure != nil {
 			lostForGood := !l.replicated.Load() && failure.lost()
 			if !lostForGood {
 				return nil, failure.err
@@ -281,22 +292,8 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 		return s.maxTimestamp, s.maxTimestampAt, nil
 	}
 	l.mu.Unlock()
-	// The timestamp is the last entry of the time index, if the log confirms that entry. Otherwise rebuild the index. If
-	// the wrong index is still in place after that, scan the segment, which sets s.timesKnown.
-	const block = true
-	x, err := l.indexesOf(s, block) // nil if the segment has no indexes
-	matches := true
-	if err == nil && x != nil {
-		matches, err = l.timeIndexMatches(s, x)
-	}
-	if err == nil && !matches {
-		wrong := x
-		l.rebuildBadIndexes(s)
-		x, err = l.indexesOf(s, block)
-		if err == nil && x == wrong {
-			err = l.scanTimestamps(s)
-		}
-	}
+	// The timestamp is the last entry of the time index, unless checkedTimeIndexes has had to scan the segment for it.
+	x, err := l.checkedTimeIndexes(s)
 	if err != nil {
 		l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its segment becomes a corrupt range
 		return 0, 0, err
@@ -312,14 +309,35 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	return s.maxTimestamp, s.maxTimestampAt, nil
 }
 
+// checkedTimeIndexes returns the indexes of s, or nil if it has none. It rebuilds them if the log does not confirm the last
+// entry of the time index. If the rebuild fails, it returns the wrong indexes, but first scans the segment for its largest
+// timestamp, which sets s.timesKnown.
+func (l *Log) checkedTimeIndexes(s *segment) (*indexes, error) {
+	const block = true
+	x, err := l.indexesOf(s, block)
+	if err != nil || x == nil {
+		return nil, err
+	}
+	matches, err := l.timeIndexMatches(s, x)
+	if err != nil || matches {
+		return x, err
+	}
+	l.rebuildBadIndexes(s)
+	rebuilt, err := l.indexesOf(s, block)
+	if err == nil && rebuilt == x { // the wrong indexes are still in place
+		err = l.scanTimestamps(s)
+	}
+	return rebuilt, err
+}
+
 // scanTimestamps finds the largest timestamp of a segment whose time index is wrong and could not be rebuilt.
 func (l *Log) scanTimestamps(seg *segment) error {
-	scan, err := l.dir.scanFile(seg)
+	sc, err := l.dir.scanFile(seg)
 	if err != nil {
 		return err
 	}
-	defer scan.Close()
-	return l.loadTimestamps(seg, scan)
+	defer sc.Close()
+	return l.loadTimestamps(seg, sc)
 }
 
 // timeIndexMatches reports whether the last entry of the time index holds the segment's largest timestamp, as far as
@@ -330,17 +348,17 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	if !ok {
 		return true, nil // no entry to check; an index that wrongly has none is rebuilt when it is loaded
 	}
-	scan, err := l.dir.scanFile(seg)
+	sc, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
-	defer scan.Close()
+	defer sc.Close()
 	// Follow the headers to the batch that contains entryOffset. minOffset is the lowest base offset that the batch at pos
 	// may have. BatchAt returns nil if there is no valid batch there.
 	const anyEpoch, headerOnly = math.MinInt32, false
-	pos, minOffset := seg.seek(scan, x, entryOffset)
+	pos, minOffset := seg.seek(sc, x, entryOffset)
 	for {
-		b, err := scan.BatchAt(pos, minOffset, anyEpoch, headerOnly)
+		b, err := sc.BatchAt(pos, minOffset, anyEpoch, headerOnly)
 		if err != nil {
 			return false, err
 		}
@@ -351,7 +369,7 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 			if b.MaxTimestamp() != ts {
 				return false, nil
 			}
-			larger, err := seg.hasLargerTimestamp(scan, x, pos, ts)
+			larger, err := seg.hasLargerTimestamp(sc, x, pos, ts)
 			return !larger, err
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()

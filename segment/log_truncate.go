@@ -27,7 +27,7 @@ import (
 // Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs that
 // have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends wait,
 // and non-blocking reads return ErrWouldBlock. Concurrent calls for the logs of one log dir share their checkpoints. A
-// call that removes no records does no I/O, except to record that the log is no longer Damaged.
+// call that removes no records does no I/O, unless it ends the log's damage (see the package comment), which it then stores.
 //
 // A Range that Read returned earlier stays safe to use. If its records were removed it may end early, but it never holds
 // newer records.
@@ -36,8 +36,8 @@ import (
 // and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	repaired, err := l.truncateLocking(offset)
-	// If err may come from a segment file that cannot be opened, mark that segment. The next attempt then removes or
-	// empties the segment without reading it.
+	// err may come from a segment file that cannot be opened. If so, this marks the segment as unopenable, and the next attempt
+	// removes or empties it without reading it.
 	l.integrity.checkFilesAfter(err)
 	if repaired {
 		// If this write fails, the log may count as damaged again after a crash, which costs only another truncation.
@@ -70,8 +70,8 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 		return false, err
 	}
 	repaired = l.integrity.endDamageFrom(l.end.Load())
-	// New records must not go into a file of which readers still hold ranges, so begin a new segment. changeFiles has
-	// given an empty segment a new file already. The truncation itself has succeeded, so a failure is only logged.
+	// New records must not go into a file of which readers still hold ranges, so begin a new segment. An empty segment needs
+	// no roll, because changeFiles has replaced its file. The truncation itself has succeeded, so a failure is only logged.
 	if seg := l.segments.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
 		if err := l.roller.rollIdle(seg, l.dir.nowMs()); err != nil {
 			l.dir.log.Warn("failed to roll a truncated segment that is still being read", "file", seg.path+logSuffix, "err", err)
@@ -82,21 +82,27 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 
 // awaitDrained waits until no other truncation and no file operation (a roll, for example; see log_fileop.go) is in
 // progress. If removesRecords returns true, it also waits until the whole log is durable. It fails if the log is closing
-// or the log dir is offline. Log.mu must be held, and is released while waiting.
+// or the log dir is offline. Log.mu must be held, and is released while waiting. removesRecords is a function because the
+// log's offsets can change during the wait.
 func (l *Log) awaitDrained(removesRecords func() bool) error {
-	for ; ; l.changed.Wait() {
+	for {
 		end := l.end.Load()
-		switch err := l.dir.offline(); {
-		case l.lifecycle.stopping():
+		err := l.dir.offline()
+		if l.lifecycle.stopping() {
 			return ErrClosed
-		case err != nil:
+		}
+		if err != nil {
 			return err
-		case l.truncating() || l.fileOp.running:
+		}
+		if l.truncating() || l.fileOp.running {
+			l.changed.Wait()
 			continue
-		case !removesRecords() || l.durable.Load() >= end:
+		}
+		if !removesRecords() || l.durable.Load() >= end {
 			return nil
 		}
 		l.write.submit() // have the writer commit the remaining records
+		l.changed.Wait()
 	}
 }
 
@@ -127,7 +133,8 @@ func (l *Log) whileCutting(cut func() error) error {
 	}
 	l.setTruncation(truncationNone)
 	l.changed.Broadcast()
-	// The file worker skips its sealing jobs during a truncation, so submit them again.
+	// The file worker skips its sealing jobs during a truncation. Set the segments that had such a job back to segmentRolled,
+	// so that sealWhenWritten submits it again.
 	for _, s := range l.segments {
 		if s.state == segmentSealing {
 			s.setState(segmentRolled)
@@ -176,8 +183,8 @@ func (l *Log) awaitWritesInFlight() {
 }
 
 // evictFromJournal waits until the journal holds nothing of the log, and everything is on disk in the segment files.
-// Otherwise recovery would replay old entries over the truncated files. A checkpoint does that for all logs at once.
-// Log.mu must be held, and is released meanwhile.
+// Otherwise recovery would replay old entries over the truncated files. It frees the journal by a checkpoint, which serves
+// all logs at once. Log.mu must be held, and is released meanwhile.
 func (l *Log) evictFromJournal() (err error) {
 	// Journal files are numbered by generation. The journal holds data of the log as long as the last generation that the
 	// log has used is at or above Live, the oldest generation that has not been recycled.
@@ -198,9 +205,8 @@ func (l *Log) evictFromJournal() (err error) {
 		l.dir.checkpointer.recycle() // waits for a checkpoint; if that fails, the loop tries again
 		l.mu.Lock()
 	}
-	// Everything is in the segment files. Keep the writer away from the log, and flush the files. After an error the loop
-	// only releases the remaining ones.
-	l.setTruncation(truncationCutting)
+	// Everything is in the segment files, so flush them. After an error the loop only releases the remaining files.
+	l.setTruncation(truncationCutting) // the writer now leaves the log alone
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	for _, f := range l.unflushedFiles(nil) { // takes a reference to each file
@@ -249,7 +255,7 @@ func (t *truncation) readFiles(offset int64) (err error) {
 	if t.snapshots, err = l.files.snapshotOffsets(); err != nil {
 		return err
 	}
-	// recover will read the aborted transactions back from their file, so those that are only in memory must be written.
+	// Step 4 reads the aborted transactions back from their files, so those that are only in memory must be written.
 	return l.aborts.write()
 }
 
@@ -302,8 +308,8 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	// Write the checkpoint files even if nothing was lowered above: an earlier attempt may have lowered the offsets in
 	// memory and then failed to write them.
 	return l.dir.space.RetryWithReserve(func() error {
-		// saveOffsets writes the end offsets. It need not collect every log's high watermark: this log's entry was lowered
-		// above, and is written last.
+		// saveOffsets writes the stored end offsets. With withHighWatermarks it would first collect the high watermark of every
+		// log. That is not needed: lowerStoredEnds has lowered this log's entry, and the last call here writes it.
 		const withHighWatermarks = false
 		return errors.Join(
 			l.dir.recoveryPoints.Write(),
@@ -346,11 +352,11 @@ func (t *truncation) apply() error {
 func (t *truncation) detach() {
 	// Find out whether readers hold the file of t.last. Take a reference to the file, and let detachSegments drop the
 	// segment's own reference. If the file is then still shared, the other references belong to readers.
-	read := t.last.handle.Get()
+	readFile := t.last.handle.Get() // nil if the file is not open for reading
 	t.log.detachSegments(len(t.removed)+1, t.last)
-	if read != nil {
-		t.beingRead = read.Shared()
-		read.Release()
+	if readFile != nil {
+		t.beingRead = readFile.Shared()
+		readFile.Release()
 	}
 }
 
@@ -400,7 +406,8 @@ func (t *truncation) changeFiles() error {
 		if err := removeSegmentFiles(disk, s.path); err != nil {
 			return err
 		}
-		// Otherwise a power loss could bring this segment back without the one before it.
+		// Make each removal durable before the next. Otherwise a power loss could bring this segment back without the one
+		// before it.
 		if err := vfs.SyncDir(disk, dir); err != nil {
 			return err
 		}
@@ -421,7 +428,7 @@ func (t *truncation) changeFiles() error {
 	// cannot roll, so it gets a new file, as does a segment whose file cannot be opened.
 	emptiedWhileRead := t.beingRead && t.pos == 0
 	if emptiedWhileRead || t.last.openFailure.Load() != nil {
-		removeDirectory(disk, t.last.path+logSuffix) // in case a directory has taken the file's place
+		removeDirectory(disk, t.last.path+logSuffix) // the file may be unopenable because a directory has its name
 		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
 	}
 	// Make the removals durable, and then shorten the file.
@@ -481,8 +488,9 @@ func (t *truncation) install(r *logRecovery) {
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
 	// Record the damage that the recovery has found. Each of these offsets is notDamaged if there is none.
 	l.integrity.noteDamage(min(r.damagedAt, r.txnDamage(l.start.Load())))
-	// The recovery has skipped a corrupt batch. Request a scrub, which marks the log as Corrupt and so informs its owner.
-	if r.unread { // unreadFrom is the offset of that batch
+	// If the recovery has skipped a corrupt batch, at offset unreadFrom, request a scrub. That marks the log as Corrupt, and so
+	// informs its owner.
+	if r.unread {
 		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
 	}
 	for _, b := range last.bad {

@@ -30,7 +30,7 @@ type abortIndex struct {
 	loadMu  sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
 	// replacements counts the segments that compaction has replaced. Written under Log.mu.
 	replacements atomic.Int64
-	cached       bool // a rolled segment may have entries in memory for readers; guarded by Log.mu
+	anyCached    bool // some segment may have cached entries for evictUnused to free; guarded by Log.mu
 }
 
 // abortsUnknown is the value of abortIndex.end until findEnd has searched the indexes or an abort marker is appended. It
@@ -114,10 +114,10 @@ const abortsIdleMs = 30_000
 
 // evictUnused frees the cached entries that are no longer being read. Log.mu must be held.
 func (x *abortIndex) evictUnused(nowMs int64) {
-	if !x.cached {
+	if !x.anyCached {
 		return
 	}
-	x.cached = false
+	x.anyCached = false
 	for _, s := range x.log.segments {
 		switch a := &s.aborts; {
 		case !a.cached || len(a.txns) == 0:
@@ -126,7 +126,7 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 			a.cached = false
 			s.evictAborts()
 		default:
-			x.cached = true // still in use, so the next call must look again
+			x.anyCached = true // still in use, so the next call must look again
 		}
 	}
 }
@@ -135,7 +135,8 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 // would have to be read, it returns ErrWouldBlock. It returns ErrCorrupt if the offsets overlap a transaction whose
 // outcome is unknown, because its marker may be in a corrupt range. After an error it returns dst unchanged.
 func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
-	if mayHaveAborts, err := l.aborts.hasAbortsFrom(from, block); !mayHaveAborts { // also after an error
+	mayHaveAborts, err := l.aborts.hasAbortsFrom(from, block)
+	if err != nil || !mayHaveAborts {
 		return dst, err
 	}
 	l.mu.Lock()
@@ -144,7 +145,7 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	now := l.dir.nowMs()
 	// A transaction may end in a later segment than the one with its records. So visit the segments from the one that
 	// contains the first offset, until Collect reports that no later segment can have an overlapping transaction.
-	for complete := false; !complete; {
+	for {
 		if err := l.readable(block); err != nil {
 			return dst, err
 		}
@@ -160,8 +161,9 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 			continue // cache has released Log.mu, so look the segment up again
 		}
 		seg.aborts.usedMs = now
+		var complete bool
 		found, complete = seg.aborts.txns.Collect(found, from, upTo)
-		if i == len(l.segments)-1 {
+		if complete || i == len(l.segments)-1 {
 			break
 		}
 		from = l.segments[i+1].baseOffset
@@ -203,7 +205,7 @@ func (x *abortIndex) cache(seg *segment, block bool) error {
 	}
 	if err == nil {
 		seg.aborts = segmentAborts{txns: txns, cached: true, usedMs: l.dir.nowMs()}
-		x.cached = true
+		x.anyCached = true
 	}
 	return err
 }
@@ -237,19 +239,23 @@ func (x *abortIndex) findEnd(block bool) error {
 	var end int64
 	// The segments from searchedFrom on have no abort marker. The loop advances by offset instead of by index, because
 	// cache releases Log.mu.
-	for searchedFrom := int64(math.MaxInt64); end == 0; {
+	searchedFrom := int64(math.MaxInt64)
+	for end == 0 {
 		if err := l.readable(block); err != nil {
 			return err
 		}
 		if len(l.segments) == 0 || searchedFrom <= l.segments[0].baseOffset {
 			break
 		}
-		if seg := l.segments.at(searchedFrom - 1); seg.abortsInMemory() {
-			end = seg.aborts.txns.EndOffset() // 0 if the segment has no abort marker
-			searchedFrom = seg.baseOffset
-		} else if err := x.cache(seg, block); err != nil {
-			return err
+		seg := l.segments.at(searchedFrom - 1)
+		if !seg.abortsInMemory() {
+			if err := x.cache(seg, block); err != nil {
+				return err
+			}
+			continue // look the segment up again
 		}
+		end = seg.aborts.txns.EndOffset() // 0 if the segment has no abort marker
+		searchedFrom = seg.baseOffset
 	}
 	x.end.CompareAndSwap(abortsUnknown, end)
 	return nil

@@ -17,10 +17,15 @@ import (
 // index would show aborted records to the consumer. So Millrace keeps a checksum file (.txnsum) beside each index, and
 // rebuilds an index that it cannot trust by replaying the segment's batches.
 
-// undecided is the LastStableOffset of an index entry that stands for transactions whose outcome is unknown, because
-// their markers may lie in a corrupt range. The entry's FirstOffset is the first offset of the earliest such transaction,
-// and its LastOffset is where the corrupt range begins. Millrace serves none of these offsets to read_committed
-// consumers. If Kafka reads the file, it treats the earliest transaction as aborted.
+// undecided marks an index entry that stands for transactions whose outcome is unknown, because their markers may lie in
+// a corrupt range. Such an entry has these fields:
+//
+//	FirstOffset       the first offset of the earliest of those transactions
+//	LastOffset        where the corrupt range begins
+//	LastStableOffset  undecided
+//
+// Millrace serves none of these offsets to read_committed consumers. If Kafka reads the file, it treats the earliest
+// transaction as aborted.
 const undecided = -1
 
 // undecidedError is the error for a read that overlaps an undecided entry.
@@ -76,7 +81,7 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	unchecked := errors.Is(cause, index.ErrNoChecksum)
 	corrupt := errors.Is(cause, index.ErrCorrupt)
 	mayBeLost := missing && x.mayHaveAborts(seg)
-	if !unchecked && !corrupt && !mayBeLost {
+	if needsRebuild := unchecked || corrupt || mayBeLost; !needsRebuild {
 		return stored, cause // either the index is good, or cause is an error that a rebuild would not cure
 	}
 	derived, complete, err := x.derive(seg)
@@ -85,11 +90,12 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 		return nil, err
 	case unchecked && !complete:
 		return stored, nil // a corrupt range prevents the comparison, so trust the stored index
-	case missing:
+	case mayBeLost:
 		if len(derived) > 0 {
 			l.dir.log.Warn("transaction index is missing; rebuilt it from the log", "file", seg.path+txnSuffix)
 		}
-	case !unchecked || !slices.Equal(stored, derived): // an index that lacks only its checksum needs no warning
+	case unchecked && slices.Equal(stored, derived): // the index lacks only its checksum, which needs no warning
+	default:
 		l.dir.log.Warn("transaction index does not match its checksum; rebuilt it from the log", "file", seg.path+txnSuffix, "cause", cause)
 	}
 	// An incomplete result is not stored, because a patch from another replica may yet restore the skipped batches.
@@ -121,10 +127,10 @@ func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err error) {
 	l := x.log
 	l.mu.Lock()
-	l.write.awaitWriteback()           // the replay reads only the segment files
-	i := slices.Index(l.segments, seg) // -1 if seg has left the log
-	segments := slices.Clone(l.segments[:i+1])
-	gapsBelow := l.compaction.gapsBelow // below this offset, a gap between segments comes from Kafka's compaction
+	l.write.awaitWriteback()                   // the replay reads only the segment files
+	i := slices.Index(l.segments, seg)         // -1 if seg has left the log
+	segments := slices.Clone(l.segments[:i+1]) // seg and all before it
+	gapsBelow := l.compaction.gapsBelow        // below this offset, a gap between segments comes from Kafka's compaction
 	written := seg.written == seg.size
 	l.mu.Unlock()
 	if i < 0 {

@@ -27,9 +27,11 @@ type verification uint8
 
 const (
 	// verifyHeaders checks the base offsets and leader epochs, which no CRC covers. A follower checks the CRCs itself.
-	verifyHeaders  verification = iota
-	verifyCRCs                  // checks the headers and the CRCs; for the mode ForVerifier
-	verifyCRCsOnce              // like verifyCRCs, but skips what was verified before; for consumers
+	verifyHeaders verification = iota
+	// verifyCRCs checks the headers and the CRCs. It is for the read mode ForVerifier.
+	verifyCRCs
+	// verifyCRCsOnce is like verifyCRCs, but skips what was verified before. It is for consumers.
+	verifyCRCsOnce
 )
 
 // SetReplicated tells the log whether it has other replicas. If so, Read verifies what it takes from files, in every
@@ -80,7 +82,7 @@ type segmentCheck struct {
 	size, nextOffset int64 // of seg
 	verification     verification
 	window           fileWindow
-	// good is the last batch boundary below which walk has checked everything.
+	// good is the last batch boundary below which walk has checked both headers and CRCs. It stays zero with verifyHeaders.
 	good filecache.Boundary
 }
 
@@ -115,11 +117,11 @@ func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
 		return nil
 	}
 	if !c.block {
-		return ErrWouldBlock
+		return ErrWouldBlock // the rest has to be read from the file
 	}
 	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
 	defer verifyBuffers.Put(buf)
-	// The window includes one header beyond end, which walk needs after a gap in the offsets.
+	// The window includes one header beyond end, because walk may need it to confirm the base offset of the last batch.
 	c.window = fileWindow{file: f, buf: buf[:], limit: min(readableEnd, end+headerSize), reach: len(buf)}
 	if end-pos >= verifyBufferBytes { // a reader that is catching up
 		f.Prefetch(end)
@@ -127,7 +129,7 @@ func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
 	from := pos
 	pos, minOffset, err = c.walk(pos, end, minOffset)
 	if err == nil && c.good.Pos > from {
-		f.MarkVerified(from, c.good)
+		f.MarkVerified(from, c.good) // lets a later read with verifyCRCsOnce skip this part
 	}
 	// Where the corruption ends is not known, so report the rest of the segment. That requests a scrub, which finds the
 	// exact range.
@@ -147,10 +149,11 @@ func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 	afterGap := false
 	checkedEpoch := int32(-1) // of the previous batch; hasOwnEpoch is called only when the epoch changes
 	for pos+headerSize <= c.window.limit {
-		confirmsGap := pos == end && afterGap
-		if pos >= end && !confirmsGap {
+		isNeeded := pos < end || pos == end && afterGap
+		if !isNeeded {
 			break
 		}
+		// Check the header.
 		h, err := c.window.at(pos, headerSize)
 		if err != nil {
 			return pos, minOffset, err
@@ -163,20 +166,17 @@ func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 		if b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
 			return pos, minOffset, batch.ErrCorrupt
 		}
-		// This header confirms the gap before the previous batch.
+		// The header has passed, so a gap before the previous batch is real, and that batch is good.
 		if afterGap && c.verification != verifyHeaders {
 			c.good = filecache.Boundary{Pos: pos, NextOffset: minOffset}
 		}
 		checkedEpoch = b.LeaderEpoch()
 		afterGap = p.base > minOffset
-		// Check the CRC. If only headers are checked, adapt the size of the next read to the batches instead.
-		const largeBatchBytes = int64(len(headerWindow{}.b))
-		switch {
-		case c.verification == verifyHeaders && p.size >= largeBatchBytes:
-			c.window.reach = headerSize // batches are large, so read only the next header
-		case c.verification == verifyHeaders:
-			c.window.reach = len(c.window.buf) // batches are small, so one read gets many headers
-		case pos+p.size <= min(end, c.window.limit): // only a whole batch is checked; clients drop a partial one
+		// Check the CRC, but only of a whole batch. Clients drop a partial one.
+		isWhole := pos+p.size <= min(end, c.window.limit)
+		if c.verification == verifyHeaders {
+			c.window.aimAtHeaders(p.size)
+		} else if isWhole {
 			if err := c.checkCRC(p, b.CRC()); err != nil {
 				return pos, minOffset, err
 			}
@@ -217,10 +217,21 @@ type fileWindow struct {
 	file  *filecache.File
 	buf   []byte
 	limit int64 // nothing is read from this position on
-	reach int   // the size of the next read
+	reach int   // how many bytes the next read of the file asks for
 
 	from int64 // the position of buf[0]
 	have int   // the number of valid bytes in buf
+}
+
+// aimAtHeaders sets the size of the next read for a caller that needs only headers, and has just seen a batch of
+// batchBytes. After a large batch, only the next header is read. After a small one, one read gets many headers.
+func (w *fileWindow) aimAtHeaders(batchBytes int64) {
+	const largeBatchBytes = int64(len(headerWindow{}.b))
+	if batchBytes >= largeBatchBytes {
+		w.reach = headerSize
+	} else {
+		w.reach = len(w.buf)
+	}
 }
 
 // at returns at least n bytes from pos on. It returns batch.ErrCorrupt if the file is too short.
@@ -247,7 +258,7 @@ func (r reader) verifyBatch(p batchLocation) error {
 	written := p.seg.written
 	r.log.mu.Unlock()
 	if p.pos+p.size > written {
-		return nil // still in memory, so it was appended after startup
+		return nil // the batch is still in memory, and was checked when it was appended
 	}
 	if !r.block {
 		return ErrWouldBlock

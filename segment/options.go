@@ -21,31 +21,36 @@ const (
 	Async                        // written like Flush, but acknowledged from the leader's memory
 )
 
-// DirOptions configures one log dir. A zero value selects the default, which is in parentheses at the end of each comment.
+// DirOptions configures one log dir. A zero value selects the default, which the field's comment gives in parentheses.
 type DirOptions struct {
 	Path      string
 	NodeID    int32
 	ClusterID string
 	Logger    *slog.Logger
 
-	Engine       string // how writes are submitted: "ring" (io_uring), "pwritev2", or "auto" to probe for io_uring
-	IO           string // "direct" (O_DIRECT), "buffered" (through the page cache), or "auto" to probe the file system
-	Commit       string // commits go "direct" to their segment, to the "journal", or by their size with "auto" (auto)
-	SlabBytes    int64  // memory for write buffers and the hot tail, the newest data of each log (256 MiB)
-	JournalBytes int64  // size of the largest journal file (128 MiB, less on a small file system)
-	// CheckpointBytes is how many bytes may be appended to one log before a checkpoint is due. The limit for all logs
-	// together is at least twice as high (64 MiB).
+	// Engine is how writes are submitted: "ring" (io_uring), "pwritev2", or "auto" to probe for io_uring.
+	Engine string
+	// IO is "direct" (O_DIRECT), "buffered" (through the page cache), or "auto" to probe the file system.
+	IO string
+	// Commit is where a log's new bytes are made durable: "direct" in their segment, in the "journal", or "auto" to choose by
+	// their size (auto).
+	Commit string
+
+	SlabBytes    int64 // memory for write buffers and the hot tail, the newest data of each log (256 MiB)
+	JournalBytes int64 // size of the largest journal file (128 MiB, less on a small file system)
+	// CheckpointBytes is how many bytes may be appended to one log before a checkpoint is due (64 MiB). The limit for all
+	// logs together is at least twice as high.
 	CheckpointBytes int64
-	// CopierBytes is the size from which a commit group is copied into the journal's buffer by a separate goroutine, so
-	// that the writer can go on (never).
+	// CopierBytes lets the writer go on while a separate goroutine copies a commit group into the journal's buffer. That
+	// applies to groups of at least this size (no group).
 	CopierBytes int
 	// Cache keeps data that has left the hot tail. The log dirs of a node share it (none).
 	Cache *slab.Cache
 
 	EmergencyReserve bool // keep .reserve-emergency, a second reserve of disk space; see package space
-	// Side files are files that other packages keep in a partition directory (Log.SideFiles), such as the delay index of a
-	// queue. If the partition directory is a symbolic link, only files with known names are deleted with the log.
-	// SideFilePrefixes makes known the side files whose names do not begin with an offset.
+	// SideFilePrefixes lists the name prefixes of side files, which are files that other packages keep in a partition
+	// directory (Log.SideFiles), such as the delay index of a queue. Names that begin with an offset need not be listed. The
+	// list matters if the partition directory is a symbolic link: only files with known names are then deleted with the log.
 	SideFilePrefixes []string
 
 	Device *Device // the log dir's file system, as Devices returns it (a Device that no other log dir shares)
@@ -60,7 +65,7 @@ type DirOptions struct {
 	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
 	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)
 	ScrubInterval          time.Duration // between the starts of two scrub passes (7 days)
-	ScrubBytesPerSecond    int64         // rate of those passes (no passes; only suspect segments are scrubbed)
+	ScrubBytesPerSecond    int64         // rate of those passes (no passes; only segments suspected of corruption are scrubbed)
 	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second (5 s).
 	HighWatermarkCheckpointInterval time.Duration
 
@@ -68,10 +73,10 @@ type DirOptions struct {
 	ExpiryMs func() int64     // the clock by which records and producers expire (Now)
 
 	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember (no limit)
-	// MaxSegments is the number of segments in the log dir from which logs postpone rolling small segments; see
-	// log_roll_limit.go (no limit).
+	// MaxSegments is a soft limit on the segments of the log dir. Once it is reached, logs postpone rolling small segments;
+	// see log_roll_limit.go (no limit).
 	MaxSegments int64
-	// AgeMs returns how long ago a timestamp was by the clock of ExpiryMs, or a negative number for the future (ExpiryMs() - ms).
+	// AgeMs returns the age of the timestamp ms by the clock of ExpiryMs, which is negative for the future (ExpiryMs() - ms).
 	AgeMs func(ms int64) int64
 	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).
 	FileTimeMs func(time.Time) int64
@@ -147,8 +152,8 @@ type LogConfig struct {
 	FileDeleteDelayMs  int64
 	Preallocate        bool           // preallocate whole segments instead of steps
 	SpacePriority      space.Priority // how much of the disk space reserve the log may use on a full disk
-	// CopiesRecords is set if the broker appends copies of a queue's delayed messages to the log, and DeadLetters if it
-	// appends dead letters. Both may use the headroom, which is disk space that producers must leave free.
+	// CopiesRecords is set if the broker appends copies of a queue's delayed messages to the log. DeadLetters is set if it
+	// appends dead letters. Both kinds of append may use the headroom, which is disk space that producers must leave free.
 	CopiesRecords        bool
 	DeadLetters          bool
 	Durability           Durability

@@ -17,18 +17,17 @@ import (
 // header is valid only during the call. If block is false, EachHeader returns ErrWouldBlock instead of waiting for the
 // disk.
 func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) error {
-	w := headerWindows.Get().(*headerWindow)
+	w := headerWindows.Get().(*headerWindow) // a buffer into which a part of the ranges is copied
 	defer headerWindows.Put(w)
 	total := BytesIn(ranges)
 	from, have := 0, 0 // the window holds the bytes [from, from+have) of the ranges
 	for pos, size := 0, 0; pos+headerSize <= total; pos += size {
 		if pos+headerSize > from+have {
-			from = pos
-			have = min(len(w.b), total-pos)
 			// size is that of the previous batch, or 0 before the first. After a small batch, fill the window, which then
 			// holds many headers. Otherwise the next batch may be large, so read only its header.
-			if size == 0 || size >= len(w.b)/4 {
-				have = headerSize
+			from, have = pos, headerSize
+			if afterSmallBatch := size > 0 && size < len(w.b)/4; afterSmallBatch {
+				have = min(len(w.b), total-pos)
 			}
 			if err := readRangesAt(ranges, w.b[:have], pos, block); err != nil {
 				return err
@@ -63,27 +62,36 @@ func EachBatch(buf []byte, ranges []Range, offset int64, f func(batch.Batch) err
 // in the page cache, it returns ErrWouldBlock.
 func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 	for _, r := range ranges {
-		n := min(len(b), r.Len-pos)
-		switch {
-		case n <= 0: // r ends before pos, or b is full
-		case r.Mem != nil:
-			copy(b[:n], r.Mem[pos:])
-		default:
-			got, err := r.Ref.(*filecache.File).ReadAtLeast(b[:n], r.Off+int64(pos), n, block)
-			if errors.Is(err, filecache.ErrNotCached) {
-				return ErrWouldBlock
+		// n is not positive if r ends before pos, or b is full.
+		if n := min(len(b), r.Len-pos); n > 0 {
+			if err := readOneRangeAt(r, b[:n], pos, block); err != nil {
+				return err
 			}
-			if err == nil && got < n {
-				err = fmt.Errorf("unexpected end of file: %w", ErrCorrupt)
-			}
-			if err != nil {
-				// Mark the file, so that the next Log.Read of it has the segment scrubbed.
-				r.Ref.(*filecache.File).Unreadable()
-				return fmt.Errorf("read %d bytes at %d: %w", n, r.Off+int64(pos), err)
-			}
+			b = b[n:]
 		}
-		b = b[max(n, 0):]
 		pos = max(pos-r.Len, 0) // relative to the next range
+	}
+	return nil
+}
+
+// readOneRangeAt is readRangesAt for a single range, which must have len(b) bytes from pos on.
+func readOneRangeAt(r Range, b []byte, pos int, block bool) error {
+	if r.Mem != nil {
+		copy(b, r.Mem[pos:])
+		return nil
+	}
+	f, off := r.Ref.(*filecache.File), r.Off+int64(pos)
+	got, err := f.ReadAtLeast(b, off, len(b), block)
+	if errors.Is(err, filecache.ErrNotCached) {
+		return ErrWouldBlock
+	}
+	if err == nil && got < len(b) {
+		err = fmt.Errorf("unexpected end of file: %w", ErrCorrupt)
+	}
+	if err != nil {
+		// Mark the file, so that the next Log.Read of it has the segment scrubbed.
+		f.Unreadable()
+		return fmt.Errorf("read %d bytes at %d: %w", len(b), off, err)
 	}
 	return nil
 }

@@ -22,9 +22,11 @@ import (
 
 // recoveredLog is the state that recovery reads from the files of a log. newLog copies it into a Log.
 //
-// Invariants: start <= end. No segment is open for writing: all are sealed, except that the last may be idle. epochs and
-// producers account for every readable batch. Until pending.needsSync is cleared, what lies above the recovery point may
-// not be on disk.
+// Invariants:
+//   - start <= end.
+//   - No segment is open for writing. All are sealed, except that the last may be idle: the next append reopens it.
+//   - epochs and producers account for every readable batch.
+//   - Until pending.needsSync is cleared, what lies above the recovery point may not be on disk.
 type recoveredLog struct {
 	start, end int64 // the log start offset and the log end offset
 	plainFrom  int64 // from here on no batch is empty or resets the producer state; see Log.PlainFrom
@@ -52,10 +54,10 @@ type logRecovery struct {
 	abortsFrom    int64
 	unindexed     []*segment // recovered segments that begin below the recovery point, and have no transaction index
 
-	unread     bool // the replay of producer state has skipped a corrupt batch, first at offset unreadFrom
-	unreadFrom int64
+	unread     bool  // a corrupt batch could not be read when the producer state was rebuilt from the batches
+	unreadFrom int64 // the offset of the first such batch
 
-	lostSnapshot bool // the oldest producer snapshot was corrupt, and nothing else knew the producers of deleted segments
+	lostSnapshot bool // the oldest producer snapshot, the only record of the producers of deleted segments, was corrupt
 }
 
 func newRecovery(files logFiles, cfg LogConfig) *logRecovery {
@@ -103,25 +105,11 @@ func (r *logRecovery) recover() error {
 		}
 	}
 
-	// Determine the log start offset and the log end offset.
-	end := r.start
-	if n := len(r.segments); n > 0 {
-		end = r.segments[n-1].nextOffset
-		r.start = max(r.start, r.segments[0].baseOffset)
-	} else if reached := max(rp, r.replayedTo); reached > end {
-		// The log once had records up to reached. It continues there, so that no offset is used twice.
-		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", reached)
-		r.noteDamage(end)
-		end = reached
-		r.start = end
-	}
-	end = max(end, r.start) // the segments end below the start if records that were already deleted have been lost
-	r.plainFrom = end
-	r.end = end
+	r.findStartAndEnd(rp)
 
 	// Drop the leader epochs that start beyond the end, and check the others. One that starts exactly at the end is kept:
 	// it has no batch yet.
-	r.epochs.TruncateFromEnd(end + 1)
+	r.epochs.TruncateFromEnd(r.end + 1)
 	if err := r.checkEpochs(); err != nil {
 		return err
 	}
@@ -141,28 +129,46 @@ func (r *logRecovery) recover() error {
 	r.noteDamage(r.txnDamage(r.start))
 	// Batches that are lost or corrupt below the log start offset do not make the log damaged, but the producer state
 	// lacks them. Log.LostProducers reports that.
-	skippedDeleted := r.unread && r.unreadFrom < r.start
-	r.pending.lostProducers = r.lostSnapshot || skippedDeleted || r.segmentsEndOffset() < end
-	if r.segmentsEndOffset() < end {
-		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
-		// new.
+	corruptBelowStart := r.unread && r.unreadFrom < r.start
+	lostBelowStart := r.segmentsEndOffset() < r.end
+	r.pending.lostProducers = r.lostSnapshot || corruptBelowStart || lostBelowStart
+	if lostBelowStart {
+		// The sequence numbers are unknown. Treat every producer as new.
 		r.producers.SetBudget(nil) // the discarded producers no longer count against the limit
 		r.resetProducers()
 	}
 
 	// The recovery point stays at rp until what was found above it has been flushed.
-	r.pending.needsSync = end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
+	r.pending.needsSync = r.end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
 	r.pending.recoveredTo = rp
 	r.saveDerivedState(epochsOnDisk, rp)
 	return nil
 }
 
+// findStartAndEnd sets the log start offset and the log end offset, once the segments are recovered. rp is the recovery point.
+func (r *logRecovery) findStartAndEnd(rp int64) {
+	end := r.start
+	if n := len(r.segments); n > 0 {
+		end = r.segments[n-1].nextOffset
+		r.start = max(r.start, r.segments[0].baseOffset)
+	} else if reached := max(rp, r.replayedTo); reached > end {
+		// The log once had records up to reached. It continues there, so that no offset is used twice.
+		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", reached)
+		r.noteDamage(end)
+		end = reached
+		r.start = end
+	}
+	// The segments can end below the log start offset, if the crash has lost records that were already deleted.
+	r.end = max(end, r.start)
+	r.plainFrom = r.end
+}
+
 // saveDerivedState writes what recovery has derived from the batches: the leader epochs, the transaction indexes and
 // perhaps a producer snapshot. onDisk and rp are the leader epochs and the recovery point that recovery began with.
 //
-// A failure does not keep the log from opening. It can keep the recovery point from advancing: the next recovery derives
-// epochs and aborted transactions only above the recovery point, and would miss those that were not written. The next
-// recovery point, pending.recoveredTo, is therefore raised only if both have been written.
+// The log opens even if a write fails. But the next recovery point, pending.recoveredTo, is raised only if the epochs and the
+// transaction indexes have both been written. The next recovery derives them only above the recovery point, and would miss
+// those that were not written.
 func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
 		r.epochFile.set(epochsWriteFailed)
@@ -174,11 +180,11 @@ func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 		return
 	}
 	if !r.pending.needsSync {
-		return
+		return // recovery has found nothing above rp
 	}
 	r.pending.recoveredTo = min(r.end, r.segmentsEndOffset())
 	if !r.checkpoint.snapshotDue(r.producers) {
-		return // rereading so little at the next start is cheaper than writing a snapshot for every log
+		return // the next start rereads the few batches since the last snapshot, which is cheaper than a snapshot for every log
 	}
 	path := r.snapshotPath(r.end)
 	if err := r.replaceSnapshot(path, r.producers.AppendSnapshot(nil)); err != nil {
@@ -201,7 +207,8 @@ func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 		return nil
 	}
 	// The process crashed before the log's first checkpoint, which flushes this file. The content may thus be only in the
-	// page cache, even after a flush that failed. Write it again, so that the next flush stores it (recovery_rewrite.go).
+	// page cache. If a flush of it has failed, another flush alone would not store it. So write it again first
+	// (recovery_rewrite.go).
 	r.epochFile.markUnsynced()
 	return r.dir.rewriteFile(path)
 }
@@ -294,16 +301,14 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 
 	// Find out whether the log continues after this segment. A later segment is written only after all of this one. So if
 	// a later segment has batches, invalid data at the end of this segment is corruption and not a torn write.
-	next := int64(-1)      // the next segment's base offset if the log continues there, and -1 if it ends in this segment
-	laterHasBatch := false // a later segment begins with a valid batch
-	for j := i + 1; j < len(r.segments) && !laterHasBatch; j++ {
-		laterHasBatch, err = r.beginsWithBatch(r.segments[j])
-		if err != nil {
-			return err
-		}
+	laterHasBatch, err := r.anyBeginsWithBatch(r.segments[i+1:])
+	if err != nil {
+		return err
 	}
 	// The next segment may have had acknowledged records even if its first batch is corrupt.
 	nextHadRecords := !last && r.replayedTo > r.segments[i+1].baseOffset
+	const logEndsHere = -1
+	next := int64(logEndsHere) // the next segment's base offset, if the log continues there
 	if laterHasBatch || nextHadRecords {
 		next = r.segments[i+1].baseOffset
 	}
@@ -315,21 +320,25 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 	}
 	r.dir.stats.RecoveredBytes.Add(sr.read)
 	// sr.epoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended.
-	if len(seg.bad) == 0 && r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
-		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
+	if len(seg.bad) == 0 {
+		if dropped := r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset); dropped {
+			r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
+		}
 	}
 
 	// nextHadRecords is only an inference. For example, with replayedTo 120 and a next segment at 100, the records 100 to
 	// 119 were expected in the next segment. If the scan has found them in this one, the two segments overlap. That is
 	// harmless if nothing was ever written to the later files.
-	if next >= 0 && seg.nextOffset > next && !laterHasBatch {
-		if blank, err := r.allUnwritten(r.segments[i+1:]); err != nil {
+	if nextHadRecords && !laterHasBatch && seg.nextOffset > next {
+		blank, err := r.allUnwritten(r.segments[i+1:])
+		if err != nil {
 			return err
-		} else if blank {
-			next = -1 // the next file was created, but the log continued without it
+		}
+		if blank {
+			next = logEndsHere // the next file was created, but the log continued without it
 		}
 	}
-	if next < 0 {
+	if next == logEndsHere {
 		if err := r.dropSegmentsAfter(i); err != nil {
 			return err
 		}
@@ -345,9 +354,9 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its
-// place. Up to gapsBelow, it assumes that Kafka's cleaner has emptied the file. Above that offset, either the file does not
-// belong to the log or its content is lost. The log is then marked as damaged, and reads of lost offsets report that
-// the previous segment ends too early.
+// place. If the segment ends at or below gapsBelow, it assumes that Kafka's cleaner has emptied the file. Otherwise the file
+// does not belong to the log, or its content is lost. The log is then marked as damaged, and reads of lost offsets report
+// that the previous segment ends too early.
 func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 	seg := r.segments[i]
 	if r.segments[i+1].baseOffset > r.gapsBelow {
@@ -366,7 +375,7 @@ func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
 // segment must not be in use yet.
 func (s *segment) markRecoveredSealed() {
 	s.state = segmentSealed
-	s.named = true
+	s.named = true // the file has its final name
 	s.durablePos, s.written, s.flushed, s.allocated = s.size, s.size, s.size, s.size
 	s.durableOffset, s.writtenOffset = s.nextOffset, s.nextOffset
 }
@@ -391,6 +400,16 @@ func (r *logRecovery) dropSegmentsAfter(i int) error {
 	}
 	r.segments = r.segments[:keep]
 	return vfs.SyncDir(r.dir.disk, r.path)
+}
+
+// anyBeginsWithBatch reports whether one of the segments begins with a valid batch.
+func (r *logRecovery) anyBeginsWithBatch(segments []*segment) (bool, error) {
+	for _, seg := range segments {
+		if found, err := r.beginsWithBatch(seg); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
 }
 
 // beginsWithBatch reports whether a segment begins with a valid batch. It returns ErrOldMessageFormat if the segment

@@ -48,16 +48,17 @@ func (r *logRecovery) checkEpochs() error {
 // epochsMatch reports whether the batches at the given offsets of seg have the leader epochs that r.epochs has for them.
 // offsets must be sorted. A batch that is corrupt or cannot be read counts as a match.
 func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
-	const anyEpoch, headerOnly = math.MinInt32, false
+	const anyEpoch = math.MinInt32
+	const checkCRC = false // BatchAt then reads only the header
 	s, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
 	defer s.Close()
 	x := seg.indexes.Load()
-	if x == nil {
+	if x == nil { // the segment's indexes are not open
 		const trimFiles = false
-		x, _ = openIndexes(seg.path, seg.baseOffset, trimFiles) // after an error, the search begins at the first batch
+		x, _ = openIndexes(seg.path, seg.baseOffset, trimFiles) // after an error, seek returns the first batch
 		defer x.release()
 	}
 	pos, minOffset := int64(0), seg.baseOffset // minOffset is the lowest base offset that the batch at pos may have
@@ -68,11 +69,11 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 			pos, minOffset = at, base
 		}
 		for {
-			b, err := s.BatchAt(pos, minOffset, anyEpoch, headerOnly)
+			b, err := s.BatchAt(pos, minOffset, anyEpoch, checkCRC)
 			nextBad, ok := seg.badAt(pos) // the first corrupt range at or after pos
 			inCorruptRange := ok && pos >= nextBad.From
 			if err != nil || b == nil || inCorruptRange {
-				break // this offset cannot be checked
+				break // this offset cannot be checked; go on with the next
 			}
 			if b.LastOffset() < offset || b.Count() == 0 { // too early, or empty: try the next batch
 				pos, minOffset = pos+int64(b.Size()), b.NextOffset()
@@ -81,7 +82,7 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 			if showsEpoch(b) && r.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
 				return false, nil
 			}
-			break
+			break // no contradiction at this offset
 		}
 	}
 	return true, nil
@@ -91,8 +92,8 @@ func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() > 0 }
 
 // rebuildEpochs replaces r.epochs with the leader epochs in all batches of the log. No CRC covers a batch's epoch, so an
-// epoch may be corrupt. Epochs never fall, so where one does, the neighboring batches decide which is wrong. The comments
-// in the switch give examples: the epochs of consecutive batches, of which the last is b.
+// epoch may be corrupt. In an intact log the epochs never fall. Where they do, the neighboring batches decide which one
+// is wrong.
 func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
 	start := r.start
@@ -109,6 +110,8 @@ func (r *logRecovery) rebuildEpochs() error {
 			entries = append(entries, e)
 			batches = 0
 		case e.Epoch == entries[n-1].Epoch: // the epoch continues
+
+		// In the remaining cases the epoch falls. Each example lists the epochs of consecutive batches, ending with b.
 		case batches > 1: // 5 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong, and is removed

@@ -15,11 +15,13 @@ import (
 // messages are valid for Apache Kafka, so they must not be truncated or marked as corrupt. The broker refuses to start.
 var ErrOldMessageFormat = errors.New("only format v2 (Kafka 0.11 and later) is supported")
 
-// checkMessageFormats looks for old messages in all logs of the log dir. It skips the check if Millrace was the last to
-// use the log dir, which a journal shows after a crash, and a manifest after a clean shutdown. OpenDir calls it before
-// creating the journal, so the next start repeats a check that was interrupted.
+// checkMessageFormats looks for old messages in all logs of the log dir, unless Millrace was the last to use the log dir.
+// OpenDir calls it before creating the journal, so the next start repeats a check that was interrupted.
 func (d *Dir) checkMessageFormats() error {
-	if _, err := os.Lstat(filepath.Join(d.opts.Path, journalDir)); err == nil || d.manifest.loaded() {
+	// After a crash Millrace leaves a journal, and after a clean shutdown a manifest (.millrace_stopped).
+	_, err := os.Lstat(filepath.Join(d.opts.Path, journalDir))
+	hasJournal := err == nil
+	if hasJournal || d.manifest.loaded() {
 		return nil
 	}
 	entries, err := os.ReadDir(d.opts.Path)
@@ -41,9 +43,9 @@ func (d *Dir) checkMessageFormats() error {
 	return errors.Join(errs...)
 }
 
-// checkMessageFormat looks at the first message of each segment in a partition directory, and changes nothing. That
-// finds the old messages of a topic whose format was upgraded, because they come first. Files that cannot be read are
-// left for recovery and readers to report.
+// checkMessageFormat looks at the first message of each segment in a partition directory, and changes nothing. The first
+// message is enough: if the format of a topic was upgraded, the old messages come before the new ones. Files that cannot
+// be read are left for recovery and readers to report.
 func (d *Dir) checkMessageFormat(dir string) error {
 	bases, _ := listOffsets(dir, logSuffix)
 	for _, base := range bases {

@@ -28,7 +28,8 @@ import (
 // to their positions, and then discards the journal.
 //
 // A commit group is one write to the journal. If a group is corrupt, its entries are Suspect, and only their valid
-// batches are replayed. replayedOffsets then tells the recovery of each log which records may have been lost.
+// batches are replayed. Dir.replayed (replayedOffsets, below) then tells the recovery of each log which records may have been
+// lost.
 
 // journalDir is the subdirectory of a log dir that holds the commit journal.
 const journalDir = ".journal"
@@ -120,9 +121,9 @@ const (
 	// defaultJournalBytes is the size of the largest journal file. Recovery reads each file that is in use completely.
 	defaultJournalBytes = 128 << 20
 	minJournalBytes     = 1 << 20
-	// journalFiles is the largest number of files that the journal may have. A checkpoint frees the files for reuse, so
-	// only a log dir with thousands of busy logs needs them all: its checkpoints are expensive, and therefore rare
-	// (checkpointShare). Recovery accepts any number and size of files.
+	// journalFiles is the largest number of files that the journal may have. Each checkpoint frees files for reuse. With
+	// thousands of busy logs, checkpoints are expensive and therefore rare (checkpointShare), and only then are all the files
+	// needed. Recovery accepts any number and size of files.
 	journalFiles = 8
 	// replayWriteBytes is the size up to which adjacent entries are joined for replay.
 	replayWriteBytes = 1 << 20
@@ -137,6 +138,7 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 	if d.opts.JournalBytes > 0 {
 		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}
+	// Make the files as large as possible for journal.MinFiles of them. If the share is larger than that, allow more files.
 	bytes = alignUp(max(min(share/journal.MinFiles, defaultJournalBytes), minJournalBytes), blockSize)
 	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
 }
@@ -164,32 +166,12 @@ func (d *Dir) replay(entries []journal.Entry) error {
 // earlier topic with the same name, and entries of deleted segments.
 func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int) error) error {
 	path := filepath.Join(d.opts.Path, name)
-	// Find the topic ID of the directory, which tells its entries from those of an earlier topic.
-	id, err := dirmeta.ReadTopicID(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, serr := os.Lstat(path); errors.Is(serr, fs.ErrNotExist) {
-			return nil // the partition was deleted
-		}
-		if _, serr := os.Stat(path); serr != nil {
-			return fmt.Errorf("the journal has records of a partition whose symbolic link leads nowhere; mount its disk, or remove the "+
-				"link to give them up: %w", serr)
-		}
-		// The directory exists without partition.metadata. Treat that like a corrupt file.
-		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
-	}
-	newestID := entries[len(entries)-1].TopicID
-	// Topic IDs are random, so two that differ in only a few bytes show a corrupt file and not another topic.
-	if err == nil && dirmeta.CorruptTopicID(id, newestID) {
-		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, newestID)
-	}
-	if errors.Is(err, dirmeta.ErrCorrupt) {
-		// The log does not open until an operator repairs the file. Its acknowledged records must be kept until then.
-		d.log.Error("partition.metadata is missing or corrupt; using the topic ID of the newest journal entry",
-			"dir", path, "err", err)
-		id, err = newestID, nil
-	}
+	id, exists, err := d.replayTopicID(path, entries[len(entries)-1].TopicID)
 	if err != nil {
 		return err
+	}
+	if !exists {
+		return nil // the partition was deleted
 	}
 	recoveryPoint := int64(0) // without a recovery point, no entry is skipped as too old
 	if topic, partition, ok := dirmeta.ParsePartition(name); ok {
@@ -207,6 +189,35 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		entries = entries[n:]
 	}
 	return nil
+}
+
+// replayTopicID returns the topic ID of the partition directory at path, which tells its journal entries from those of an
+// earlier topic. If partition.metadata is missing or corrupt, it returns newestID, the topic ID of the newest entry. exists
+// is false if there is no such directory.
+func (d *Dir) replayTopicID(path string, newestID [16]byte) (id [16]byte, exists bool, err error) {
+	id, err = dirmeta.ReadTopicID(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, serr := os.Lstat(path); errors.Is(serr, fs.ErrNotExist) {
+			return id, false, nil
+		}
+		if _, serr := os.Stat(path); serr != nil {
+			return id, false, fmt.Errorf("the journal has records of a partition whose symbolic link leads nowhere; mount its disk, or remove the "+
+				"link to give them up: %w", serr)
+		}
+		// The directory exists without partition.metadata. Treat that like a corrupt file.
+		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
+	}
+	// Topic IDs are random, so two that differ in only a few bytes show a corrupt file and not another topic.
+	if err == nil && dirmeta.CorruptTopicID(id, newestID) {
+		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, newestID)
+	}
+	if errors.Is(err, dirmeta.ErrCorrupt) {
+		// The log does not open until an operator repairs the file. Its acknowledged records must be kept until then.
+		d.log.Error("partition.metadata is missing or corrupt; using the topic ID of the newest journal entry",
+			"dir", path, "err", err)
+		return newestID, true, nil
+	}
+	return id, true, err
 }
 
 // replaySegment replays the entries of one segment in the partition directory dir, and calls flush for the file. It skips
@@ -257,7 +268,9 @@ func joinAdjacent(entries []journal.Entry) (joined journal.Entry, rest []journal
 	joined = entries[0]
 	parts, size := [][]byte{joined.Data}, int64(len(joined.Data))
 	for _, e := range entries[1:] {
-		if joined.Suspect || e.Suspect || e.Position != joined.Position+size || size+int64(len(e.Data)) > replayWriteBytes {
+		continues := e.Position == joined.Position+size
+		fits := size+int64(len(e.Data)) <= replayWriteBytes
+		if joined.Suspect || e.Suspect || !continues || !fits {
 			break
 		}
 		parts = append(parts, e.Data)
@@ -281,10 +294,9 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 		return false
 	}
 	// If a sector boundary lies before the CRC, the sector with the start of the header may never have been written. The
-	// bytes up to that boundary, head, are then zeros.
+	// bytes up to that boundary are then zeros in the file, but not in b.
 	toBoundary := (sector - pos%sector) % sector
-	head := own[:min(toBoundary, crcAt)]
-	torn := len(head) < crcAt && scan.AllZero(head) && !scan.AllZero(b[:len(head)])
+	torn := toBoundary < crcAt && scan.AllZero(own[:toBoundary]) && !scan.AllZero(b[:toBoundary])
 	return !torn
 }
 
@@ -315,14 +327,14 @@ func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 	}
 }
 
-// replayedFile holds replayedOffsets from the discovery of a corrupt journal until the recovered logs are on disk. It
-// is a checkpoint file whose keys are the names of partition directories.
+// replayedFile stores the replayedOffsets. It exists from the discovery of a corrupt journal until the recovered logs are on
+// disk.
 const replayedFile = ".millrace_replayed"
 
-// replayedOffsets records, by partition directory, the offset up to which the journal held records of logs that have
-// not been opened yet. A log's bytes enter the journal only when all earlier ones are durable, so anything missing
-// below that offset had been acknowledged. It is not a recovery point: each batch above the recovery point is still
-// checked.
+// replayedOffsets records, by partition directory, the offset up to which the journal held records. It has entries only for
+// logs that have not been opened yet. A log's bytes enter the journal only when all earlier ones are durable, so anything
+// missing below that offset had been acknowledged. The offset is not a recovery point: each batch above the recovery point is
+// still checked.
 //
 // Nothing is missing if the journal was intact. If it was corrupt, the offsets are the only evidence that the records
 // after the corruption were acknowledged and must not be truncated. They are then persisted, in case this startup is
@@ -335,7 +347,8 @@ type replayedOffsets struct {
 // load reads the offsets that an interrupted startup left.
 func (r *replayedOffsets) load(d *Dir) (err error) {
 	r.File, err = checkpointfile.LoadOwn(d.disk, filepath.Join(d.opts.Path, replayedFile))
-	r.persisted.Store(err != nil || r.Len() > 0) // a missing file is not an error, and has no entries
+	// A missing file is not an error, and has no entries. So an error or an entry shows that the file exists.
+	r.persisted.Store(err != nil || r.Len() > 0)
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",
 			"err", err)

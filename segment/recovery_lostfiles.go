@@ -28,21 +28,23 @@ func lostSegments(entries []os.DirEntry) (bases []int64) {
 }
 
 // noteLostSegments durably records the damage from lost segments, before their indexes, which are the evidence, are removed.
-// It skips a lost last segment, because the recovery point reveals that loss.
+// entries is a listing of the partition directory.
 func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	for _, lost := range lostSegments(entries) {
 		i, _ := slices.BinarySearch(bases, lost) // bases[i] is the first existing segment after the lost one
-		// Skip a lost last segment, one below the log start offset, and one where Kafka's compaction may have left a gap.
-		if i == len(bases) || bases[i] <= max(r.start, r.legalGapsBelow(bases[len(bases)-1])) {
-			continue
+		if i == len(bases) {
+			continue // the last segment is lost, which recovery detects by the recovery point
 		}
-		if i > 0 && bases[i] >= recoveryPoint {
-			continue // recovery reads that part of the log, and may itself have removed the segment
+		if bases[i] <= max(r.start, r.legalGapsBelow(bases[len(bases)-1])) {
+			continue // the lost offsets are below the log start offset, or where Kafka's compaction may have left a gap
 		}
-		// Read the previous segment, to see whether it covers the offsets of the lost one.
-		if i > 0 {
+		if hasPrevious := i > 0; hasPrevious {
+			if bases[i] >= recoveryPoint {
+				continue // recovery reads that part of the log, and may itself have removed the segment
+			}
+			// Read the previous segment, to see whether it covers the offsets of the lost one.
 			previous := newSegment(r.path, bases[i-1])
 			end, err := r.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
 			if err != nil {
@@ -83,7 +85,8 @@ func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 	if began >= bases[0] {
 		return nil
 	}
-	if deleted := offsetsIn(entries, logSuffix+deletedSuffix); len(deleted) == 0 || deleted[0] >= bases[0] {
+	deleted := offsetsIn(entries, logSuffix+deletedSuffix)
+	if deletionInterrupted := len(deleted) > 0 && deleted[0] < bases[0]; !deletionInterrupted {
 		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", r.path, "from_offset", began, "to_offset", bases[0])
 		r.noteDamage(began)
 		r.dir.saveDamage()
@@ -91,7 +94,7 @@ func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 	// In both cases the log now starts at its first segment. Store that before the caller removes the .log.deleted files,
 	// or the next recovery would take a deletion for a loss.
 	r.storeStartOffset(bases[0])
-	err := r.dir.RetryWithReserve(func() error { return r.dir.saveOffsets(false) })
+	err := r.dir.RetryWithReserve(func() error { return r.dir.saveOffsets(false /* withHighWatermarks */) })
 	// Continue if disk space or file descriptors are lacking. Removing the .log.deleted files may be what frees space.
 	if IsTransient(err) {
 		r.dir.log.Warn("failed to write the log start offsets; retrying", "dir", r.path, "err", err)

@@ -24,7 +24,7 @@ func isJournalKey(topic string) bool { return strings.HasPrefix(topic, journalKe
 func (d *Dir) listJournalFile(path string, size int64) error {
 	key := journalKeyPrefix + filepath.Base(path)
 	d.ends.Set(key, 0, size)
-	err := d.saveOffsets(false) // writes endsFile, among others
+	err := d.saveOffsets(false /* withHighWatermarks */) // writes endsFile, among others
 	if err != nil {
 		d.ends.Remove(key, 0)
 	}

@@ -76,7 +76,10 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	last := l.segments[n-1]
 	// openFromManifest makes the last segment idle, trusts its timestamps and indexes, and derives the log end offset
 	// from it. Leave out a log for which any of that would be wrong.
-	if !last.timesKnown || last.rolled() || len(last.pendingEntries) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
+	canBeIdle := !last.rolled()
+	isTrusted := last.timesKnown && len(last.pendingEntries) == 0
+	givesLogEnd := l.end.Load() == max(last.nextOffset, l.start.Load())
+	if !canBeIdle || !isTrusted || !givesLogEnd {
 		return nil
 	}
 	if len(last.aborts.txns) > 0 {
@@ -148,13 +151,15 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 		seg.size, seg.nextOffset = listed.Size, entry.NextOffset
 		if i < len(segments)-1 {
 			seg.nextOffset = entry.Segments[i+1].BaseOffset
-			seg.endUnverified = true
+			seg.endUnverified = true // the segment is not read, so its end is only assumed
 		}
 		seg.markRecoveredSealed()
 		segments[i] = seg
 	}
-	if len(entry.Producers) > 0 && r.producers.DecodeSnapshot(entry.Producers) != nil {
-		return false
+	if len(entry.Producers) > 0 {
+		if err := r.producers.DecodeSnapshot(entry.Producers); err != nil {
+			return false
+		}
 	}
 
 	// Everything matches, so restore the state of the log.
@@ -170,8 +175,8 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	r.epochs = epoch.NewCache(entry.Epochs)
 	last.lastEpoch = r.epochs.Latest()
 	r.epochs.TruncateFromEnd(end + 1) // drops the epochs that start beyond the end
-	// r.epochFile.newest is left unset, so that leader-epoch-checkpoint is written again once the log has been appended
-	// to. That file and the manifest may disagree about epochs that have no records.
+	// leader-epoch-checkpoint and the manifest may disagree about epochs that have no records. The file must therefore be
+	// written again once the log has been appended to. Leaving r.epochFile.newest unset causes that.
 	r.start = start
 	r.plainFrom = entry.PlainFrom
 	r.end = end
@@ -180,7 +185,7 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	}
 	r.checkpoint.recoveryPoint = end
 	r.directory.metadataMtimeNs = entry.MetadataMtimeNs
-	r.gapsBelow = r.legalGapsBelow(last.baseOffset)
+	r.gapsBelow = r.legalGapsBelow(last.baseOffset) // how far Kafka's compaction may have left gaps between segments
 	r.checkpoint.snapshotPath = r.snapshotPath(end)
 	return true
 }

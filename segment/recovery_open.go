@@ -12,8 +12,8 @@ import (
 // with the offsets that the log dir has stored for the log. A log that may have lost records still opens, but is marked
 // as damaged; see Log.Damaged.
 
-// open recovers the log from its directory. A log without a directory gets one
-// with its first segment, so partitions that were never written cost nothing on disk.
+// open recovers the log from its directory, if it has one. The directory is created only with the first segment, so
+// partitions that were never written cost nothing on disk.
 func (r *logRecovery) open() error {
 	if _, err := os.Lstat(r.path); errors.Is(err, os.ErrNotExist) {
 		return r.openWithoutDirectory()
@@ -21,7 +21,8 @@ func (r *logRecovery) open() error {
 		return err
 	}
 	r.directory.set(directoryCreated)
-	// After a clean shutdown, take the log's entry out of the manifest, and use it if the files still match it.
+	// After a clean shutdown, use the log's entry in the manifest if the files still match it. forget returns the entry,
+	// and removes it from the manifest.
 	entry := r.dir.manifest.forget(topicPartition{r.topic, r.partition})
 	if entry != nil && r.openFromManifest(entry) {
 		r.directory.set(directoryDurable)
@@ -56,8 +57,8 @@ func (r *logRecovery) open() error {
 	if len(r.segments) > 0 {
 		r.directory.set(directoryDurable)
 	} else if !r.dir.clean {
-		// The last shutdown was unclean. The directory may have no segment because the flush of partition.metadata failed.
-		// After a failed flush, another flush writes nothing, so write the file again (recovery_rewrite.go).
+		// The last shutdown was unclean, and the directory has no segment. The cause may be a failed flush of
+		// partition.metadata. Flushing that file again would write nothing, so rewrite it (recovery_rewrite.go).
 		meta := r.metadataPath()
 		if err := r.dir.rewriteFile(meta); err != nil {
 			return err
@@ -129,10 +130,11 @@ func (r *logRecovery) recoverRestart() error {
 // acknowledgedEnd returns an offset that the log had reached on disk before the crash. The offsets below it must not be
 // assigned again, even if their records are lost: recovery makes those a corrupt range.
 //
-// For internal topics, which have a space priority other than Data, it returns 0. The broker must be able to read every
-// offset of those, and may assign their offsets again because no client remembers them.
+// For internal topics it returns 0, so that lost offsets are assigned again. The broker must be able to read every offset
+// of such a topic, and no client remembers them.
 func (r *logRecovery) acknowledgedEnd() int64 {
-	if r.cfg.SpacePriority != space.Data {
+	isInternal := r.cfg.SpacePriority != space.Data
+	if isInternal {
 		return 0
 	}
 	end, _ := r.dir.ends.Get(r.topic, r.partition)
@@ -166,7 +168,7 @@ func (r *logRecovery) checkRecoveredEnd() {
 	if r.dir.replayed.mayHaveHeld(&r.logFiles, end) && len(r.segments) > 0 {
 		r.noteDamage(end)
 	}
-	// If a crash has interrupted a truncation, r.damagedAt may lie beyond the end. noteDamage then lowers it to the end.
+	// Damage that was recorded earlier may lie beyond the end, if a crash has interrupted a truncation. Lower it to the end.
 	if r.damagedAt != notDamaged {
 		r.noteDamage(end)
 	}
@@ -178,16 +180,16 @@ func (r *logRecovery) noteDamage(offset int64) {
 		return
 	}
 	r.damagedAt = offset
-	// Log.Truncate also runs a recovery. That log is open, and its Log.integrity updates Dir.damage.
+	// Log.Truncate also runs a recovery. The log is open then, and Log.integrity records the damage in the log dir instead.
 	if !r.afterTruncation {
 		// Housekeeping writes the file later, once for what may be thousands of damaged logs.
 		r.dir.damage.Set(r.topic, r.partition, offset)
 	}
 }
 
-// damageOf returns the offset from which the corrupt range b makes a log damaged. start is the log start offset. It
-// returns notDamaged if all of b is below start. The damage extends beyond b, because recovery derives the leader epochs
-// and the producer state from the batches, so both may be wrong from b on.
+// damageOf returns the offset from which a log is damaged because of the corrupt range b. start is the log start offset, and
+// the result is notDamaged if all of b is below it. Everything after b counts as damaged too, because recovery derives the
+// leader epochs and the producer state from the batches, so both may be wrong from b on.
 func damageOf(b badRange, start int64) int64 {
 	if b.FromOffset >= start || b.ToOffset > start {
 		return max(b.FromOffset, start)

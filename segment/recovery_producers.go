@@ -13,9 +13,6 @@ import (
 // recoverProducers rebuilds the producer state and the aborted transactions of a log that ends at offset end. A snapshot
 // OFFSET.snapshot holds the state after all batches below OFFSET. recoverProducers loads the newest usable snapshot, and
 // replays the batches after it.
-//
-// It removes the snapshots that are corrupt or outside the log. Of those older than the loaded one, it keeps only the
-// snapshots at the base offsets of segments.
 func (r *logRecovery) recoverProducers(end int64) error {
 	snapshots, err := r.snapshotOffsets()
 	if err != nil {
@@ -25,50 +22,9 @@ func (r *logRecovery) recoverProducers(end int64) error {
 		return err
 	}
 
-	// Go through the snapshots, newest first.
-	from := r.start // where the replay will begin
-	if len(r.segments) > 0 {
-		from = r.segments[0].baseOffset
-	}
-	first := from // the first offset in the segments
-	loaded := false
-	beyond := false // a snapshot above end was removed
-	for _, at := range snapshots {
-		path := r.snapshotPath(at)
-		// A snapshot from before the first segment misses the batches that retention has deleted, so their producers
-		// would be told that their next batch is out of order. Forgetting them is better: an unknown producer may begin
-		// with any sequence number.
-		outsideLog := at > end || at < first
-		superseded := !outsideLog && loaded && !r.isSegmentBase(at)
-		if outsideLog || superseded {
-			_ = r.dir.disk.Remove(path) // it describes truncated batches, or is obsolete
-			beyond = beyond || at > end
-			continue
-		}
-		if loaded {
-			continue
-		}
-		if err := r.producers.ReadSnapshot(path); errors.Is(err, producer.ErrCorrupt) || errors.Is(err, unix.EIO) {
-			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
-			_ = r.dir.disk.Remove(path)
-			// The snapshot at the start of the first segment is the only record of the batches that retention has
-			// deleted.
-			r.lostSnapshot = at == first && first > 0
-			continue
-		} else if err != nil {
-			// Fail instead of removing the file. It may be intact, and the only record of producers whose batches were deleted.
-			return err
-		}
-		r.checkpoint.snapshotPath = path
-		from = max(from, at)
-		loaded = true
-	}
-	if beyond {
-		// Make the removal durable. Otherwise another crash could bring the snapshot back after new batches have taken
-		// its offsets, and recovery would trust it.
-		if err := vfs.SyncDir(r.dir.disk, r.path); err != nil {
-			return err
-		}
+	from, err := r.loadNewestSnapshot(snapshots, end)
+	if err != nil {
+		return err
 	}
 
 	// Replay the batches. The state remembers a transaction that has ended until the high watermark passes its marker.
@@ -95,6 +51,62 @@ func (r *logRecovery) recoverProducers(end int64) error {
 	}
 	// Only the complete producer state shows whether a segment without a transaction index should have one.
 	return r.rebuildLostAborts(snapshots)
+}
+
+// loadNewestSnapshot loads the newest usable snapshot of a log that ends at offset end, and returns the offset from which the
+// batches must be replayed. snapshots has the offsets of the snapshots, newest first.
+//
+// It removes the snapshots that are corrupt or outside the log. Of those older than the loaded one, it keeps only the
+// snapshots at the base offsets of segments.
+func (r *logRecovery) loadNewestSnapshot(snapshots []int64, end int64) (from int64, err error) {
+	first := r.start // the first offset in the segments
+	if len(r.segments) > 0 {
+		first = r.segments[0].baseOffset
+	}
+	from = first
+	loaded := false
+	removedAboveEnd := false
+	for _, at := range snapshots {
+		path := r.snapshotPath(at)
+		switch {
+		case at > end: // it describes truncated batches
+			_ = r.dir.disk.Remove(path)
+			removedAboveEnd = true
+			continue
+		case at < first:
+			// Retention has deleted batches that follow this snapshot. With it, their producers would be told that their next
+			// batch is out of order. Forgetting them is better: an unknown producer may begin with any sequence number.
+			_ = r.dir.disk.Remove(path)
+			continue
+		case loaded:
+			if !r.isSegmentBase(at) {
+				_ = r.dir.disk.Remove(path)
+			}
+			continue
+		}
+		switch err := r.producers.ReadSnapshot(path); {
+		case errors.Is(err, producer.ErrCorrupt) || errors.Is(err, unix.EIO):
+			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
+			_ = r.dir.disk.Remove(path)
+			// The snapshot at the start of the first segment is the only record of the batches that retention has
+			// deleted.
+			r.lostSnapshot = at == first && first > 0
+		case err != nil:
+			// Fail instead of removing the file. It may be intact, and the only record of producers whose batches were deleted.
+			return 0, err
+		default:
+			r.checkpoint.snapshotPath = path
+			from, loaded = at, true
+		}
+	}
+	if removedAboveEnd {
+		// Make the removal durable. Otherwise another crash could bring the snapshot back after new batches have taken
+		// its offsets, and recovery would trust it.
+		if err := vfs.SyncDir(r.dir.disk, r.path); err != nil {
+			return 0, err
+		}
+	}
+	return from, nil
 }
 
 // isSegmentBase reports whether a segment begins at offset.

@@ -65,36 +65,39 @@ func (lf *logFiles) replayBatchesOf(seg *segment, fromOffset, gapsBelow int64, r
 		defer x.release()
 	}
 	pos, minOffset := seg.seek(s, x, fromOffset)
+	// skipTo reports the corrupt range that begins at pos, and continues after it.
+	skipTo := func(nextPos, nextOffset int64) {
+		if nextOffset > fromOffset {
+			mayHoldMarker := !isOneDataBatch(s, pos, minOffset, nextOffset)
+			replay.skipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: mayHoldMarker})
+		}
+		pos, minOffset = nextPos, nextOffset
+	}
 	for pos < seg.size {
-		// Each iteration either delivers a batch, or skips the corrupt range bad. That range is known already, or is
-		// found here.
-		bad, ok := seg.badAt(pos) // the first known corrupt range at or after pos
-		inKnownRange := ok && pos >= bad.From
-		if !inKnownRange {
-			b, err := replayedBatch(s, seg, pos, minOffset, fromOffset)
-			if err != nil {
-				return err
-			}
-			if b != nil {
-				pos, minOffset = pos+int64(b.Size()), b.NextOffset()
-				if b.NextOffset() > fromOffset {
-					replay.batch(b)
-				}
-				continue
-			}
-			// The batch is corrupt. Readers of the range will get an error. Set the end of bad to where valid batches
-			// resume; its other fields are not used below.
-			lf.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
+		if bad, ok := seg.badAt(pos); ok && pos >= bad.From { // pos is in a range that is known to be corrupt
+			skipTo(bad.To, bad.ToOffset)
+			continue
+		}
+		b, err := replayedBatch(s, seg, pos, minOffset, fromOffset)
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			// The batch is corrupt, and its readers will get an error. Find where valid batches resume.
+			lf.dir.log.Error("skipping a corrupt batch; producer state may be incomplete",
+				"file", seg.path+logSuffix, "position", pos)
 			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
-			bad.To, bad.ToOffset, err = v.ResumeAfter(pos, minOffset)
+			nextPos, nextOffset, err := v.ResumeAfter(pos, minOffset)
 			if err != nil {
 				return err
 			}
+			skipTo(nextPos, nextOffset)
+			continue
 		}
-		if bad.ToOffset > fromOffset {
-			replay.skipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: !isOneDataBatch(s, pos, minOffset, bad.ToOffset)})
+		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
+		if b.NextOffset() > fromOffset {
+			replay.batch(b)
 		}
-		pos, minOffset = bad.To, bad.ToOffset
 	}
 	if minOffset < seg.nextOffset && seg.nextOffset > gapsBelow { // the file is too short, or the next one is lost
 		replay.skipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: true})

@@ -20,7 +20,8 @@ import (
 // bytes to the same positions, so a crash during the rewrite changes nothing. The pages are flushed with the rest of the
 // recovery (recovery_sync.go).
 
-// mustRewrite reports whether this is a startup after an unclean shutdown.
+// mustRewrite reports whether this is a startup after an unclean shutdown. Recovery also runs after Log.Truncate, and
+// rewrites nothing then.
 func (r *segmentRecovery) mustRewrite() bool {
 	return !r.afterTruncation && !r.dir.clean
 }
@@ -34,8 +35,10 @@ func (r *segmentRecovery) markForRewrite(from, to int64) {
 	r.rewriteTo = to
 }
 
-// rewrite writes the marked batches again, and keeps the file's modification time. If setSize is true, it also truncates
-// the file to its current size. That repeats an earlier truncation whose flush may have failed.
+// rewrite writes the marked batches again, and keeps the file's modification time.
+//
+// If setSize is true, it also truncates the file to the size that it has already. The previous process may have truncated
+// the file and then failed to flush it, so the size on disk may differ.
 func (r *segmentRecovery) rewrite(setSize bool) error {
 	d, path := r.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
@@ -58,7 +61,7 @@ func (r *segmentRecovery) rewrite(setSize bool) error {
 // rewriteIndexes writes the indexes of a rolled segment again. Recovery scans such a segment only if it may not have been
 // sealed, and a failed flush of its indexes may be the reason.
 func (r *segmentRecovery) rewriteIndexes() error {
-	if !r.mustRewrite() || r.seg == r.segments.last() {
+	if !r.mustRewrite() || r.seg == r.segments.last() { // the last segment is not rolled
 		return nil
 	}
 	return errors.Join(r.dir.rewriteFile(r.seg.path+offsetSuffix), r.dir.rewriteFile(r.seg.path+timeSuffix))
@@ -93,12 +96,14 @@ func (d *Dir) rewriteFile(path string) error {
 	return d.rewriteResult(path, d.disk.WriteAt(fd, content, 0))
 }
 
-// rewriteResult returns the error of a rewrite, except for lack of space. A copy-on-write file system needs space to
-// overwrite a file, and a full disk must not keep the broker from starting.
+// rewriteResult returns err, the result of rewriting the file at path. If err is lack of space, it only logs it. A
+// copy-on-write file system needs space to overwrite a file, and a full disk must not keep the broker from starting.
 func (d *Dir) rewriteResult(path string, err error) error {
 	if vfs.IsNoSpace(err) {
 		d.log.Warn("no disk space to rewrite a recovered file; continuing without the rewrite", "file", path, "err", err)
-	} else if err != nil {
+		return nil
+	}
+	if err != nil {
 		return fmt.Errorf("rewrite %s: %w", path, err)
 	}
 	return nil

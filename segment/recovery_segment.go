@@ -19,10 +19,10 @@ import (
 //   - Data that had been on disk is corrupt. It becomes a badRange of the segment, and the batches after it are kept.
 //
 // The CRC of a batch covers neither its base offset nor its leader epoch, so those are checked against the neighboring
-// batches (checkGap).
+// batches (checkJump).
 //
-// Scanner.BatchAt returns nil for an invalid batch, and for one whose base offset or leader epoch is below the given
-// minimum. Its result is valid only until the next call of the scanner.
+// The scan reads batches with scan.Scanner.BatchAt. That returns nil for an invalid batch, and for one whose base offset or
+// leader epoch is below the given minimum. Its result is valid only until the next call of the scanner.
 
 // largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads.
 const largeRecoveryBytes = 1 << 20
@@ -37,7 +37,7 @@ type segmentRecovery struct {
 	read          int64 // bytes scanned
 
 	scan  *scan.Scanner
-	x     *indexes // nil if there is no space for them
+	x     *indexes // the segment's offset index and time index; nil if there is no disk space for them
 	epoch int32    // leader epoch of the last accepted batch
 	// The batches between these positions may be only in the page cache (recovery_rewrite.go).
 	rewriteFrom, rewriteTo int64
@@ -62,7 +62,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	begin := pos
 	if fileSize-pos > largeRecoveryBytes {
-		r.dir.recoverySlots <- struct{}{}
+		r.dir.recoverySlots <- struct{}{} // waits while RecoveryThreads other large recoveries are running
 		defer func() { <-r.dir.recoverySlots }()
 	}
 	pos, minOffset, err = r.walk(pos, minOffset, fileSize)
@@ -105,8 +105,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	return nil
 }
 
-// truncateFile makes the file end where the segment ends, which removes preallocated zeros and a torn write. After
-// Log.Truncate it flushes the file at once. At startup it leaves the flush for later, but before the next append
+// truncateFile makes the file end where the segment ends, which removes preallocated zeros and a torn write. If this recovery
+// is part of a Log.Truncate, it flushes the file at once. At startup the flush happens later, but before the next append
 // (recovery_sync.go).
 func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	end := r.seg.size
@@ -115,8 +115,8 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	}
 	hasNewBatches := r.seg.nextOffset > r.recoveryPoint
 	changed := end != fileSize || hasNewBatches
-	// After a crash, write the batches above the recovery point again, in case their flush had failed. For the same
-	// reason, set the file's size again, unless the truncation that follows does so.
+	// After a crash, a flush may have failed. So write the batches above the recovery point again, and set the file's size
+	// again. If end < fileSize, the truncation below sets the size.
 	if r.mustRewrite() {
 		setSize := end == fileSize
 		if err := r.rewrite(setSize); err != nil {
@@ -165,12 +165,16 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, minOffset int64, err
 		}
 		x.release()
 	}
-	// Otherwise replace them with empty ones, and scan the whole segment.
+	// Otherwise replace them with empty ones, and scan the whole segment. If the disk is nearly full, only remove them, and
+	// continue as if creating new ones had failed.
 	if r.dir.canRebuildIndexes(bytes) {
 		const noTempSuffix = ""
 		r.x, err = createIndexes(seg.path, noTempSuffix, seg.baseOffset, bytes)
-	} else if err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix); err == nil {
-		err = unix.ENOSPC // the disk is nearly full, so do without indexes as if creating them had failed
+	} else {
+		err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix)
+		if err == nil {
+			err = unix.ENOSPC
+		}
 	}
 	if vfs.IsNoSpace(err) {
 		// A full disk must not keep the log from opening: operators start the broker to read and delete data.
@@ -187,8 +191,8 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, minOffset int64, err
 func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, minOffset int64, ok bool) {
 	const anyEpoch, headerOnly = math.MinInt32, false
 	seg := r.seg
-	lastOffset, at := x.offsets.Lookup(r.recoveryPoint - 1) // at is the batch's position, or 0 if there is no entry
-	timeIndexLost := x.times.Entries() == 0 && seg.firstTimestamp >= 0
+	lastOffset, at := x.offsets.Lookup(r.recoveryPoint - 1)            // at is the batch's position, or 0 if there is no entry
+	timeIndexLost := x.times.Entries() == 0 && seg.firstTimestamp >= 0 // the records have timestamps, but the index has none
 	if at == 0 || r.recoveryPoint <= seg.baseOffset || timeIndexLost {
 		return 0, 0, false
 	}
@@ -210,12 +214,13 @@ func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, minOffset int64, ok
 	return int64(at), minOffset, true
 }
 
-// scanRecentTimestamps scans the timestampScanBytes before position at for a larger timestamp than the time index has,
-// because that index may have reached the disk later than the offset index. It stops at anything it cannot read, which
-// is left for readers to report.
+// scanRecentTimestamps looks for a larger timestamp than the time index has, because that index may have reached the disk
+// later than the offset index. It scans about timestampScanBytes of the log, up to position at. It stops at anything it
+// cannot read, which is left for readers to report.
 func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 	const anyEpoch, withCRC = math.MinInt32, true
 	seg := r.seg
+	// Begin at an entry of the offset index, or at position 0. lastOffset is what that entry says of the batch at from.
 	lastOffset, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
 	for pos, minOffset := int64(from), seg.baseOffset; pos < at; {
 		b, err := r.scan.BatchAt(pos, minOffset, anyEpoch, withCRC)
@@ -236,7 +241,7 @@ func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 // walk accepts batches from pos on, and returns the position and offset at which the segment ends.
 func (r *segmentRecovery) walk(pos, minOffset, fileSize int64) (endPos, endOffset int64, err error) {
 	const headerOnly, withCRC = false, true
-	r.epoch = math.MinInt32 // below any epoch, so that the first batch begins a new one and goes through checkGap
+	r.epoch = math.MinInt32 // below any epoch, so that the first batch begins a new one and goes through checkJump
 	for pos < fileSize {
 		// Read the header. The CRC is checked only for a batch that reaches the recovery point.
 		b, err := r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly)
@@ -249,15 +254,18 @@ func (r *segmentRecovery) walk(pos, minOffset, fileSize int64) (endPos, endOffse
 			}
 		}
 		// A jump of the offset or the epoch may be real, or may be a corrupt header.
-		if b != nil && r.hasGap(b, minOffset) {
-			if to, offset, wrong, err := r.checkGap(b, pos, minOffset); err != nil {
+		if b != nil && r.hasJump(b, minOffset) {
+			to, offset, corrupt, err := r.checkJump(b, pos, minOffset)
+			if err != nil {
 				return 0, 0, err
-			} else if wrong {
+			}
+			if corrupt {
 				r.recordCorrupt(badRange{From: pos, To: to, FromOffset: minOffset, ToOffset: offset})
 				pos, minOffset = to, offset
 				continue
 			}
-			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly); err != nil { // checkGap invalidated b
+			// Read the header again, because checkJump has used the scanner.
+			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly); err != nil {
 				return 0, 0, err
 			}
 		}
@@ -304,17 +312,18 @@ func (r *segmentRecovery) addBadRange(b badRange) {
 	r.dir.stats.CorruptRanges.Add(1)
 }
 
-// hasGap reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
-func (r *segmentRecovery) hasGap(b batch.Batch, minOffset int64) bool {
+// hasJump reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
+func (r *segmentRecovery) hasJump(b batch.Batch, minOffset int64) bool {
 	return b.BaseOffset() != minOffset || b.LeaderEpoch() > r.epoch
 }
 
-// These bound how far the leader epoch of the last batch may exceed the newest known one before it counts as corrupt.
+// These bound how far the leader epoch of a segment's last batch may exceed the newest epoch in the file
+// leader-epoch-checkpoint. A batch with a higher epoch counts as corrupt.
 const (
-	// Below the recovery point, leader-epoch-checkpoint was flushed after the batch.
+	// maxEpochJump applies below the recovery point, where the file was flushed after the batch.
 	maxEpochJump = 1000
-	// Above it the file may be stale, and a new replica of an old partition skips many epochs. This many take ten years
-	// at one election every five minutes.
+	// maxUnflushedEpochJump applies above the recovery point, where the file may be stale. A new replica of an old partition
+	// skips many epochs. This many take ten years at one election every five minutes.
 	maxUnflushedEpochJump = 1 << 20
 )
 
@@ -328,15 +337,15 @@ func (r *segmentRecovery) plausibleEpoch(epoch int32, endOffset int64) bool {
 	return known < 0 || int64(epoch) <= known+limit
 }
 
-// checkGap decides whether the header of b, a batch at pos for which hasGap is true, is corrupt. Accepting a corrupt
+// checkJump decides whether the header of b, a batch at pos for which hasJump is true, is corrupt. Accepting a corrupt
 // offset or epoch would make all later batches look like a torn write. The header is corrupt if the following batch
-// contradicts it or, when none follows, if its offset or epoch is impossible. In that case wrong is true, the corrupt
-// range ends at position to, and offset is the first offset after it.
-func (r *segmentRecovery) checkGap(b batch.Batch, pos, minOffset int64) (to, offset int64, wrong bool, err error) {
+// contradicts it or, when none follows, if its offset or epoch is impossible. In that case the corrupt range ends at
+// position to, and offset is the first offset after it.
+func (r *segmentRecovery) checkJump(b batch.Batch, pos, minOffset int64) (to, offset int64, corrupt bool, err error) {
 	const withCRC = true
 	claimedEnd, epoch := b.NextOffset(), b.LeaderEpoch()
 	flipped := r.hasFlippedOffset(b, minOffset)
-	to, offset = pos+int64(b.Size()), minOffset+int64(b.LastOffsetDelta())+1 // where b would end without the gap
+	to, offset = pos+int64(b.Size()), minOffset+int64(b.LastOffsetDelta())+1 // where b would end without the jump
 	following, err := r.scan.BatchAt(to, minOffset, r.epoch, withCRC)        // invalidates b
 	if err != nil {
 		return 0, 0, false, err
@@ -344,11 +353,11 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, minOffset int64) (to, off
 	if following == nil {
 		overlapsNextSegment := r.next >= 0 && claimedEnd > r.next
 		flippedAtLogEnd := r.next < 0 && flipped
-		wrong = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, offset)
-		return to, offset, wrong, nil
+		corrupt = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, offset)
+		return to, offset, corrupt, nil
 	}
-	wrong = following.BaseOffset() < claimedEnd || following.LeaderEpoch() < epoch
-	return to, following.BaseOffset(), wrong, nil
+	corrupt = following.BaseOffset() < claimedEnd || following.LeaderEpoch() < epoch
+	return to, following.BaseOffset(), corrupt, nil
 }
 
 // hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b. All of these must hold:
@@ -365,7 +374,8 @@ func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, minOffset int64) bool 
 	return oneBitDiffers && b.NextOffset() > r.recoveryPoint && !mayBeDeleted && !mayBeCompacted
 }
 
-// requiredEnd returns the offset that this segment is known to have reached.
+// requiredEnd returns the offset that this segment is known to have reached. That is the base offset of the next segment.
+// For the last segment, it is the offset up to which the log is known to have been on disk.
 func (r *segmentRecovery) requiredEnd() int64 {
 	if r.next >= 0 {
 		return r.next
@@ -386,11 +396,10 @@ func (r *segmentRecovery) endsEarly(endOffset int64) bool {
 // the disk in any order. A valid batch within maxWrite after pos may therefore belong to the same unacknowledged write, and
 // does not prove that the data at pos was ever complete. The data counts as corrupt in three cases:
 //
-//   - The segment is known to have reached a later offset.
-//   - A valid batch lies further away than one write, so the write at pos had completed.
-//   - The invalid batch is intact except for one bit (wasComplete).
+//  1. The segment is known to have reached a later offset.
+//  2. A valid batch lies further away than one write, so the write at pos had completed.
+//  3. The invalid batch is intact except for one bit (diagnoseInvalid).
 func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos, toOffset int64, corrupt bool, err error) {
-	const headerOnly = false
 	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
 		return 0, 0, false, err
 	}
@@ -400,31 +409,8 @@ func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos
 		return 0, 0, false, err
 	}
 	if validFollows {
-		b, err := r.scan.BatchAt(validPos, minOffset, r.epoch, headerOnly)
-		if err != nil {
-			return 0, 0, false, err
-		}
-		validOffset := b.BaseOffset()
-		far := validPos-pos > maxWrite+blockSize
-		// The invalid data may hold only deleted records, which lie below the log start offset. endsEarly ignores those. If
-		// such data begins below requiredEnd, it still counts as corrupt, so that the valid batches after it are kept.
-		//
-		// Invalid data that includes the log start offset does not count this way, because it can be a torn write. The
-		// batch with that offset may have been written after the recovery point was set, even if it begins below that point.
-		deletedRangeWasOnDisk := minOffset < r.requiredEnd() && validOffset <= r.start
-		wasOnDisk := r.endsEarly(minOffset) || deletedRangeWasOnDisk
-		if !far && !wasOnDisk {
-			// The next valid batch is near. Look for another one beyond the reach of a single write.
-			_, far, _, err = r.scan.Next(pos+maxWrite+blockSize, validOffset, r.epoch)
-			if err != nil {
-				return 0, 0, false, err
-			}
-		}
-		if wasOnDisk || far {
-			return validPos, validOffset, true, nil
-		}
-		_, corrupt, err = r.wasComplete(pos, minOffset)
-		return validPos, validOffset, corrupt, err
+		toOffset, corrupt, err = r.classifyBeforeBatch(pos, minOffset, validPos)
+		return validPos, toOffset, corrupt, err
 	}
 	// No valid batch follows, so a corrupt range reaches to the end of the file.
 	if r.endsEarly(minOffset) {
@@ -433,14 +419,56 @@ func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos
 	if restIsZeros { // the normal end of a preallocated file
 		return 0, 0, false, nil
 	}
-	toOffset, corrupt, err = r.wasComplete(pos, minOffset)
+	toOffset, corrupt, err = r.diagnoseInvalid(pos, minOffset)
 	return fileSize, toOffset, corrupt, err
 }
 
-// wasComplete reports whether the invalid batch at pos was written completely and has only a flipped bit. If so, it
-// returns the offset after the batch. Otherwise the log ends at pos. wasComplete then logs the truncation, and marks the
-// log as damaged unless an incomplete write explains the batch.
-func (r *segmentRecovery) wasComplete(pos, minOffset int64) (next int64, complete bool, err error) {
+// classifyBeforeBatch is classifyInvalid for invalid data at pos that is followed by a valid batch at validPos. validOffset
+// is the base offset of that batch.
+func (r *segmentRecovery) classifyBeforeBatch(pos, minOffset, validPos int64) (validOffset int64, corrupt bool, err error) {
+	const headerOnly = false
+	b, err := r.scan.BatchAt(validPos, minOffset, r.epoch, headerOnly)
+	if err != nil {
+		return 0, false, err
+	}
+	validOffset = b.BaseOffset()
+
+	// Case 1: the segment is known to have reached a later offset.
+	if r.endsEarly(minOffset) {
+		return validOffset, true, nil
+	}
+	// endsEarly ignores deleted records, which lie below the log start offset. Invalid data that holds only those still counts
+	// as corrupt if it begins below requiredEnd, so that the valid batches after it are kept.
+	//
+	// Data that includes the log start offset does not count this way, because it can be a torn write. The batch with that
+	// offset may have been written after the recovery point was set, even if it begins below that point.
+	holdsOnlyDeleted := validOffset <= r.start
+	if holdsOnlyDeleted && minOffset < r.requiredEnd() {
+		return validOffset, true, nil
+	}
+
+	// Case 2: the batch at validPos, or a later one, lies further away than one write.
+	endOfWrite := pos + maxWrite + blockSize
+	if validPos > endOfWrite {
+		return validOffset, true, nil
+	}
+	_, foundLater, _, err := r.scan.Next(endOfWrite, validOffset, r.epoch)
+	if err != nil {
+		return 0, false, err
+	}
+	if foundLater {
+		return validOffset, true, nil
+	}
+
+	// Case 3: the invalid batch is intact except for one bit.
+	_, corrupt, err = r.diagnoseInvalid(pos, minOffset)
+	return validOffset, corrupt, err
+}
+
+// diagnoseInvalid examines the invalid batch at pos. If the batch was written completely and has only a flipped bit, complete
+// is true and next is the offset after it. Otherwise the log ends at pos. diagnoseInvalid then logs the truncation, and marks
+// the log as damaged unless an incomplete write explains the batch.
+func (r *segmentRecovery) diagnoseInvalid(pos, minOffset int64) (next int64, complete bool, err error) {
 	cause, next, err := r.scan.Diagnose(pos, minOffset)
 	switch {
 	case err != nil:
@@ -477,10 +505,11 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (nextPos, nextOffset 
 	seg.indexes.Store(r.x)
 	seg.addIndexEntry(last, pos, b.Size(), r.cfg.IndexIntervalBytes)
 	// Make the leader epochs agree with the batch. leader-epoch-checkpoint may predate a truncation, and then has newer
-	// epochs that must be dropped. It may also be older than the batches, and then lacks this epoch.
+	// epochs that must be dropped.
 	if last >= r.recoveryPoint && r.epoch >= 0 {
 		r.epochs.DropNewer(r.epoch, last+1)
 	}
+	// The file may also be older than the batch, and then lacks its epoch.
 	if e := b.LeaderEpoch(); last >= r.start && e > r.epochs.At(last) {
 		r.epochs.Assign(e, b.BaseOffset())
 	}

@@ -79,12 +79,12 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 	return nil
 }
 
-// flushRecoveredLogs flushes the logs. How it flushes a large number of them depends on the kernel:
+// flushRecoveredLogs flushes the logs. Usually it leaves that to flushAll, which flushes a few logs one by one, and many with
+// a single syncfs.
 //
-//   - If syncfs reports every failure, flushAll uses one syncfs for all logs.
-//   - Otherwise flushAll has to flush each log by itself. If many logs are unmodified, it gets only the modified ones, and
-//     one syncfs covers the rest. An unmodified log was idle at the crash, and recovery has only set its file size again
-//     (recovery_rewrite.go).
+// On a kernel whose syncfs does not report every failure, flushAll flushes any number of logs one by one. If many logs are
+// unmodified, those are covered by a syncfs nevertheless, and flushAll gets only the modified ones. An unmodified log was idle
+// at the crash, and recovery has only set its file size again (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	unmodified := len(logs) - len(modified)
@@ -110,7 +110,10 @@ func (l *Log) flushRecovered() error {
 		}
 	}
 	l.mu.Unlock()
-	if err := syncFiles(l.dir.disk, files...); err != nil || len(files) == 0 {
+	if len(files) == 0 {
+		return nil
+	}
+	if err := syncFiles(l.dir.disk, files...); err != nil {
 		return err
 	}
 	return ignoreMissing(vfs.SyncDir(l.dir.disk, l.path))

@@ -20,7 +20,7 @@ func (r *logRecovery) replayAbortsFrom(offset int64) {
 	}
 }
 
-// noteUnread notes that a replay has skipped the corrupt batch at offset.
+// noteUnread notes that a replay of the batches has skipped the corrupt batch at offset. It keeps the lowest such offset.
 func (r *logRecovery) noteUnread(offset int64) {
 	if !r.unread || offset < r.unreadFrom {
 		r.unread, r.unreadFrom = true, offset
@@ -52,13 +52,14 @@ func (r *segmentRecovery) loadAborts() error {
 		r.replayAbortsFrom(seg.baseOffset)
 		return nil
 	}
+	// After any other error txns is empty. The error is returned below.
 	trusted := txns.Below(min(r.recoveryPoint, seg.nextOffset))
 	seg.aborts = segmentAborts{txns: trusted, dirty: len(trusted) < len(txns)}
-	// Either the segment has no aborts, or its index was lost. rebuildLostAborts decides that later.
 	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
+		// Either the segment has no aborts, or its index was lost. rebuildLostAborts decides that later.
 		r.unindexed = append(r.unindexed, seg)
 	}
-	return err // any other error of the read; txns is then empty
+	return err
 }
 
 // rebuildLostAborts derives the aborted transactions of the scanned segments that have no transaction index, in case the
@@ -88,11 +89,15 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 	abortsAt := func(offset int64) *segmentAborts { return &r.segments.at(offset).aborts }
 	return r.replayBatches(snapshotOffset, batchReplay{
 		batch: func(b batch.Batch) {
-			const nowMs = 0 // no producer of this temporary state is expired, so the time does not matter
+			const nowMs = 0 // this temporary state never expires a producer, so the time does not matter
 			t, ended := producers.Update(b, b.BaseOffset(), nowMs)
-			// t.LastOffset is the offset of the marker. Add the transaction unless its segment has it already.
-			if ended && t.Aborted && t.LastOffset >= max(r.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
-				abortsAt(t.LastOffset).add(t, producers)
+			if !ended || !t.Aborted {
+				return
+			}
+			markerOffset := t.LastOffset
+			aborts := abortsAt(markerOffset)
+			if missing := markerOffset >= max(r.abortsFrom, aborts.txns.EndOffset()); missing {
+				aborts.add(t, producers)
 			}
 		},
 		skipped: func(s skippedRange) {

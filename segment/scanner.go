@@ -34,7 +34,8 @@ func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := scanAndClose(fd, math.MaxInt64, d.files.Adopt(fd).Release)
+	f := d.files.Adopt(fd) // its Release closes fd in the background
+	s, err := scanAndClose(fd, math.MaxInt64 /* limit */, f.Release)
 	if err != nil {
 		return nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
 	}
@@ -57,7 +58,7 @@ func (d *Dir) scanPath(path string) (*scan.Scanner, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scanAndClose(fd, math.MaxInt64, func() { unix.Close(fd) })
+	return scanAndClose(fd, math.MaxInt64 /* limit */, func() { unix.Close(fd) })
 }
 
 // scanAndClose returns a scanner that owns its file: closeFile is called when the scanner is closed, or before
@@ -80,11 +81,13 @@ func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) 
 // seek returns the position from which to scan for offset, and the lowest base offset that a batch there can have. It
 // looks offset up in the indexes x, which may be nil. An index may be corrupt, so seek uses an entry only if the batch at
 // its position ends with the entry's offset. Otherwise it returns the start of the segment.
-func (s *segment) seek(sc *scan.Scanner, x *indexes, offset int64) (pos, least int64) {
+func (s *segment) seek(sc *scan.Scanner, x *indexes, offset int64) (pos, minOffset int64) {
+	const anyEpoch = math.MinInt32
+	const checkCRC = false // BatchAt then reads only the header
 	if x != nil {
-		if entry, at := x.offsets.Lookup(offset); at > 0 {
-			b, err := sc.BatchAt(int64(at), s.baseOffset, math.MinInt32, false) // any leader epoch; only the header
-			if err == nil && b != nil && b.LastOffset() == entry {
+		if entryOffset, at := x.offsets.Lookup(offset); at > 0 {
+			b, err := sc.BatchAt(int64(at), s.baseOffset, anyEpoch, checkCRC)
+			if err == nil && b != nil && b.LastOffset() == entryOffset {
 				return int64(at), b.BaseOffset()
 			}
 		}

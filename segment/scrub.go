@@ -178,10 +178,13 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if err != nil {
 		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
-	// Even without an error, opened is false if the segment is gone, or is unsealed because a full disk kept it from rolling.
 	if !opened {
 		seg.allowScrubRetry()
-		return err != nil || s.ctx.Err() == nil
+		if err != nil {
+			return true
+		}
+		// The segment is gone, or is unsealed because a full disk kept it from rolling.
+		return s.ctx.Err() == nil
 	}
 	defer check.Scanner.Close()
 
@@ -196,11 +199,11 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	}
 
 	// Record the corrupt ranges, unless the fault is not in this segment.
-	if len(check.Found) > 0 && !s.dir.diskReadable() {
-		seg.allowScrubRetry()
-		return true // the whole disk is unreadable, which the next write reports
-	}
 	if len(check.Found) > 0 {
+		if !s.dir.diskReadable() {
+			seg.allowScrubRetry()
+			return true // the whole disk is unreadable, which the next write reports
+		}
 		seg.writeCorruptMarker(l.dir.disk)
 	}
 	// The read that made the segment suspect may have seen corruption that is only in the page cache, which the scrub
@@ -208,11 +211,13 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if seg.suspect.Load() {
 		_ = unix.Fadvise(check.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
-	published := l.markCorrupt(seg, check.size, check.Found)
-	// After a complete scrub all corrupt ranges are known, so clear seg.suspect. A segment that was suspect and has no
-	// corrupt range needs no marker file either.
-	complete := err == nil && published
-	wasSuspect := complete && seg.suspect.Swap(false)
+	published := l.markCorrupt(seg, check.size, check.Found) // false if the segment has changed during the scrub
+	if err != nil || !published {
+		return true // the scrub is incomplete, so a suspect segment stays suspect
+	}
+	// All corrupt ranges are known now, so clear seg.suspect. A segment that was suspect and has no corrupt range needs no
+	// marker file either.
+	wasSuspect := seg.suspect.Swap(false)
 	if wasSuspect && len(seg.badRanges()) == 0 {
 		seg.removeCorruptMarker(l.dir.disk)
 	}
@@ -220,11 +225,11 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 }
 
 // allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay. It clears the two flags that
-// suppress repeated requests: one for reads that hit a corrupt range, and one for reads of a suspect segment.
+// suppress repeated requests.
 func (s *segment) allowScrubRetry() {
 	time.AfterFunc(scrubRetryDelay, func() {
-		s.corruptionLogged.Store(false)
-		s.scrubRequested.Store(false)
+		s.corruptionLogged.Store(false) // for reads that hit a corrupt range
+		s.scrubRequested.Store(false)   // for reads of a suspect segment
 	})
 }
 

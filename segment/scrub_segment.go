@@ -12,8 +12,8 @@ import (
 
 // segmentScrub is one verification of one sealed segment by the scrubber (scrub.go). It reads the file without Log.mu, so
 // retention, compaction or a truncation may remove or change the segment at any time. It therefore remembers the
-// segment's size, and asks hasSealed again before it relies on the file or reports a result. It takes Log.mu only through
-// the methods of Log in this file.
+// segment's size. Before it relies on the file or reports a result, it checks that the segment is unchanged (Log.hasSealed).
+// It takes Log.mu only through the methods of Log in this file.
 type segmentScrub struct {
 	log  *Log
 	seg  *segment
@@ -22,9 +22,9 @@ type segmentScrub struct {
 	*scan.Verifier // reads the file and collects the corrupt ranges; set by open
 }
 
-// open opens the segment for reading with direct I/O, if the log dir has it. It returns false if the segment is not
-// sealed or no longer in the log. After true, the caller must close p.Scanner. The Verifier calls wait with the number of
-// bytes that it has read, to limit its rate, and stops if wait returns false.
+// open opens the segment for reading, with direct I/O if the log dir uses that. It returns false if the segment is not
+// sealed or no longer in the log. If it returns true, the caller must close p.Scanner. The Verifier calls wait with the number
+// of bytes that it has read, to limit its rate, and stops if wait returns false.
 func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	l, seg := p.log, p.seg
 	path, size, nextOffset := l.segmentExtent(seg)
@@ -33,7 +33,8 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 		return false, nil
 	}
 	seg.openMu.Lock() // waits until compaction has finished renaming the segment's files
-	fd, err := -1, seg.checkPathValid()
+	fd := -1
+	err := seg.checkPathValid()
 	if err == nil {
 		fd, err = vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	}
@@ -84,8 +85,8 @@ func (l *Log) segmentExtent(seg *segment) (path string, size, nextOffset int64) 
 	return seg.path + logSuffix, seg.size, seg.nextOffset
 }
 
-// rollIfActive rolls the segment if it is the active one. It reports whether there is nothing more to wait for: the
-// segment is sealed, is gone, or cannot be rolled.
+// rollIfActive rolls the segment if it is the active one, because only a sealed segment can be scrubbed. It reports whether
+// there is nothing more to wait for: the segment is sealed, is gone, or cannot be rolled. Otherwise the caller must try again.
 func (l *Log) rollIfActive(seg *segment) (doneWaiting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,13 +94,18 @@ func (l *Log) rollIfActive(seg *segment) (doneWaiting bool) {
 	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}
-	// Have the caller try again if sealing is under way, or if an index rebuild, retention, compaction or a patch is running.
+	// Sealing is under way, or an index rebuild, retention, compaction or a patch is running.
 	if seg.rolled() || seg.rebuildingIndex || l.swapping {
 		return false
 	}
-	// Give up if the segment is empty or the roll fails. After a successful roll, the caller must still wait for the seal.
-	// rollExpired, which retention uses too, can roll even on a full disk.
-	return seg.size == 0 || l.roller.rollExpired(seg, l.dir.nowMs()) != nil
+	if seg.size == 0 {
+		return true // an empty segment cannot be rolled
+	}
+	// The segment has not expired, but rollExpired can roll even on a full disk.
+	if err := l.roller.rollExpired(seg, l.dir.nowMs()); err != nil {
+		return true
+	}
+	return false // the segment is not sealed yet
 }
 
 // hasSealed reports whether seg is still a sealed segment of the log and has the given size. It returns false while the
@@ -137,9 +143,8 @@ func (l *Log) markCorrupt(seg *segment, size int64, found []badRange) bool {
 }
 
 // corruptMarkerSuffix names an empty file beside a segment that has a corrupt range. Startup trusts all data below the
-// recovery point, so without the marker clients would be sent the corrupt bytes, which crash some of them. A marked
-// segment is suspect until it has been scrubbed, which its first read requests. Until then each read returns one batch,
-// whose CRC has been checked.
+// recovery point, so without the marker clients would be sent the corrupt bytes, which crash some of them. The first read of
+// a marked segment requests a scrub. Until that scrub has run, each read returns one batch, whose CRC has been checked.
 const corruptMarkerSuffix = ".damaged"
 
 // writeCorruptMarker creates the marker file. It ignores errors, since the disk may be full.

@@ -47,10 +47,13 @@ type segment struct {
 	// are on disk there. Invariant: flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // the preallocated size of the file; valid while out is open
-	reopenedAt                         int64 // size when the idle segment was reopened; slabs may have unverified bytes below it
-	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
-	durableOffset                      int64 // one past the last offset below durablePos
-	writtenOffset                      int64 // the records below this offset are wholly in the file
+	// reopenedAt is what size was when the idle segment was last reopened. Bytes below it that are in slabs have not been
+	// verified, so a replicated log reads them from the file.
+	reopenedAt int64
+
+	nextOffset    int64 // one past the last offset; baseOffset if the segment is empty
+	durableOffset int64 // one past the last offset below durablePos
+	writtenOffset int64 // the records below this offset are wholly in the file
 	// writebackTarget is the batch boundary at which the current write-back ends, if that takes several writes. Those
 	// writes may end in the middle of a batch, so writtenOffset advances only when they have reached the target.
 	writebackTarget mark
@@ -58,9 +61,9 @@ type segment struct {
 
 	firstTimestamp int64 // largest timestamp of the first batch, or -1
 	maxTimestamp   int64 // largest timestamp of the segment, or -1
-	maxTimestampAt int64 // last offset of the batch that has maxTimestamp
+	maxTimestampAt int64 // last offset of the batch that has maxTimestamp; an offset, unlike timesAt
 	timesKnown     bool  // the three fields above are valid
-	// timesAt is the position of the batch that has maxTimestamp, as long as the time index on disk may lack that
+	// timesAt is the byte position of the batch that has maxTimestamp, as long as the time index on disk may lack that
 	// timestamp. Otherwise it is -1. A checkpoint uses it to decide whether to flush the time index.
 	timesAt                  int64
 	warnedOfFutureTimestamps bool // retention has logged that maxTimestamp is in the future
@@ -73,7 +76,7 @@ type segment struct {
 	logDeleted bool           // the log was deleted, so the path may belong to another log; guarded by openMu
 
 	indexes         atomic.Pointer[indexes] // nil until they are created or first used
-	pendingEntries  []indexEntry            // entries that wait for indexes, or for larger ones
+	pendingEntries  []indexEntry            // entries that wait until the indexes are created or enlarged
 	bytesSinceIndex int                     // appended since the last index entry
 	indexBytes      int                     // preallocated size of the offset index
 	growAt          int                     // entry count at which to request larger indexes; MaxInt if already requested
@@ -86,10 +89,10 @@ type segment struct {
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
 	// suspect is set if the segment may have corrupt ranges that are not in the list yet: it was corrupt before this
-	// start, or a read has failed. Reads then check each batch, until a scrub has found the ranges. scrubRequested keeps
-	// those reads from requesting the scrub more than once.
-	suspect, scrubRequested atomic.Bool
-	corruptionLogged        atomic.Bool // a read has logged corruption and requested a scrub, so later reads do neither
+	// start, or a read has failed. Reads then check each batch, until a scrub has found the ranges.
+	suspect          atomic.Bool
+	scrubRequested   atomic.Bool // the scrub of the suspect segment has been requested, and is not requested again
+	corruptionLogged atomic.Bool // a read has logged corruption and requested a scrub, so later reads do neither
 	// openFailure is set while the file cannot be opened (segment_unopenable.go). Written with openMu held.
 	openFailure atomic.Pointer[openFailure]
 	// endUnverified is set if the segment was opened without being read. If files were lost, there may be a gap

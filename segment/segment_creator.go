@@ -18,14 +18,15 @@ import (
 // creator then "names" the segment in the background: it renames the file to BASE.log and syncs the directory. The writer
 // does not write to a segment before that, so no record becomes durable in a file that a crash could lose.
 //
-// A full disk only postpones the naming. Any other error takes the log dir offline.
+// A full disk only postpones the naming. Any other error takes the log dir offline. A closing log dir cannot wait for space,
+// so it frees its reserve, a file that holds back some disk space, and tries one last time.
 
 // pendingSegment is a new segment whose file needs its final name and a durable directory entry before it is written.
 type pendingSegment struct {
 	log  *Log
 	seg  *segment
 	from string // current path of the file
-	// lastAttempt is set when the log dir is closing and has released its disk space reserve for this segment.
+	// lastAttempt is set once the closing log dir has freed its reserve for this segment.
 	lastAttempt bool
 }
 
@@ -72,13 +73,13 @@ func (n *segmentCreator) run() {
 
 	// Rename the files, for different logs in parallel. The errors are collected in errs.
 	_ = vfs.Parallel(len(logs), func(k int) error {
-		// unnamed[0] is the segment whose turn it is. It is missing from pending if it waits in n.noSpace. unnamed is empty
-		// if the log was closed, and rename then does nothing.
+		// unnamed lists all unnamed segments of the log, including those that are not in pending because they wait for
+		// disk space. Only its first segment may be named next. The list is empty for a closed log, where rename does nothing.
 		unnamed := logs[k].segmentsAwaitingName()
 		for _, i := range byLog[logs[k]] {
-			if len(unnamed) > 0 && unnamed[0] != pending[i].seg {
-				// An earlier segment of the log is still unnamed. ENOSPC makes this one wait with it.
-				errs[i] = unix.ENOSPC
+			earlierIsUnnamed := len(unnamed) > 0 && unnamed[0] != pending[i].seg
+			if earlierIsUnnamed {
+				errs[i] = unix.ENOSPC // sends the segment to retryLater below, to wait with the earlier one
 				continue
 			}
 			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
@@ -94,18 +95,18 @@ func (n *segmentCreator) run() {
 	})
 
 	// Sync what the segments share: the whole file system, or the log dir if it has new partition directories.
-	var rootErr error
+	var sharedSyncErr error
 	if useSyncfs {
-		rootErr = n.dir.syncAll()
+		sharedSyncErr = n.dir.syncAll()
 	} else if slices.Contains(fresh, true) {
-		rootErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
+		sharedSyncErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
 	}
 
 	// Finish each segment, or keep it for a retry if the disk is full.
 	for i, c := range pending {
-		needsRootSync := fresh[i] || useSyncfs
-		if errs[i] == nil && needsRootSync {
-			errs[i] = rootErr
+		needsSharedSync := fresh[i] || useSyncfs
+		if errs[i] == nil && needsSharedSync {
+			errs[i] = sharedSyncErr
 		}
 		if vfs.IsNoSpace(errs[i]) {
 			n.retryLater(c)
@@ -125,15 +126,16 @@ func (n *segmentCreator) retryLater(c pendingSegment) {
 		n.noSpace = append(n.noSpace, c)
 	}
 	n.mu.Unlock()
-	switch {
-	case !closing: // retry will queue the segment again
-	case c.lastAttempt:
-		c.abandon() // takes Log.mu, so n.mu must not be held
-	default:
-		c.lastAttempt = true
-		n.dir.space.Release() // removes the reserve file, which frees its space
-		n.add(c)
+	if !closing {
+		return // retry will queue the segment again
 	}
+	if c.lastAttempt {
+		c.abandon() // takes Log.mu, so n.mu must not be held
+		return
+	}
+	c.lastAttempt = true
+	n.dir.space.Release() // removes the reserve file, which frees its space
+	n.add(c)
 }
 
 // close retries the segments that found no space one last time, using the reserve if necessary. If that fails too, the
@@ -161,7 +163,11 @@ func (n *segmentCreator) retry() {
 func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed() && !l.lifecycle.closed(); i-- {
+	if l.lifecycle.closed() {
+		return nil
+	}
+	// Go backwards as far as the newest sealed segment.
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		if s := l.segments[i]; !s.named {
 			waiting = append(waiting, s)
 		}

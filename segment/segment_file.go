@@ -20,12 +20,12 @@ type file struct {
 	*filecache.File
 
 	flushing sync.Mutex // serializes flush
-	// With buffered I/O, a synchronous write by the writer goroutine acts as a sync of the whole file, and must take turns
-	// with flush too. The writer must not block on the mutex, so two flags do that. Log.mu guards both.
-	//
-	//   - flushWanted is set while flush syncs the file or waits to do so. The writer postpones such writes (writerMayFlush).
-	//   - writerHas is set while such a write is in flight. flush waits for it.
-	flushWanted, writerHas bool
+
+	// The log dir's writer goroutine (package commit) syncs the file too: with buffered I/O, each of its synchronous writes
+	// acts as a sync of the whole file. The writer must not block on flushing, so it takes turns with flush by means of two
+	// flags. Log.mu guards both.
+	flushWanted bool // flush syncs the file or waits to do so; the writer postpones synchronous writes (writerMayFlush)
+	writerHas   bool // the writer has the turn: a synchronous write is in flight, and flush waits for it
 }
 
 // newFile takes ownership of fd. The caller holds the only reference.
@@ -36,6 +36,7 @@ func newFile(fd int, files *filecache.Cache) *file { return &file{File: files.Ad
 func (f *file) flush(l *Log, path string) error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
+	// Take the turn from the writer.
 	l.mu.Lock()
 	f.flushWanted = true
 	for f.writerHas && l.dir.offline() == nil {
@@ -50,11 +51,12 @@ func (f *file) flush(l *Log, path string) error {
 			l.dir.failSoon(err)
 		}
 	}
+	// Give the turn back.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.flushWanted = false
 	if !l.lifecycle.closed() {
-		l.write.submit() // queue the log again, in case the writer has postponed a write
+		l.write.submit() // have the writer look at the log again, in case it has postponed a write
 	}
 	return err
 }

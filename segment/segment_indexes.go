@@ -36,7 +36,8 @@ const (
 	timeIndexEntryBytes   = 12
 )
 
-// takeIndexes makes x the segment's indexes and adds the pending entries that fit. The others wait for larger indexes.
+// takeIndexes makes x, whose offset index has the size bytes, the segment's indexes. It adds the pending entries that fit.
+// The others wait for larger indexes.
 func (s *segment) takeIndexes(x *indexes, bytes int) {
 	for len(s.pendingEntries) > 0 && !x.full() {
 		x.add(s.pendingEntries[0])
@@ -47,7 +48,7 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 	}
 	s.indexBytes = bytes
 	s.growing = false                            // new entries go to x again, instead of to pendingEntries
-	s.growAt = bytes / offsetIndexEntryBytes / 2 // half full
+	s.growAt = bytes / offsetIndexEntryBytes / 2 // ask for larger indexes when these are half full
 	s.indexes.Store(x)
 }
 
@@ -150,17 +151,15 @@ func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	x, entries := seg.indexes.Load(), seg.indexEntries()
 	bytes := indexBytesFor(entries, &l.cfg)
-	// There is nothing to do if the indexes no longer take entries (none are open, or the segment is idle, sealed or
-	// removed), if the log is closed or being truncated, or if the indexes are large enough already.
-	skip := x == nil || seg.idle() || seg.sealed() || seg.dropped || !l.canModify() || bytes <= seg.indexBytes
-	seg.growing = !skip
-	if skip {
+	takesEntries := x != nil && !seg.idle() && !seg.sealed() && !seg.dropped
+	tooSmall := bytes > seg.indexBytes
+	seg.growing = takesEntries && tooSmall && l.canModify()
+	if !seg.growing {
 		seg.growAt = 2 * entries // appends ask again when the entries have doubled
-	}
-	l.mu.Unlock()
-	if skip {
+		l.mu.Unlock()
 		return
 	}
+	l.mu.Unlock()
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
 		// On a full disk, Admit fails with ENOSPC unless this log may use the disk space reserve.
@@ -281,24 +280,26 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 	if err == nil && l.lacksEntries(seg, x) {
 		err = errors.New("index has no entries")
 	}
-	if err != nil && seg.openFailure.Load() != nil {
+	if err == nil {
+		return l.installIndexes(seg, x), nil
+	}
+
+	// The indexes are missing or invalid, so rebuild them.
+	if seg.openFailure.Load() != nil {
 		return nil, nil // a rebuild would have to read the .log file, which cannot be opened
 	}
-	if err != nil { // the indexes are missing or invalid, so rebuild them
-		// Released reports that the disk is full and its reserve has been released. The rebuild may then fail for every
-		// lookup, so the warning is left out.
-		if !l.dir.space.Released() {
-			l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
-		}
-		x, err = l.repairIndexes(seg)
-		if vfs.IsNoSpace(err) {
-			return nil, nil
-		} else if err != nil {
-			return nil, l.explainOpenError(seg, err)
-		}
-		return x, nil
+	// On a full disk the rebuild may fail for every lookup, so the warning is left out.
+	if diskFull := l.dir.space.Released(); !diskFull {
+		l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 	}
-	return l.installIndexes(seg, x), nil
+	x, err = l.repairIndexes(seg)
+	if vfs.IsNoSpace(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, l.explainOpenError(seg, err)
+	}
+	return x, nil
 }
 
 // installIndexes makes x the indexes of a sealed or idle segment, and returns the indexes that are in effect.
@@ -318,15 +319,17 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 // indexes the batch if more than intervalBytes have been appended since the last entry. As in Kafka, the offset index gets
 // the last offset and the position, and the time index gets the largest timestamp so far.
 //
-// addIndexEntry reports whether the caller should request larger indexes. A caller that does so sets s.growAt to
-// math.MaxInt, which prevents a second request.
+// addIndexEntry reports whether the caller should request larger indexes. There are two reasons for that:
+//
+//   - The indexes are still in memory, and this batch takes the segment to inMemorySegmentBytes. Enlarging gives them files.
+//   - The indexes have more than s.growAt entries.
+//
+// A caller that makes the request sets s.growAt to math.MaxInt, which prevents a second one.
 func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
-	// Indexes that are still in memory must be enlarged, which gives them files, when this batch takes the segment to
-	// inMemorySegmentBytes.
-	needsFiles := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
+	reachesLimit := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
 	inMemory := s.indexBytes <= inMemoryIndexBytes
 	alreadyRequested := s.growAt == math.MaxInt
-	grow = needsFiles && inMemory && !alreadyRequested && s.indexes.Load() != nil
+	grow = reachesLimit && inMemory && !alreadyRequested && s.indexes.Load() != nil
 	if s.bytesSinceIndex > int(intervalBytes) {
 		e := indexEntry{lastOffset: last, pos: uint32(pos), maxTs: s.maxTimestamp, maxTsAt: s.maxTimestampAt}
 		x := s.indexes.Load()

@@ -28,7 +28,7 @@ func (list segmentList) after(seg *segment) *segment {
 	return nil
 }
 
-// active returns the segment that takes appends, which may be idle, or nil if there is none.
+// active returns the segment that takes appends, or nil if there is none. It also returns the segment of an idle log.
 func (list segmentList) active() *segment {
 	if n := len(list); n > 0 && !list[n-1].rolled() {
 		return list[n-1]
@@ -55,8 +55,11 @@ func (list segmentList) first(match func(s *segment) bool) (found *segment) {
 	return found
 }
 
-// firstUncommitted returns the oldest segment with uncommitted bytes. Bytes are committed when they are durable, in the
-// journal or in the segment; this has nothing to do with transactions or the high watermark.
+// The next four methods each return the oldest segment in which one byte position lags behind another, or nil. "The write
+// path" in the package documentation shows the positions. Bytes are committed when they are durable, in the journal or in
+// the segment. That has nothing to do with transactions or the high watermark.
+
+// firstUncommitted returns the oldest segment with bytes that are not committed.
 func (list segmentList) firstUncommitted() *segment {
 	return list.first(func(s *segment) bool { return s.durablePos < s.size })
 }
@@ -85,8 +88,9 @@ func (list segmentList) countBelow(start int64) (n int) {
 	return n
 }
 
-// firstUnrecoveredOffset returns the first offset at or after start that recovery has found to be corrupt. It ignores
-// corruption that was found later. If there is no such offset it returns notDamaged, which is larger than any offset.
+// firstUnrecoveredOffset returns the first offset at or after start that recovery has found to be corrupt. Unlike
+// firstCorruptOffset, it ignores corruption that was found later. If there is no such offset it returns notDamaged, which
+// is larger than any offset.
 func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
 	for _, s := range list {
 		for _, b := range s.bad {
@@ -99,7 +103,7 @@ func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
 }
 
 // firstCorruptOffset returns the first offset at or after start that is known or suspected to be corrupt, or notDamaged. A
-// suspect segment counts as corrupt from its beginning, because the scrubber has yet to find its corrupt ranges.
+// segment is suspect until the scrubber has located its corrupt ranges, and counts as corrupt from its beginning meanwhile.
 func (list segmentList) firstCorruptOffset(start int64) int64 {
 	for _, s := range list {
 		if s.suspect.Load() && s.nextOffset > start {
@@ -116,7 +120,7 @@ func (list segmentList) firstCorruptOffset(start int64) int64 {
 
 // unsyncedRecoveredFiles returns the files that must be synced because recovery has truncated their segment, or has found
 // data in it that may not be on disk. The index files are included, because a later recovery trusts them once the recovery
-// point has passed the segment. They may not exist.
+// point has passed the segment. Some of the listed index files may not exist.
 func (list segmentList) unsyncedRecoveredFiles() (files []string) {
 	for _, s := range list {
 		if s.unsynced {

@@ -16,7 +16,15 @@ import (
 
 // The offset index and the time index of a segment can be derived from its .log file. They are rebuilt when they cannot be
 // opened or lack entries (loadIndexes), and when a lookup finds them wrong (rebuildBadIndexes). Both cases go through
-// repairIndexes. Only sealed and idle segments are rebuilt here, because their files do not change meanwhile.
+// these functions, each of which calls the next:
+//
+//	repairIndexes   keeps appends away, and gives the segment its new indexes
+//	rebuildIndexes  opens the .log file, and afterwards the new indexes
+//	replaceIndexes  scans the batches, and writes the new index files
+//	installRebuilt  renames them over the old ones
+//
+// Only two kinds of segment are rebuilt here, because their files do not change meanwhile: a sealed one, and an idle one,
+// which is the last segment of a log while it is not open for writing.
 //
 // The file also has readGood, which uses the same scan to read the valid batches of a corrupt log.
 
@@ -155,9 +163,9 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 	for _, seg := range segments {
 		scan, err := l.dir.scanFile(seg)
 		if err != nil {
-			// checkFilesAfter sets seg.openFailure if the error is permanent. A file that no longer exists is skipped like
-			// a corrupt range. Any other file may become readable again, so its records are not skipped.
-			l.integrity.checkFilesAfter(err)
+			// A file that no longer exists is skipped like a corrupt range. Any other file may become readable again, so
+			// its records are not skipped.
+			l.integrity.checkFilesAfter(err) // sets seg.openFailure if the error is permanent
 			if failure := seg.openFailure.Load(); failure != nil && failure.lost() {
 				continue
 			}
@@ -181,8 +189,9 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 // held.
 func (l *Log) repairIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
-	l.awaitFileOp()                   // an append may be reopening the idle segment
-	if !seg.sealed() && !seg.idle() { // the segment is active again, and has open indexes
+	l.awaitFileOp() // an append may be reopening the idle segment
+	canRebuild := seg.sealed() || seg.idle()
+	if !canRebuild { // the segment is active again, and has open indexes
 		defer l.mu.Unlock()
 		return seg.indexes.Load(), nil
 	}
@@ -223,8 +232,8 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 		return false
 	}
 	defer scan.Close()
-	const anyEpoch, headerOnly = math.MinInt32, false
-	first, err := scan.BatchAt(0, seg.baseOffset, anyEpoch, headerOnly)
+	const anyEpoch = math.MinInt32
+	first, err := scan.BatchAt(0, seg.baseOffset, anyEpoch, false /* checkCRC */)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
 

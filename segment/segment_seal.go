@@ -7,7 +7,7 @@ import "fmt"
 func (l *Log) sealWhenWritten(seg *segment) {
 	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
 		seg.setState(segmentSealing)
-		// Index entries that did not fit need larger indexes. The urgent job runs before the seal.
+		// If some index entries did not fit, enlarge the indexes first. The file worker runs urgent jobs before normal ones.
 		if len(seg.pendingEntries) > 0 {
 			l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 		}
@@ -19,11 +19,11 @@ func (l *Log) sealWhenWritten(seg *segment) {
 // point may pass the segment.
 func (l *Log) seal(seg *segment) {
 	l.mu.Lock()
-	// out is the file that is open for writing, or nil if it has been closed. The reference keeps it open without the
-	// lock.
+	// out is the file that is open for writing, or nil if it has been closed. retainOut takes a reference, which keeps the
+	// file open after Log.mu is released.
 	out := seg.retainOut()
-	// A segment that was removed, or whose log is closed, is not sealed. A truncation requests the seal again when it
-	// ends.
+	// A segment that was removed needs no seal. Nor is a segment sealed after its log is closed, or during a truncation.
+	// The truncation requests the seal again when it ends.
 	skip := seg.dropped || !l.canModify()
 	l.mu.Unlock()
 	if out == nil {
@@ -34,15 +34,16 @@ func (l *Log) seal(seg *segment) {
 		return
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
-	// The derived state is the leader epochs and the aborted transactions. Recovery derives them only from the batches
-	// above the recovery point, so they must be on disk before the recovery point passes this segment.
+	// Recovery derives the leader epochs and the aborted transactions only from the batches above the recovery point. This
+	// derived state must therefore be on disk before the recovery point passes this segment.
 	derivedSynced := l.syncDerivedState()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The lock was released, so check again. The log dir may be offline because an earlier segment could not be sealed,
-	// and the recovery point must not pass that segment.
-	if !l.canModify() || seg.dropped || l.dir.offline() != nil {
+	if !l.canModify() || seg.dropped { // the same check as above, because Log.mu was released
 		return
+	}
+	if l.dir.offline() != nil {
+		return // an earlier segment may have failed to be sealed, and the recovery point must not pass that segment
 	}
 	if err != nil {
 		l.dir.failSoon(fmt.Errorf("seal segment %s: %w", seg.path, err))

@@ -17,8 +17,8 @@ import (
 // ends when a patch restores the file from another replica, when the segment is truncated away, or when the file can be
 // opened again.
 //
-// The type integrity is the part of a Log that records what the log has lost or cannot read. segment.openMu serializes
-// opening and renaming the files of a segment.
+// The methods here belong to integrity, the part of a Log that records what the log has lost or cannot read. They use
+// segment.openMu, which serializes opening and renaming the files of a segment.
 
 // reopenInterval is the time between two attempts to open such a file.
 const reopenInterval = time.Second
@@ -29,8 +29,8 @@ type openFailure struct {
 	ranges []badRange // the corrupt ranges known before the failure; they apply again if the file comes back
 }
 
-// lost reports whether the file no longer exists. A file that exists may become readable again. Its readers therefore get
-// f.err instead of ErrCorrupt, and do not skip its records.
+// lost reports whether the file no longer exists. Readers of a lost file get ErrCorrupt. Readers of a file that still
+// exists get f.err and do not skip its records, because the file may become readable again.
 func (f *openFailure) lost() bool {
 	return errors.Is(f.err, fs.ErrNotExist) || errors.Is(f.err, unix.EISDIR)
 }
@@ -53,12 +53,12 @@ func (g *integrity) checkFilesAfter(err error) {
 	}
 	g.log.mu.Lock()
 	segments := slices.Clone(g.log.segments)
-	swapping := g.log.swapping
+	swapping := g.log.swapping // sealed segments are being replaced or removed
 	g.log.mu.Unlock()
 	for _, seg := range segments {
 		// Compaction may hold a segment's openMu while it waits for disk space. The caller may be the file worker, which
-		// frees disk space, so waiting for that openMu could deadlock. While sealed segments are being replaced or removed,
-		// a segment whose openMu is taken is therefore skipped.
+		// frees disk space, so waiting for that openMu could deadlock. During a swap, a segment whose openMu is taken is
+		// therefore skipped. A later read that fails checks it again.
 		if swapping {
 			if !seg.openMu.TryLock() {
 				continue
@@ -77,9 +77,9 @@ func (g *integrity) checkFile(seg *segment) {
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	l.mu.Lock()
-	stored := g.isStored(seg)
+	checkable := g.isCheckable(seg)
 	l.mu.Unlock()
-	if !stored || seg.checkPathValid() != nil {
+	if !checkable || seg.checkPathValid() != nil {
 		return
 	}
 	fd, err := vfs.OpenToRead(seg.path + logSuffix)
@@ -97,7 +97,7 @@ func (g *integrity) checkFile(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch failure := seg.openFailure.Load(); {
-	case !g.isStored(seg): // the segment or its log has changed while the lock was released
+	case !g.isCheckable(seg): // the segment or its log has changed while the lock was released
 	case err != nil && seg.idle():
 		// An idle segment takes the next append. Its loss takes the log dir offline, as the loss of an active segment does
 		// (see checkFilesExist).
@@ -118,8 +118,9 @@ func (g *integrity) checkFile(seg *segment) {
 	}
 }
 
-// isStored reports whether seg is still in the log, and its file is opened on demand. Log.mu must be held.
-func (g *integrity) isStored(seg *segment) bool {
+// isCheckable reports whether checkFile applies to seg: the segment is still in the log, and its file is opened on demand.
+// Log.mu must be held.
+func (g *integrity) isCheckable(seg *segment) bool {
 	inLog := g.log.canModify() && !seg.dropped && seg.named
 	sealedWithData := seg.sealed() && seg.size > 0
 	openedOnDemand := sealedWithData || seg.idle()

@@ -6,8 +6,12 @@ import (
 	"millrace/net/wait"
 )
 
-// workQueue runs jobs one at a time on a background goroutine, with two priorities. Normal jobs run in the order of submission, and
-// urgent jobs overtake them. The queues are unbounded, so submitting never blocks. Any goroutine may call it.
+// maxJobsBetweenIdle bounds the number of jobs between two calls of a workQueue's onIdle function (see startWorkQueue),
+// because a busy queue may never be empty.
+const maxJobsBetweenIdle = 32
+
+// workQueue runs jobs one at a time on a background goroutine, with two priorities. Normal jobs run in the order of
+// submission, and urgent jobs overtake them. The queues are unbounded, so submitting never blocks. Any goroutine may call it.
 type workQueue struct {
 	mu      sync.Mutex
 	wake    sync.Cond // signaled when a job is queued or closing is set
@@ -46,24 +50,23 @@ func (q *workQueue) add(queue *wait.Queue[func()], job func()) {
 
 func (q *workQueue) loop() {
 	defer close(q.stopped)
-	for jobs := 0; ; {
+	jobs := 0 // since the last call of onIdle
+	for {
 		job, idle, ok := q.next()
 		if !ok {
 			q.onIdle()
 			return
 		}
 		q.run(job)
-		if jobs++; idle || jobs == maxJobsBetweenIdle {
+		jobs++
+		if idle || jobs == maxJobsBetweenIdle {
 			q.onIdle()
 			jobs = 0
 		}
 	}
 }
 
-// maxJobsBetweenIdle bounds the number of jobs between two calls of onIdle, because a busy queue may never be empty.
-const maxJobsBetweenIdle = 32
-
-// next waits for a job. idle reports that no other job is queued. ok is false when the worker is closed and all jobs
+// next waits for a job. idle reports that no other job is queued. ok is false when Close has been called and all jobs
 // are done.
 func (q *workQueue) next() (job func(), idle, ok bool) {
 	q.mu.Lock()

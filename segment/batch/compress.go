@@ -102,13 +102,13 @@ func appendSnappy(dst, src []byte) []byte {
 
 var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 
-// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. Level 9 is a special case: it is Kafka's
+// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. Kafka's level 9 is a special case: it is the
 // default, for which Kafka uses the fast compressor instead of the high-compression one (Lz4BlockOutputStream).
 func lz4Level(level int) lz4.CompressionLevel {
 	if level <= 1 || level == 9 { // including DefaultLevel
 		return lz4.Fast
 	}
-	return lz4.CompressionLevel(1 << (8 + min(level, 9))) // lz4.Level1 to lz4.Level9
+	return lz4.CompressionLevel(1 << (8 + min(level, 9))) // the library defines lz4.LevelN as 1 << (8 + N)
 }
 
 // appendLZ4 writes a frame as Java producers do: independent blocks of 64 KiB (the

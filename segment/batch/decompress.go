@@ -25,6 +25,10 @@ import (
 // reads stored batches uses it as its limit, so that every accepted batch can be read.
 const MaxDecompressedBytes = 512 << 20
 
+// UsualDecompressedBytes is the decompressed size up to which the broker accepts a batch with any compression ratio,
+// provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
+const UsualDecompressedBytes = 64 << 20
+
 // maxPooledBytes is the capacity of the largest buffer that is reused. It holds a batch of the default maximum size at
 // a typical compression ratio.
 const maxPooledBytes = 16 << 20
@@ -88,13 +92,9 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
 }
 
-// UsualDecompressedBytes is the decompressed size up to which the broker accepts a batch with any compression ratio,
-// provided that the broker has the memory. MaxDecompressedBytes is the absolute limit.
-const UsualDecompressedBytes = 64 << 20
-
-// grow returns the next size of a buffer whose current size is too small. That is wanted, limited so that the buffer does
-// not skip the size UsualDecompressedBytes. For example, a buffer of 48 MiB for which 192 MiB are wanted grows to 64 MiB
-// first. A batch of 64 MiB would otherwise get a buffer three times its size.
+// grow returns the next size of a buffer that is too small. The result is wanted, except that a buffer stops once at
+// UsualDecompressedBytes. For example, a buffer of 48 MiB for which 192 MiB are wanted grows to 64 MiB first. A batch of
+// 64 MiB would otherwise get a buffer three times its size.
 func grow(size, wanted int) int {
 	if size < UsualDecompressedBytes {
 		return min(wanted, UsualDecompressedBytes)
@@ -194,7 +194,8 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 	}
 	// The library decodes directly into dst only if dst has room for a block of the frame's maximum size, and otherwise
 	// copies. Bits 4 to 6 of the byte after the flags select that size, from 64 KiB to 4 MiB.
-	maxBlock := 1 << (8 + 2*(src[len(lz4Magic)+1]>>4&7))
+	sizeCode := (src[len(lz4Magic)+1] >> 4) & 7
+	maxBlock := 1 << (8 + 2*sizeCode)
 	// Reserve one such block beyond an estimate of the output, 4 times the input. But reserve no more than src can expand
 	// to, about 256 times its size: a small batch is cheap to copy, and should not make a pooled buffer large.
 	dst = slices.Grow(dst, min(maxBlock+4*len(src), 256*len(src), limit))
@@ -249,7 +250,7 @@ var zstdDecoders = sync.Pool{New: func() any {
 }}
 
 const (
-	// zstdMaxBlock is the largest decompressed size of a block. A compressed block takes at least 4 bytes.
+	// zstdMaxBlock is the largest decompressed size of a block.
 	zstdMaxBlock = 128 << 10
 	// zstdHeadroom is enough spare capacity for any one block, including the decoder's overlapping copies.
 	zstdHeadroom = zstdMaxBlock + 64
@@ -299,11 +300,15 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 		out, err := d.DecodeAll(src, dst[:0:size+zstdHeadroom])
 		tooSmall := len(out) > size || errors.Is(err, zstd.ErrDecoderSizeExceeded)
 		switch {
-		case tooSmall && size == limit, len(out) > limit:
+		case len(out) > limit:
+			return dst, ErrBomb
+		case tooSmall && size == limit: // the buffer may not grow further
 			return dst, ErrBomb
 		case err == nil: // even if tooSmall is set, because the output has fit into the headroom
 			return dst[:len(out)], nil
-		case !tooSmall || size == maxSize: // the input is corrupt
+		case !tooSmall: // the decoder failed although it had room, so the input is corrupt
+			return dst, err
+		case size == maxSize: // valid input of this length cannot expand further
 			return dst, err
 		}
 		// The buffer was too small. Try again with a larger one.

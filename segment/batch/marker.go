@@ -26,7 +26,7 @@ func (m Marker) Batch(timestampMs int64) Batch {
 	var key [4]byte   // version int16 (0), type int16
 	var value [6]byte // version int16 (0), coordinator epoch int32
 	if m.Commit {
-		key[3] = controlCommit
+		binary.BigEndian.PutUint16(key[2:], controlCommit)
 	}
 	binary.BigEndian.PutUint32(value[2:], uint32(m.CoordinatorEpoch))
 	w := NewBuilder()
@@ -71,9 +71,10 @@ func (b Batch) Marker() (Marker, bool) {
 	}, true
 }
 
-// ResetMarker returns the marker at which a log forgets all its producers. It follows batches that a mirror has copied or
-// that were restored from tiered storage. Their producer IDs may come from another cluster, and this cluster may give the same
-// IDs to other producers. Replicas and mirrors receive the marker, but consumers do not.
+// ResetMarker returns a special marker, at which a log forgets all its producers. The broker appends it after batches that
+// it has copied from another cluster (by a mirror) or restored from tiered storage. The producer IDs in those batches may
+// belong to another cluster, and this cluster may give the same IDs to other producers. Replicas and mirrors receive the
+// marker, but consumers do not.
 func ResetMarker(timestampMs int64) Batch {
 	return Marker{ProducerID: BrokerProducerID, Commit: true}.Batch(timestampMs)
 }

@@ -30,9 +30,9 @@ type Header struct {
 //	length varint | attributes int8 | timestamp delta varlong | offset delta varint |
 //	key length varint | key | value length varint | value | header count varint | headers
 func readRecord(b []byte) (r Record, size int, err error) {
-	// minRecordSize includes one byte for the length field, and the length does not.
+	const minLength = minRecordSize - 1 // the length does not count its own field
 	length, n := varint32(b)
-	if n <= 0 || length < minRecordSize-1 || int(length) > len(b)-n {
+	if n <= 0 || length < minLength || int(length) > len(b)-n {
 		return r, 0, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(b))
 	}
 	size = n + int(length)
@@ -161,8 +161,8 @@ func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, valu
 // appendRecordStart appends a record without its headers. The caller must append headerCount headers next, of headerBytes
 // bytes in all, because the record's length includes them.
 func appendRecordStart(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headerCount, headerBytes int) []byte {
-	// The first byte is the attributes.
-	size := 1 + varintSize(timestampDelta) + varintSize(int64(offsetDelta)) +
+	const attributesSize = 1
+	size := attributesSize + varintSize(timestampDelta) + varintSize(int64(offsetDelta)) +
 		nullableSize(key) + nullableSize(value) + varintSize(int64(headerCount)) + headerBytes
 	dst = binary.AppendVarint(dst, int64(size))
 	dst = append(dst, 0) // attributes

@@ -52,8 +52,11 @@ func (it *RecordIter) BufferBytes() int {
 // indexes. It corrects a stored delta that breaks this rule. That can happen in a batch that has never passed
 // ValidateRecords: one that a mirror has copied from another cluster, or one from a Kafka log dir.
 func (it *RecordIter) Next() bool {
-	if it.count == 0 || it.err != nil {
-		if it.err == nil && len(it.rest) != 0 {
+	if it.err != nil {
+		return false
+	}
+	if it.count == 0 {
+		if len(it.rest) != 0 {
 			it.err = fmt.Errorf("%w: %d bytes after the last record", ErrInvalidRecord, len(it.rest))
 		}
 		return false

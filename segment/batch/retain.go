@@ -16,8 +16,8 @@ type RetainOptions struct {
 	// HorizonMs is the time after which tombstones may be removed (KIP-534). If the batch keeps a tombstone and has no
 	// delete horizon yet, HorizonMs becomes its delete horizon. NoTimestamp sets no horizon.
 	HorizonMs int64
-	// Expires gives the batch a delete horizon even if it keeps no tombstone. Compaction sets it for a transaction marker
-	// that is no longer needed.
+	// Expires gives the batch the delete horizon HorizonMs even if it keeps no tombstone. Compaction sets it for a transaction
+	// marker that is no longer needed.
 	Expires bool
 	Level   int // compression level for a rewritten batch; see DefaultLevel
 	Limit   int // Retain fails with ErrBomb if b decompresses to more bytes than this
@@ -45,7 +45,7 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	if len(records) > maxPooledBytes { // growing in steps would leave several times as much garbage
 		*keptRecords = make([]byte, 0, len(records))
 	}
-	r := retention{b: b, newest: math.MinInt64}
+	r := recordFilter{b: b, newest: math.MinInt64}
 	*keptRecords, err = r.walk(*keptRecords, records, o.Keep)
 	if err != nil {
 		return nil, 0, err
@@ -88,8 +88,8 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	return out, r.kept, nil
 }
 
-// retention is the state of one pass over the records of a batch.
-type retention struct {
+// recordFilter is the state of Retain's pass over the records of a batch.
+type recordFilter struct {
 	b          Batch
 	kept       int32
 	newest     int64 // largest timestamp of a kept record
@@ -97,7 +97,7 @@ type retention struct {
 }
 
 // walk appends to dst each encoded record for which keep returns true, and updates r.
-func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, error) {
+func (r *recordFilter) walk(dst, records []byte, keep func(*Record) bool) ([]byte, error) {
 	var (
 		rec  Record // declared once, because passing it to keep moves it to the heap
 		size int
@@ -125,10 +125,11 @@ func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, 
 // length of each record is encoded anew. The records must be well-formed.
 func rebase(dst, records []byte, diff int64) []byte {
 	for len(records) > 0 {
+		// A record is its length and a body. The body is one byte of attributes, the timestamp delta and further fields.
 		length, n := varint32(records)
 		body := records[n : n+int(length)]
 		records = records[n+int(length):]
-		delta, k := binary.Varint(body[1:]) // body[0] is the attributes
+		delta, k := binary.Varint(body[1:])
 		after := body[1+k:]
 		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(after)))
 		dst = append(dst, body[0])

@@ -65,14 +65,14 @@ func validateFrame(b []byte) error {
 	}
 	h := Batch(b)
 	switch m := h.Magic(); m {
-	case 2:
+	case 2: // the only supported format
 	case 0, 1:
 		return fmt.Errorf("%w %d", ErrUnsupportedMagic, m)
 	default:
 		return fmt.Errorf("%w: invalid magic %d", ErrCorrupt, m)
 	}
 	switch n := h.Length(); {
-	case n < minLength: // less than a batch without records has
+	case n < minLength: // too short even for a batch without records
 		return fmt.Errorf("%w: invalid length %d", ErrCorrupt, n)
 	case h.Size() > len(b):
 		return fmt.Errorf("%w: batch of %d bytes is truncated to %d", ErrNotOneBatch, h.Size(), len(b))
@@ -92,10 +92,15 @@ func (b Batch) validateCounts() error {
 		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
 	case b.LastOffsetDelta() != count-1:
 		return fmt.Errorf("%w: last offset delta %d does not match the record count %d", ErrInvalidRecord, b.LastOffsetDelta(), count)
-	case int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
+	case !b.recordsCanFit():
 		return fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrInvalidRecord, count, b.Size()-HeaderSize)
 	}
 	return nil
+}
+
+// recordsCanFit reports whether the bytes after the header could decompress to Count records of the smallest size.
+func (b Batch) recordsCanFit() bool {
+	return int64(b.Count())*minRecordSize <= maxExpansion(b.Codec(), int64(b.Size()-HeaderSize))
 }
 
 // maxExpansion returns the largest size to which n bytes in codec c can decompress. The factors are the highest
@@ -143,9 +148,8 @@ func (b Batch) ValidateStored() error {
 	switch {
 	case b.BaseOffset() < 0 || b.LastOffsetDelta() < 0 || b.NextOffset() <= b.BaseOffset():
 		return fmt.Errorf("%w: invalid offsets", ErrInvalidRecord)
-	// Compaction may leave fewer records than offsets, but never more. The records must also fit in the batch.
-	case count < 0 || int64(count) > int64(b.LastOffsetDelta())+1 ||
-		int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
+	// Compaction may leave fewer records than offsets, but never more.
+	case count < 0 || int64(count) > int64(b.LastOffsetDelta())+1 || !b.recordsCanFit():
 		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
 	case b.Codec() > Zstd:
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
@@ -154,7 +158,7 @@ func (b Batch) ValidateStored() error {
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
 	case b.IsControl() && count > 0 && !isSingleMarker: // count is 0 if compaction has removed the marker
 		return fmt.Errorf("%w: a control batch that is not a transaction marker", ErrInvalidRecord)
-	// A ResetMarker is the broker's own transaction marker, and has a negative producer ID by design.
+	// A ResetMarker is exempt: it is the broker's own marker, and has no producer by design.
 	case b.IsTransactional() && !b.HasProducer() && !b.IsResetMarker():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)
 	}

@@ -112,7 +112,10 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 // checkContents calls check, which may be nil, with each record, and stops at the first error. The records must be
 // well-formed. Only an error that matches ErrInvalidRecord is blamed on the record, with a RecordError.
 func checkContents(records []byte, check func(Record) error) ([]RecordError, error) {
-	for check != nil && len(records) > 0 {
+	if check == nil {
+		return nil, nil
+	}
+	for len(records) > 0 {
 		r, n, err := readRecord(records)
 		if err == nil {
 			err = check(r)
@@ -131,7 +134,10 @@ func checkContents(records []byte, check func(Record) error) ([]RecordError, err
 // checkRecordSizes fails if a record declares more than limit bytes. A limit of 0 means no limit. It stops without an
 // error at a malformed length, which walk.all reports afterwards.
 func checkRecordSizes(records []byte, limit int) error {
-	for limit > 0 && len(records) > limit {
+	if limit <= 0 {
+		return nil
+	}
+	for len(records) > limit { // a shorter rest cannot hold a record that is too large
 		length, n := varint32(records)
 		if n <= 0 || length < 0 {
 			break
@@ -159,9 +165,9 @@ type walk struct {
 	base             int64 // base timestamp
 	max              int64 // largest timestamp so far
 	earliest, latest int64 // limits of a timestamp
-	// shownEarliest and shownLatest are the limits as Kafka prints them, including its overflow.
+	// shownEarliest and shownLatest are the limits for error messages. As in Kafka's messages, they may have overflowed.
 	shownEarliest, shownLatest int64
-	keys                       bool // each record must have a key
+	needsKeys                  bool // each record must have a key
 	checkHeaders               func(Record) error
 
 	errors []RecordError
@@ -177,7 +183,7 @@ func newWalk(b Batch, o DeepOptions) walk {
 		base: b.BaseTimestamp(), max: math.MinInt64,
 		earliest: math.MinInt64, latest: math.MaxInt64,
 		shownEarliest: o.NowMs - o.BeforeMaxMs, shownLatest: o.NowMs + o.AfterMaxMs,
-		keys: o.Compacted, checkHeaders: o.CheckHeaders,
+		needsKeys: o.Compacted, checkHeaders: o.CheckHeaders,
 	}
 	if !o.LogAppendTime {
 		w.earliest, w.latest = o.earliest(), o.latest()
@@ -209,7 +215,7 @@ func (w *walk) all(records []byte, count int32) error {
 		records = records[size:]
 		ts := w.base + timestampDelta
 		w.max = max(w.max, ts)
-		lacksKey := nullKey && w.keys
+		lacksKey := nullKey && w.needsKeys
 		if lacksKey || ts < w.earliest || ts > w.latest {
 			w.checkRules(i, ts, nullKey)
 		}
@@ -224,6 +230,8 @@ func (w *walk) all(records []byte, count int32) error {
 // has no headers and is smaller than 1 MiB. It returns size 0 for any other record, and possibly for a record close to the
 // end of b. The caller must then use readRecord.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
+	// A record is: length, attributes, timestamp delta, offset delta, key length, key, value length, value, header count.
+	//
 	// Lengths stay zigzag-encoded:
 	//   - An even value is a valid length, and length>>1 is the number of bytes.
 	//   - 1 is null, for which length>>1 gives 0 bytes.
@@ -244,7 +252,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	at++ // attributes
 	// The timestamp delta is the only field that may be a long varint here.
 	if u, next := shortUvarint(b, at); u >= 0 {
-		timestampDelta, at = int64(u>>1)^-int64(u&1), next
+		timestampDelta, at = int64(u>>1)^-int64(u&1), next // undoes the zigzag encoding
 	} else if v, n := binary.Varint(b[at:]); n > 0 {
 		timestampDelta, at = v, at+n
 	} else {
@@ -295,7 +303,7 @@ func shortUvarint(b []byte, at int) (u, next int) {
 // record, unless the only fault is that the timestamp is NoTimestamp.
 func (w *walk) checkRules(i int32, ts int64, nullKey bool) {
 	switch {
-	case nullKey && w.keys:
+	case nullKey && w.needsKeys:
 		w.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")
 	case ts != NoTimestamp: // the key is in order, so the fault is the timestamp
 		message := ""

@@ -32,10 +32,10 @@ type File struct {
 	mu      sync.Mutex // guards the fields below; never held across a file system call
 	entries map[Key]int64
 	dirty   bool // entries has changes that no Write has taken yet
-	// removed and removing hold entries that are gone from memory but may still be on disk, so that Forget knows whether
-	// it must write. removed holds those that wait for the next Write, and removing those that the Write in flight
-	// removes.
-	removed, removing map[Key]bool
+	// These two sets hold the keys that are gone from entries but may still be on disk. They tell Forget whether it must
+	// write the file.
+	removed  map[Key]bool // the next Write removes them
+	removing map[Key]bool // the Write in flight removes them
 }
 
 // Load reads the file at path. A missing file has no entries. An empty file has none either, because Kafka creates its
@@ -157,8 +157,8 @@ func (f *File) Write() error {
 	return err
 }
 
-// Close waits for a Write in progress, and makes each later Write fail if it has changes to write. Another process may
-// then own the file.
+// Close waits for a Write in progress. Another process may own the file afterwards, so each later Write fails if it has
+// changes to write.
 func (f *File) Close() {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

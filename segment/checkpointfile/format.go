@@ -25,8 +25,11 @@ func VerifyChecksum(b []byte) error {
 	// at is the start of the last line. The search leaves out the final byte, which is the newline that ends that line.
 	at := bytes.LastIndexByte(b[:max(len(b)-1, 0)], '\n') + 1
 	stored, ok := strings.CutPrefix(string(b[at:]), checksumPrefix)
+	if !ok {
+		return nil // the file has no checksum
+	}
 	stored = strings.TrimSpace(stored)
-	if computed := crc32.Checksum(b[:at], castagnoli); ok && stored != strconv.FormatUint(uint64(computed), 10) {
+	if computed := crc32.Checksum(b[:at], castagnoli); stored != strconv.FormatUint(uint64(computed), 10) {
 		return fmt.Errorf("stored CRC %s does not match computed CRC %d", stored, computed)
 	}
 	return nil
@@ -35,15 +38,23 @@ func VerifyChecksum(b []byte) error {
 // parse decodes a checkpoint file in the format that the package comment shows, and verifies its checksum.
 func parse(b []byte) (map[Key]int64, error) {
 	in := bufio.NewScanner(bytes.NewReader(b))
-	var version, count int
-	for i, field := range []*int{&version, &count} {
+	readNumber := func(line int) (int, error) {
 		if !in.Scan() {
-			return nil, fmt.Errorf("line %d is missing", i+1)
+			return 0, fmt.Errorf("line %d is missing", line)
 		}
-		var err error
-		if *field, err = strconv.Atoi(strings.TrimSpace(in.Text())); err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		n, err := strconv.Atoi(strings.TrimSpace(in.Text()))
+		if err != nil {
+			return 0, fmt.Errorf("line %d: %w", line, err)
 		}
+		return n, nil
+	}
+	version, err := readNumber(1)
+	if err != nil {
+		return nil, err
+	}
+	count, err := readNumber(2)
+	if err != nil {
+		return nil, err
 	}
 	if version != 0 || count < 0 || count > maxEntries {
 		return nil, fmt.Errorf("invalid header: version %d, %d entries", version, count)

@@ -49,9 +49,10 @@ func (c *copier) added(content *journal.Group) {
 // the goroutine is still copying. It wakes the writer when it is done, and the writer calls finish again.
 func (c *copier) finish(g *group) bool {
 	switch {
-	case g.closed: // an earlier call has started or made the copy
+	case g.closed:
+		// An earlier call has started or made the copy.
 	case c.minBytes == 0 || g.content.Size() < c.minBytes:
-		g.content.Copy()
+		g.content.Copy() // on the writer
 	default:
 		c.busy.Store(true)
 		c.work <- g.content

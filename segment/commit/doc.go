@@ -14,7 +14,10 @@
 //
 // Second, small commits of different logs share one write to the journal, which is the write-ahead log of the log dir. Such a write is
 // a commit group. Its bytes are copied to the logs' own files later, in large writes without a flush. That copy is a write-back.
-// A large commit skips the journal, because writing it twice would cost more than a flush.
+// A checkpoint finally frees the room in the journal whose bytes have been written back.
+//
+// A large commit skips the journal, because writing it twice would cost more than a flush. It is a direct commit. In either
+// case, a log asks for a commit by queueing itself with [Pipeline.Push].
 //
 //	                  +--> large: direct commit --> the log's file, flushed --------------------+
 //	append --> Push --+                                                                         +--> acknowledged
@@ -36,8 +39,8 @@
 //  4. It tells the logs of the completed writes ([Log.FinishGroup], [Log.FinishWrite]). They acknowledge their records, and push
 //     themselves again if they have more.
 //
-// A small commit thus takes the log's lock twice, in steps 1 and 4. Only a log that had to queue for a place in a group or for a direct
-// write is asked again, because it may have grown or been closed since.
+// A small commit thus takes the log's lock twice, in steps 1 and 4. A log may have to wait for a place in a group or for a
+// direct commit. Only then does the writer call Dispatch again, because the log may have grown or been closed since.
 //
 // A log that joins a group adds only references to its memory. The bytes must then be copied and checksummed. The writer
 // does that for a group below Options.CopierBytes. A second goroutine, the copier, does it for a larger group, just before
@@ -45,8 +48,8 @@
 //
 // # Backpressure
 //
-// The journal takes bytes faster than write-back can move them on. Until then the bytes occupy memory, and they occupy room
-// in the journal until a checkpoint frees that room. Under overload, the pipeline therefore delays commit groups, which
+// The journal takes bytes faster than write-back can move them on. The bytes occupy memory until their write-back, and room
+// in the journal until a checkpoint. Under overload, the pipeline therefore delays commit groups, which
 // slows the producers down evenly to what the disk sustains:
 //
 //   - When memory gets short, groups advance no faster than write-back (yieldsToWriteback in group.go).

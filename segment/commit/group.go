@@ -25,7 +25,7 @@ type group struct {
 	iov     [1]unix.Iovec
 	content *journal.Group
 	members []Log         // the logs that have an entry in content
-	closed  bool          // takes no further members, because its content is being copied or has been
+	closed  bool          // takes no further members, because the copying of their bytes into content has begun
 	place   journal.Place // where in the journal the group is written
 	begun   time.Time
 }
@@ -94,19 +94,23 @@ func (s *groups) wakeAfter(delay time.Duration, e uring.Engine) {
 // fillGroup dispatches the waiting logs in order, until one of them finds no place in the group being filled.
 func (p *Pipeline) fillGroup() {
 	const isNext = true // no log has waited longer than the head of the queue
-	for q := &p.groups.waiting; q.Len() > 0 && p.dispatch(q.Items()[0], isNext); {
+	q := &p.groups.waiting
+	for q.Len() > 0 {
+		if done := p.dispatch(q.Items()[0], isNext); !done {
+			return // the log stays at the head of the queue, and waits for the next group
+		}
 		q.Pop()
 	}
 }
 
-// yieldsToWriteback reports whether the next group must wait for writes to the logs' files. The journal is faster than write-back, so
-// under overload unwritten data would fill the memory, and all appends would stop. When memory gets short, each group therefore waits
-// until as many bytes have reached the files as the previous group had.
-//
-// owedBytes is the part of that amount that is still missing, and a Pressure above 0 means that memory is short. If no
-// write-back is queued, there is nothing to wait for.
+// yieldsToWriteback reports whether the next group must wait for writes to the logs' files. The journal is faster than
+// write-back, so under overload unwritten data would fill the memory, and all appends would stop. When memory gets short,
+// each group therefore waits until as many bytes have reached the files as the previous group had.
 func (p *Pipeline) yieldsToWriteback() bool {
-	return p.writes.owedBytes > 0 && p.writes.writebacks.Len() > 0 && p.pass.Pressure > 0
+	writebackIsBehind := p.writes.owedBytes > 0
+	writebackIsQueued := p.writes.writebacks.Len() > 0 // otherwise there is nothing to wait for
+	memoryIsShort := p.pass.Pressure > 0
+	return writebackIsBehind && writebackIsQueued && memoryIsShort
 }
 
 // submitGroup starts the write of the group being filled, unless the group is empty or must wait. It returns true if the
@@ -126,7 +130,8 @@ func (p *Pipeline) submitGroup() bool {
 		return false // the copier wakes the writer when it is done
 	}
 	// Claim returns how large a group the journal can take now, and reserves that room until Place or Unclaim.
-	if j.Claim() < int64(g.content.Size()) || p.opts.Dir.Err() != nil {
+	room := j.Claim()
+	if room < int64(g.content.Size()) || p.opts.Dir.Err() != nil {
 		j.Unclaim()
 		if p.groups.inFlight > 0 {
 			return false // try again when the groups in flight have completed
@@ -146,7 +151,8 @@ func (p *Pipeline) submitGroup() bool {
 	g.op.Durable = true
 	g.begun = time.Now()
 
-	// Charge the group to both kinds of backpressure, which may delay the next group. Then hand the write to the engine.
+	// Record the group's size for the pacer and for yieldsToWriteback, either of which may delay the next group. Then hand
+	// the write to the engine.
 	p.pacer.charge(g.begun, g.content.Size(), j.Remaining(p.opts.Dir.JournalMayGrow()))
 	p.writes.owedBytes = g.content.Size()
 	p.groups.inFlight++

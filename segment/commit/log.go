@@ -47,7 +47,7 @@ type Pass struct {
 	// JournalRoom is the size in bytes of the largest group that the journal can take. A checkpoint can take that room away before the
 	// group is submitted. The group then ends as not durable.
 	JournalRoom int64
-	// Pressure is the value of Memory.Pressure at the start of the pass.
+	// Pressure is above 0 if memory is short. It is the value of Memory.Pressure at the start of the pass.
 	Pressure int
 }
 

@@ -45,7 +45,7 @@ func (p *pacer) charge(now time.Time, bytes int, room int64) {
 		p.next = now
 	}
 	elapsed := now.Sub(c.begun)
-	// A checkpoint may be late, so assume that it needs at least half as long again as it has taken so far.
+	// The checkpoint may take longer than expected, so assume that at least half of the elapsed time is still to come.
 	remaining := max(c.expected-elapsed, elapsed/2)
 	share := float64(bytes) / float64(room+int64(bytes))
 	p.next = p.next.Add(min(time.Duration(share*float64(remaining)), maxPace))

@@ -12,7 +12,7 @@ import (
 	"millrace/segment/uring"
 )
 
-// EngineDepth is the number of operations that a pipeline's engine must take at once.
+// EngineDepth is the number of operations that a pipeline's engine must be able to have in flight at once.
 const EngineDepth = WriteDepth + journal.Depth
 
 // Options are the parts of a log dir that a Pipeline works with. All but CopierBytes are required.
@@ -22,7 +22,7 @@ type Options struct {
 	Memory  Memory
 	Dir     Dir
 	Stats   *Stats // receives the counts
-	// CopierBytes is the size from which a group is copied by a second goroutine, instead of by the writer. 0 means never.
+	// CopierBytes is the size from which a commit group is copied by a second goroutine, not by the writer. 0 means never.
 	CopierBytes int
 }
 
@@ -42,10 +42,10 @@ type Pipeline struct {
 	awaitsDisk atomic.Bool   // the writer is in the engine, with operations in flight
 
 	// Used by the writer only.
-	taken    []Log // the previous pending list, reused
-	pass     Pass  // the journal's room and the memory pressure, as read for the current pass of the loop
-	writes   writes
-	groups   groups
+	taken    []Log  // the previous pending list, reused
+	pass     Pass   // the journal's room and the memory pressure, as read for the current pass of the loop
+	writes   writes // the direct commits and write-backs, which go to the logs' own files
+	groups   groups // the commit groups, which go to the journal
 	copier   copier
 	inFlight int         // operations in the engine
 	done     []*uring.Op // operations that the engine has just completed
@@ -160,13 +160,16 @@ func (p *Pipeline) run(started chan<- error) {
 		}
 
 		// Step 3: sleep. Once sleeping is set, new work wakes the writer. Work that arrived earlier sent no wake-up, so look
-		// once more. If the swap fails, Wake has cleared the flag and wakes the engine, so Wait returns at once.
+		// once more.
 		p.sleeping.Store(true)
-		if p.mustNotSleep(closing) && p.sleeping.CompareAndSwap(true, false) {
-			continue
+		if p.mustNotSleep(closing) {
+			if p.sleeping.CompareAndSwap(true, false) {
+				continue
+			}
+			// Wake has cleared the flag and wakes the engine, so the Wait below returns at once.
 		}
 		p.awaitsDisk.Store(p.inFlight > 0)
-		// Wait would submit too. Submitting first counts that CPU time as busy.
+		// Wait would also submit the queued operations. Doing that here makes its CPU time count in BusyNs.
 		engine.Submit()
 		p.opts.Stats.BusyNs.Add(int64(time.Since(woken)))
 		p.done, err = engine.Wait(p.done[:0])
@@ -205,9 +208,9 @@ func (p *Pipeline) takePending() (closing bool) {
 	p.mu.Unlock()
 	p.pass = Pass{JournalRoom: p.opts.Journal.Room(), Pressure: p.opts.Memory.Pressure()}
 	for _, l := range p.taken {
-		isNext := p.groups.waiting.Len() == 0
-		if !p.dispatch(l, isNext) {
-			p.groups.waiting.Push(l)
+		isNext := p.groups.waiting.Len() == 0 // no other log waits for a place in a group
+		if done := p.dispatch(l, isNext); !done {
+			p.groups.waiting.Push(l) // fillGroup dispatches it again
 		}
 	}
 	clear(p.taken)
@@ -222,10 +225,11 @@ func (p *Pipeline) mustNotSleep(closing bool) bool {
 	return len(p.pending) > 0 || p.closing != closing || p.pinged.Load()
 }
 
-// dispatch asks a log for its choice, and adds the log to the group or to a queue. It returns false if the log must wait for a place in a
-// group: the group is full or closed, or isNext is false because other logs have waited longer.
+// dispatch asks a log how it wants to commit, and adds it to the group being filled or to the queue of direct commits. isNext
+// says that no other log has waited longer for a place in a group. dispatch returns false if the log must wait for such a
+// place, because the group is full or closed, or isNext is false.
 func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
-	var content *journal.Group
+	var content *journal.Group // nil if the log may not join the group now
 	if isNext && !p.groups.filling.closed {
 		content = p.groups.filling.content
 	}
@@ -246,24 +250,32 @@ func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
 // startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also writes
 // the bytes that a write-back would. Each step can enable an earlier one, so startReady repeats until nothing more starts.
 func (p *Pipeline) startReady() {
-	for again := true; again; {
+	for {
 		for p.writes.canStartCommit() {
 			p.startWrite(p.writes.commits.Pop(), directCommit)
 		}
 		p.fillGroup() // may queue direct commits
-		if p.submitGroup() {
+		if submitted := p.submitGroup(); submitted {
 			p.pass.JournalRoom = p.opts.Journal.Room()
 			continue // fill the next group
 		}
-		again = p.writes.canStartCommit()
-		if again {
+		if p.writes.canStartCommit() {
 			continue // start the commits that fillGroup has queued before any write-back
 		}
-		for p.writes.canStartWriteback(p.opts.Memory) {
-			p.startWrite(p.writes.writebacks.Pop(), writeback)
-			again = true // a commit or a group may have waited for the queue to shrink
+		if started := p.startWritebacks(); !started {
+			return
 		}
+		// A commit or a group may have waited for the queue of write-backs to shrink.
 	}
+}
+
+// startWritebacks starts the queued write-backs that may be in flight, and reports whether there were any.
+func (p *Pipeline) startWritebacks() (started bool) {
+	for p.writes.canStartWriteback(p.opts.Memory) {
+		p.startWrite(p.writes.writebacks.Pop(), writeback)
+		started = true
+	}
+	return started
 }
 
 // launch gives an operation to the engine.

@@ -68,8 +68,8 @@ type writes struct {
 	writebacks         wait.Queue[Log] // logs that wait for a write-back
 	free               []*Write
 	writebacksInFlight int
-	// owedBytes is the size of the last commit group, minus what has been written to the logs' files since. When memory is
-	// short, the next group waits until owedBytes is 0 (see yieldsToWriteback).
+	// owedBytes is how far write-back is behind the journal: the size of the last commit group, minus what has been written to
+	// the logs' files since. When memory is short, the next group waits until owedBytes is 0 (see yieldsToWriteback).
 	owedBytes int
 }
 
@@ -98,8 +98,8 @@ func (s *writes) empty() bool { return s.commits.Len()+s.writebacks.Len() == 0 }
 
 // canStartCommit reports whether a commit is queued and a Write is free that is not reserved for write-back.
 func (s *writes) canStartCommit() bool {
-	// Reserve the part of the share that write-backs are not using, but only for write-backs that are queued.
-	reserved := min(s.writebacks.Len(), max(reservedWritebacks-s.writebacksInFlight, 0))
+	unused := max(reservedWritebacks-s.writebacksInFlight, 0) // the part of their reserve that write-backs are not using
+	reserved := min(s.writebacks.Len(), unused)               // only queued write-backs need it
 	return s.commits.Len() > 0 && len(s.free) > reserved
 }
 
@@ -118,13 +118,18 @@ func (s *writes) canStartWriteback(memory Memory) bool {
 func (p *Pipeline) startWrite(l Log, kind writeKind) {
 	s := &p.writes
 	w := s.free[len(s.free)-1]
-	// StartCommit and StartWriteback fill in w, and report whether it is to be submitted.
-	switch {
-	case kind == directCommit && l.StartCommit(p.pass, w): // submitted below
-	case kind == writeback && l.StartWriteback(p.pass, w):
+	var needed bool
+	switch kind {
+	case directCommit:
+		needed = l.StartCommit(p.pass, w)
+	case writeback:
+		needed = l.StartWriteback(p.pass, w)
+	}
+	if !needed {
+		return // w stays free
+	}
+	if kind == writeback {
 		s.writebacksInFlight++
-	default:
-		return // the log no longer needs the write, so w stays free
 	}
 	s.free = s.free[:len(s.free)-1]
 	w.log, w.kind = l, kind

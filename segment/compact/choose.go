@@ -10,7 +10,8 @@ import (
 // which no pass has compacted yet. A log is due for a pass in these cases:
 //
 //   - Its dirty ratio exceeds min.cleanable.dirty.ratio.
-//   - It has dirty segments and is urgent; see candidate.urgent.
+//   - It has dirty segments and is urgent: max.compaction.lag.ms has passed, or the last pass ended early because its
+//     offset map was full.
 //   - It has tombstones or transaction markers whose delete horizon has passed, and either it has no dirty segments, or
 //     the horizon passed at least maxOverdueMs ago.
 
@@ -21,7 +22,7 @@ type candidate struct {
 	state  segment.Cleanable // without the segments that min.compaction.lag.ms excludes
 	ratio  float64           // dirty bytes divided by all cleanable bytes
 	due    bool              // the log needs a pass now
-	urgent bool              // due at any ratio: max.compaction.lag.ms has passed, or the last pass filled its offset map
+	urgent bool              // due at any ratio, and chosen before other logs
 
 	expiryMs int64 // delete horizons up to this time have expired
 }
@@ -34,9 +35,9 @@ func (x *candidate) outranks(other *candidate) bool {
 	return x.ratio > other.ratio
 }
 
-// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. free is
-// indexed by lane, and a log is passed over if its lane has no free thread. choose also updates the dirty ratio metric
-// and c.busyLogs, and forgets the history of logs that no longer exist.
+// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. free says for
+// each lane whether it has a free thread. A log whose lane has none is left for a later call. choose also updates the dirty
+// ratio metric and c.busyLogs, and forgets the history of logs that no longer exist.
 func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
@@ -109,8 +110,8 @@ const beforeAllHorizons = -1
 // evaluate computes the dirty ratio of l and whether a pass is due. A log that is being compacted or is backing off after
 // a failure is not due, and has a ratio of 0.
 func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
-	// Only sealed segments below Bound, the last stable offset, may be compacted.
-	x = candidate{log: l, state: l.Compaction().Cleanable(c.opts.Bound(l)), lane: c.laneOf(l)}
+	lastStable := c.opts.Bound(l) // only sealed segments below it may be compacted
+	x = candidate{log: l, state: l.Compaction().Cleanable(lastStable), lane: c.laneOf(l)}
 	if len(x.state.Segments) == 0 || !c.mayRun(l) {
 		return x, nil
 	}

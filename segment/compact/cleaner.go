@@ -12,9 +12,12 @@ import (
 	"millrace/segment"
 )
 
-// This file is the scheduler of compaction: it starts passes and remembers how they ended. Each pass runs in a lane:
-// usualLane is the configured threads, and slowLane is one extra thread for highly compressed logs (lane.go). The debt is
-// the number of bytes by which compaction has fallen behind the producers, and adds threads to usualLane (debt.go).
+// This file is the scheduler of compaction: it starts passes and remembers how they ended. A pass compacts one log on one
+// thread. The threads form two lanes (lane.go):
+//
+//   - usualLane has the configured number of threads. It gets more while compaction is behind the producers. The number of
+//     bytes by which compaction is behind is called the debt (debt.go).
+//   - slowLane has one thread, for highly compressed logs.
 
 // Config holds the settings that may change while the cleaner runs.
 type Config struct {
@@ -67,7 +70,7 @@ type Cleaner struct {
 	mu        sync.Mutex
 	running   map[*segment.Log]lane
 	histories map[*segment.Log]*history
-	stats     Stats // without the fields that the method Stats fills in
+	stats     Stats // incomplete: the method Stats adds the values that are kept elsewhere
 }
 
 // history is what the cleaner remembers about the earlier passes over a log.
@@ -117,17 +120,19 @@ func (c *Cleaner) run() {
 	var passes sync.WaitGroup
 	defer passes.Wait()
 	var behind debt
-	for idle := true; c.ctx.Err() == nil; {
+	idle := true // compaction was paused, or a configured thread had no work, when the last sleep began
+	for c.ctx.Err() == nil {
 		cfg := c.opts.Config()
-		// Update the debt. It returns to zero if the previous round ended idle.
-		behind.update(cfg, c.opts.AppendedBytes(), c.mapped.Load(), idle)
-		// Start as many passes as possible.
-		for c.ctx.Err() == nil && c.startPass(&passes, cfg, &behind) {
+		behind.update(cfg, c.opts.AppendedBytes(), c.mapped.Load(), idle) // an idle cleaner has no debt
+		for c.ctx.Err() == nil {
+			if started := c.startPass(&passes, cfg, &behind); !started {
+				break
+			}
 		}
-		// Sleep until a pass ends, Wake is called or the pause is over. The cleaner is idle if compaction is paused, or if a
-		// configured thread is still free.
-		pause := max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff)
 		idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane]
+
+		// Sleep until a pass ends, Wake is called or the pause is over.
+		pause := max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff)
 		if !idle {
 			pause = min(pause, debtInterval)
 		}
@@ -146,8 +151,8 @@ func (c *Cleaner) run() {
 func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *debt) bool {
 	cfg := behind.withThreads(configured, c.busyLogs)
 	free := c.freeLanes(cfg)
-	// An added thread must wait until its offset map fits into the total memory. The running passes may still use all of
-	// that memory, because they divided it among fewer threads.
+	// A thread that the debt adds must wait until its offset map fits into the total memory. The running passes
+	// may still use all of that memory, because they divided it among fewer threads.
 	if cfg.Threads > configured.Threads && c.mapBytes.Load()+mapShare(cfg, usualLane) > cfg.DedupeBufferBytes {
 		free[usualLane] = false
 	}
@@ -164,7 +169,7 @@ func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *d
 	c.mapBytes.Add(mapBytes)
 	passes.Go(func() {
 		// Only a pass that helps to catch up keeps the normal priority.
-		if !isBehind || job.lane == slowLane {
+		if catchesUp := isBehind && job.lane != slowLane; !catchesUp {
 			lowerThreadPriority()
 		}
 		c.clean(job, cfg)

@@ -21,13 +21,14 @@ type offsetMap struct {
 	used  int
 	limit int // maximum of used
 	seeds [2]maphash.Seed
-	// latest is the last offset that the map covers. Later records are not compacted. The pass that fills the map sets it.
+	// latest is the last offset that the map covers. Later records are not compacted. The code that fills the map sets it
+	// (pass.go).
 	latest int64
 }
 
 type entry struct {
-	a, b uint64 // the two halves of the key's hash
-	next uint64 // offset + 1, or 0 in a free entry
+	a, b        uint64 // the two halves of the key's hash
+	offsetPlus1 uint64 // 0 in a free entry, so that newly mapped memory is an empty table
 }
 
 // newOffsetMap creates a map that uses at most maxBytes of memory, or less if that is enough for the given number of
@@ -72,7 +73,7 @@ func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	at, _ := bits.Mul64(a, uint64(len(m.table))) // scales the hash to [0, len(m.table)) without a division
 	for {
 		e = &m.table[at]
-		isFree := e.next == 0
+		isFree := e.offsetPlus1 == 0
 		matches := e.a == a && e.b == b
 		if isFree || matches {
 			return e, a, b
@@ -83,10 +84,11 @@ func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	}
 }
 
-// put records the offset of key. Offsets must increase. It returns false if the key is new and the map is full.
+// put records the offset of key. Offsets must increase from call to call. put returns false if the key is new and the map
+// is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
 	e, a, b := m.find(key)
-	if e.next == 0 {
+	if e.offsetPlus1 == 0 {
 		if m.used >= m.limit {
 			return false
 		}
@@ -99,5 +101,5 @@ func (m *offsetMap) put(key []byte, offset int64) bool {
 // get returns the last offset of key, or -1 if the map does not hold it.
 func (m *offsetMap) get(key []byte) int64 {
 	e, _, _ := m.find(key)
-	return int64(e.next) - 1
+	return int64(e.offsetPlus1) - 1
 }

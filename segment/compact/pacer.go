@@ -28,8 +28,9 @@ const niceness = 10
 func lowerThreadPriority() {
 	runtime.LockOSThread()
 	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness)
-	// The default timer slack would add 50 us to each sleep.
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
+	// The kernel may extend each sleep by the thread's timer slack, 50 us by default. Set the slack to its minimum.
+	const slackNanoseconds = 1
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, slackNanoseconds, 0, 0, 0)
 }
 
 // pacer schedules the sleeps of one goroutine.
@@ -40,7 +41,8 @@ type pacer struct {
 
 // countRecord counts a processed record, and yields if that is due.
 func (p *pacer) countRecord() {
-	if p.records++; p.records >= recordsPerClockCheck {
+	p.records++
+	if p.records >= recordsPerClockCheck {
 		p.yield()
 	}
 }

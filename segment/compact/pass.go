@@ -10,14 +10,17 @@ import (
 	"millrace/segment/batch"
 )
 
-// pass is one compaction of one log.
+// pass is one compaction of one log. It first reads the dirty segments, which have not been compacted yet, into the offset
+// map. That map has the latest offset of each key. The pass then rewrites the segments without the superseded records.
+//
+// A delete horizon is the time after which the tombstones and transaction markers of a batch may be removed.
 type pass struct {
 	cleaner  *Cleaner
 	ctx      context.Context
 	cfg      Config
 	log      *segment.Log
 	state    segment.Cleanable // a snapshot of the log; its Segments holds only those that may be compacted
-	nowMs    int64             // base of new delete horizons
+	nowMs    int64             // the time from which new delete horizons are counted
 	expiryMs int64             // delete horizons up to this time have expired
 
 	offsets   *offsetMap                   // offsets.latest is the last offset of the log that the map covers
@@ -26,9 +29,9 @@ type pass struct {
 	buf       []byte                       // reused for each rewritten batch
 	pacer     pacer                        // makes the pass sleep briefly at short intervals
 	slot      batch.Slot                   // bounds the memory for decompression, and may wait for it
-	lane      lane
-	// expansion is by how many bytes the decompressed records so far exceed usualRatio times their size on disk. Above
-	// maxExpansionBytes, the log belongs in the slow lane, which is the extra thread for highly compressed logs.
+	lane      lane                         // usualLane, or slowLane, which is an extra thread for highly compressed logs
+	// expansion is the decompressed size of the records so far, minus usualRatio times their size on disk. Above
+	// maxExpansionBytes, the log belongs in the slow lane.
 	expansion int64
 }
 
@@ -52,7 +55,7 @@ func (p *pass) run() (more bool, err error) {
 		p.producers[r.ProducerID] = r
 	}
 	end := p.offsets.latest + 1
-	// All groups share one tracker, because a transaction may span groups.
+	// Each group of segments becomes one segment. All groups share txns, because a transaction may span groups.
 	txns := newTransactions()
 	for _, group := range p.groups(end) {
 		if err := p.compact(group, txns); err != nil {
@@ -115,8 +118,7 @@ var errFull = errors.New("offset map is full")
 // mapKeys adds the keys of b to the offset map and advances offsets.latest. It returns errFull if a key did not fit.
 // offsets.latest is then the offset just before that record.
 func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
-	const written = 0
-	if err := p.account(len(b), written); err != nil {
+	if err := p.account(len(b), 0 /* written */); err != nil {
 		return err
 	}
 	p.cleaner.mapped.Add(int64(len(b)))
@@ -125,27 +127,28 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 		return err
 	}
 	m := p.offsets
+	// Skip a marker, which has no user keys. Any other batch that is discardable is aborted. Skip that too, because an aborted
+	// record must not supersede an earlier record of its key.
+	if b.IsControl() || v == discardable {
+		m.latest = max(m.latest, b.LastOffset())
+		return nil
+	}
 	full := false
-	// Markers have no user keys, and an aborted record must not supersede an earlier record of its key.
-	isAborted := v == discardable // for a batch that is not a marker
-	if !b.IsControl() && !isAborted {
-		err = p.forEach(b, func(r *batch.Record) error {
-			p.countRecord(r)
-			offset := b.BaseOffset() + int64(r.OffsetDelta)
-			// A record lies below FirstDirty if the previous pass ended inside this batch. Once the map is full, the rest
-			// of the batch is passed over.
-			if r.Key == nil || offset < p.state.FirstDirty || full {
-				return nil
-			}
-			if !m.put(r.Key, offset) {
-				full = true
-				m.latest = offset - 1
-			}
+	err = p.forEach(b, func(r *batch.Record) error {
+		p.countRecord(r)
+		offset := b.BaseOffset() + int64(r.OffsetDelta)
+		alreadyCompacted := offset < p.state.FirstDirty // the previous pass ended inside this batch
+		if r.Key == nil || alreadyCompacted || full {
 			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 		}
+		if fits := m.put(r.Key, offset); !fits {
+			full = true
+			m.latest = offset - 1
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	if full {
 		return errFull

@@ -22,16 +22,17 @@ func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 	txns.keep = out.AppendAborted // aborted transactions whose markers stay go into the new transaction index
 	g := groupPass{pass: p, out: out, txns: txns, end: group[len(group)-1].NextOffset}
 	for _, s := range group {
-		if err := p.expect(txns, s); err != nil {
+		if err := p.expect(txns, s); err != nil { // tells txns which transactions of s will abort
 			return err
 		}
 		if err := s.Scan(s.BaseOffset, g.batch); err != nil {
 			return err
 		}
 	}
-	// A segment whose batches end before g.end is replaced even if no batch changed, because Replace pads it to g.end.
-	if len(group) == 1 && !g.changed && g.next == g.end {
-		return nil // the rewrite is identical to the segment
+	// Keep the old segment if the rewrite is identical to it.
+	needsPadding := g.next != g.end // the batches end before g.end, and Replace would add an empty batch up to there
+	if len(group) == 1 && !g.changed && !needsPadding {
+		return nil
 	}
 	return out.Replace(p.ctx)
 }
@@ -63,7 +64,7 @@ func (g *groupPass) batch(b batch.Batch) error {
 	if !isUnchanged {
 		g.changed = true
 	}
-	if left == nil {
+	if left == nil { // b is removed; account counts the bytes that were read, and applies the throttle
 		const written = 0
 		return g.account(len(b), written)
 	}
@@ -71,8 +72,8 @@ func (g *groupPass) batch(b batch.Batch) error {
 	// Track the earliest delete horizon, because its expiry makes the cleaner schedule another pass. A horizon that this
 	// pass has set always counts, even if it has already expired (delete.retention.ms=0). An older horizon that has
 	// expired does not count: this pass has removed what it could, and further passes would change nothing.
-	isNewOrUnexpired := !b.HasDeleteHorizon() || left.BaseTimestamp() > g.expiryMs
-	if left.HasDeleteHorizon() && isNewOrUnexpired {
+	horizonIsNew := !b.HasDeleteHorizon()
+	if left.HasDeleteHorizon() && (horizonIsNew || left.BaseTimestamp() > g.expiryMs) {
 		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
 	}
 	if err := g.out.Append(left); err != nil {
@@ -81,18 +82,21 @@ func (g *groupPass) batch(b batch.Batch) error {
 	return g.account(len(b), len(left))
 }
 
-// filter returns the part of b that is kept, or nil. The result is valid until the next call. v says whether b is still
-// needed by its transaction: discardable stands for aborted records, and for a marker whose transaction has no batches left.
+// filter returns the part of b that is kept, or nil. The result is valid until the next call. v is one of:
+//
+//	needed       the transaction of b, if it has one, gives no reason to remove b
+//	orphaned     b is a marker whose transaction loses its last batch in this pass
+//	discardable  b has aborted records, or is a marker whose transaction has no batches left
 func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= g.expiryMs
 	// Aborted records are removed at once. A marker is removed only after its delete horizon, and never if it is the last
 	// record that consumers can read.
-	isLastReadable := b.NextOffset() == g.state.End
+	isLastReadable := b.NextOffset() == g.state.End // state.End is the offset up to which consumers can read
 	keepsMarker := b.IsControl() && (!expired || isLastReadable)
 	if v == discardable && !keepsMarker {
 		return g.header(b), nil // nil, unless the header is still needed
 	}
-	if b.BaseOffset() > g.offsets.latest { // beyond the end of the pass
+	if b.BaseOffset() > g.offsets.latest { // the offset map does not cover b, so a later pass compacts it
 		return b, nil
 	}
 	// Filter the records. Retain gives the batch a delete horizon if it has none yet, and if it keeps a tombstone or
@@ -139,7 +143,9 @@ func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
 	g.countRecord(r)
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
-	case offset > g.offsets.latest, offset == g.state.End-1: // beyond the end of the pass, or the last readable record
+	case offset > g.offsets.latest: // the offset map does not cover r
+		return true
+	case offset == g.state.End-1: // the last record that consumers can read
 		return true
 	case r.Key == nil:
 		return false

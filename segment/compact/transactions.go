@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -15,33 +16,32 @@ import (
 // The transaction index says in advance which transactions abort. The caller passes the index's entries to expect before
 // each segment, calls read for each batch, and calls markKept for each batch that it writes to the new segment.
 type transactions struct {
-	known   []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
-	aborted map[int64]*transaction         // open transactions that will abort, by producer ID
-	others  map[int64]*transaction         // open transactions that are in no transaction index, and so should commit
-	keep    func(segment.AbortedTxn) error // adds an aborted transaction to the new index; may be nil
+	upcoming   []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
+	aborted    map[int64]*transaction         // open transactions that will abort, by producer ID
+	committing map[int64]*transaction         // open transactions that are in no transaction index, and so should commit
+	keep       func(segment.AbortedTxn) error // adds an aborted transaction to the new index; may be nil
 }
 
 // transaction is a transaction whose marker has not been read yet. AbortedTxn is set only if the transaction will abort.
 type transaction struct {
 	segment.AbortedTxn
-	seen    bool // one of its batches was read
-	records bool // one of those batches had records
-	kept    bool // one of those batches is kept
+	seen       bool // one of its batches was read
+	hasRecords bool // one of those batches had records
+	kept       bool // one of those batches is kept
 }
 
 func newTransactions() *transactions {
-	return &transactions{aborted: map[int64]*transaction{}, others: map[int64]*transaction{}}
+	return &transactions{aborted: map[int64]*transaction{}, committing: map[int64]*transaction{}}
 }
 
 // expect adds the aborted transactions of the next segment. A transaction may be added once for each segment that it
 // spans.
 func (t *transactions) expect(list []segment.AbortedTxn) {
-	t.known = append(t.known, list...)
-	// Sort by first offset. The difference is clamped to -1, 0 or 1, so that it fits in an int.
-	slices.SortFunc(t.known, func(a, b segment.AbortedTxn) int { return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1)) })
+	t.upcoming = append(t.upcoming, list...)
+	slices.SortFunc(t.upcoming, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 }
 
-// begin moves the aborted transactions to which b may belong from t.known to t.aborted.
+// begin moves the aborted transactions to which b may belong from t.upcoming to t.aborted.
 //
 // Reading may start inside a segment, after the marker of an aborted transaction. That marker is then never read, so the
 // producer's later batches would count as aborted too. begin therefore drops the transactions that have ended before b.
@@ -49,9 +49,9 @@ func (t *transactions) begin(b batch.Batch) {
 	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() { // it has ended before b
 		delete(t.aborted, b.ProducerID())
 	}
-	for len(t.known) > 0 && t.known[0].FirstOffset <= b.LastOffset() {
-		next := t.known[0]
-		t.known = t.known[1:]
+	for len(t.upcoming) > 0 && t.upcoming[0].FirstOffset <= b.LastOffset() {
+		next := t.upcoming[0]
+		t.upcoming = t.upcoming[1:]
 		// Skip a transaction that has ended before b. Also skip one that is in t.aborted already: it spans segments, and
 		// must keep its state.
 		if next.LastOffset >= b.BaseOffset() && t.aborted[next.ProducerID] == nil {
@@ -83,12 +83,12 @@ func (t *transactions) read(b batch.Batch) (verdict, error) {
 		a.seen = true
 		return discardable, nil
 	}
-	if t.others[id] == nil {
-		t.others[id] = &transaction{}
+	if t.committing[id] == nil {
+		t.committing[id] = &transaction{}
 	}
-	x := t.others[id]
+	x := t.committing[id]
 	x.seen = true
-	x.records = x.records || b.Count() > 0
+	x.hasRecords = x.hasRecords || b.Count() > 0
 	return needed, nil
 }
 
@@ -97,7 +97,7 @@ func (t *transactions) markKept(b batch.Batch) {
 	if b.IsControl() || !b.IsTransactional() {
 		return
 	}
-	for _, x := range []*transaction{t.aborted[b.ProducerID()], t.others[b.ProducerID()]} {
+	for _, x := range []*transaction{t.aborted[b.ProducerID()], t.committing[b.ProducerID()]} {
 		if x != nil {
 			x.kept = true
 		}
@@ -109,6 +109,9 @@ const (
 	abortMarker  = 0
 	commitMarker = 1
 )
+
+// maxMarkerBytes bounds the records of a control batch.
+const maxMarkerBytes = 1 << 20
 
 // marker returns the verdict on the control batch b, and ends the transaction that b commits or aborts.
 func (t *transactions) marker(b batch.Batch) (verdict, error) {
@@ -131,36 +134,33 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 	if err != nil {
 		return needed, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
-	// End the producer's open transaction. txn is the transaction that b ends: from t.others for a commit, and from
-	// t.aborted for an abort.
-	id := b.ProducerID()
-	txn, aborted := t.others[id], t.aborted[id]
 	if kind != commitMarker && kind != abortMarker {
 		return needed, nil // an unknown control record is kept
 	}
-	delete(t.others, id)
+	// End the producer's open transaction. txn is the transaction that b ends: from t.committing for a commit, and from
+	// t.aborted for an abort.
+	id := b.ProducerID()
+	txn := t.committing[id]
+	delete(t.committing, id)
 	if kind == abortMarker {
+		readAsCommitted := txn != nil && txn.hasRecords
+		txn = t.aborted[id]
 		delete(t.aborted, id)
-		readAsCommitted := txn != nil && txn.records
-		if aborted == nil && readAsCommitted {
+		if txn == nil && readAsCommitted {
 			// The index did not announce this abort, so the transaction's records were treated as committed. Going on
 			// would expose them to read_committed consumers.
 			return needed, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",
 				segment.ErrCorrupt, id, b.BaseOffset())
 		}
-		txn = aborted
 	}
-	switch {
-	case txn == nil || !txn.seen: // no batch of the transaction is left in what was read
+	if txn == nil || !txn.seen { // no batch of the transaction is left in what was read
 		return discardable, nil
-	case kind == abortMarker && t.keep != nil:
-		err = t.keep(aborted.AbortedTxn) // the marker stays for now, so its index entry stays too
+	}
+	if kind == abortMarker && t.keep != nil {
+		err = t.keep(txn.AbortedTxn) // the marker stays for now, so its index entry stays too
 	}
 	if txn.kept {
 		return needed, err
 	}
 	return orphaned, err
 }
-
-// maxMarkerBytes bounds the records of a control batch.
-const maxMarkerBytes = 1 << 20

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// retryDelay is the pause before a deletion is tried again. maxInUseWait is how long in total a deletion waits for
-	// readers to close a large file. After that the file is unlinked without being truncated first.
-	retryDelay   = time.Second
+	// retryDelay is the pause before a deletion is tried again.
+	retryDelay = time.Second
+	// A large file is truncated in steps before it is unlinked, but not while a reader has it open. maxInUseWait is how
+	// long in total a deletion waits for the readers. After that the file is unlinked without being truncated.
 	maxInUseWait = time.Minute
 )
 
@@ -36,7 +37,7 @@ type Options struct {
 	// OwnsFile reports whether a file name is one of the caller's. When a scheduled path is a symbolic link to a
 	// directory, only such files are deleted from that directory, which may be the root of a disk or hold other data.
 	OwnsFile func(name string) bool
-	// OnExpedited is called when everything is deleted after Expedite. It must not block.
+	// OnExpedited is called after Deleter.Expedite, once everything that was scheduled is deleted. It must not block.
 	OnExpedited func()
 }
 
@@ -52,7 +53,7 @@ type Deleter struct {
 	appendedAtStep int64
 
 	mu        sync.Mutex
-	expedited atomic.Bool // ignore delays and the scheduler; written under mu
+	expedited atomic.Bool // Expedite is in effect: ignore delays and Options.Queue; written under mu
 	jobs      []*job      // including the one in progress
 }
 
@@ -176,7 +177,7 @@ func (d *Deleter) runJob(j *job) error {
 			left = append(left, j.paths[i:]...)
 			return errClosed
 		case errors.Is(err, errInUse) && mayPostpone && !d.expedited.Load():
-			left = append(left, path)
+			left = append(left, path) // the job tries it again after retryDelay
 			continue
 		}
 		// Then remove the path, even if a file is still open. If step returns errClosed, it has still run the removal.
@@ -193,7 +194,7 @@ func (d *Deleter) runJob(j *job) error {
 func (d *Deleter) removeOrRetry(path string) {
 	_, linked := vfs.LinkedDir(path)
 	if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
-		// The delay is a timer and not an argument of Schedule, because Expedite must not shorten it.
+		// Schedule(retryDelay, path) would not do, because Expedite must not shorten this delay.
 		time.AfterFunc(retryDelay, func() { d.Schedule(0, path) })
 	} else if err != nil {
 		d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
@@ -211,7 +212,7 @@ func (d *Deleter) reschedule(j *job, left []string) {
 	}
 }
 
-// step calls op, which is one truncation or removal, when the scheduler allows it, or at once after Expedite. Afterwards
+// step calls op, which is one truncation or removal, when Options.Queue allows it, or at once after Expedite. Afterwards
 // it returns errClosed if the Deleter is closing.
 func (d *Deleter) step(op func()) error {
 	if d.expedited.Load() {

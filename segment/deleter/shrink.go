@@ -18,7 +18,7 @@ const (
 	StepBytes = 2 << 20
 	// Deletion frees at least paceFactor bytes for each byte that is appended, so that a backlog of files shrinks.
 	paceFactor = 2
-	// maxPageBytes is the largest page size with which no folio is larger than StepBytes.
+	// maxPageBytes is the largest page size at which files are truncated. With larger pages a folio may exceed StepBytes.
 	maxPageBytes = 4096
 	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
 	minShrinkBytes = 4 * StepBytes
@@ -29,22 +29,27 @@ const (
 func (d *Deleter) shrink(path string) error {
 	var inUse error
 	visit := func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
+			return nil
+		}
 		// Skipping a file leaves it to be unlinked in one piece. That is wanted on a full disk (expedited), and necessary
 		// with larger pages, where truncation is not safe (see StepBytes).
-		if err != nil || !e.Type().IsRegular() || d.expedited.Load() || os.Getpagesize() > maxPageBytes {
+		if d.expedited.Load() || os.Getpagesize() > maxPageBytes {
 			return nil
 		}
 		info, err := e.Info()
 		if err != nil || info.Size() < minShrinkBytes {
 			return nil
 		}
-		if err = d.truncateGradually(path, info.Size()); errors.Is(err, errInUse) {
-			inUse, err = err, nil // go on with the other files, and report errInUse at the end
+		err = d.truncateGradually(path, info.Size())
+		if errors.Is(err, errInUse) {
+			inUse = err
+			return nil // go on with the other files, and report errInUse at the end
 		}
 		return err
 	}
 	roots := []string{path}
-	if target, ok := vfs.LinkedDir(path); ok {
+	if target, ok := vfs.LinkedDir(path); ok { // path is a symbolic link to a directory
 		roots, _ = d.ownFiles(target) // the linked directory may also hold files that are not to be deleted
 	}
 	for _, root := range roots {
@@ -68,24 +73,32 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 	if err := unix.Fstat(fd, &st); err != nil || st.Nlink != 1 {
 		return nil // another hard link, such as a backup, needs the content
 	}
-	if only, err := onlyDescriptor(fd); err != nil {
+	only, err := onlyDescriptor(fd)
+	if err != nil {
 		return nil
-	} else if !only {
+	}
+	if !only {
 		return errInUse
 	}
-	for size > 0 && err == nil && !d.expedited.Load() {
-		// The new size is the largest multiple of StepBytes that frees more than owedBytes.
-		size = max(size-1-d.owedBytes(), 0) &^ (StepBytes - 1)
-		if closed := d.step(func() { err = d.opts.FS.Truncate(fd, size) }); closed != nil {
-			return closed
+	var truncateErr error
+	for size > 0 && !d.expedited.Load() {
+		// The new size is the largest multiple of StepBytes that frees more than the owed bytes.
+		owed := d.takeOwedBytes()
+		size = max(size-owed-1, 0) &^ (StepBytes - 1)
+		if err := d.step(func() { truncateErr = d.opts.FS.Truncate(fd, size) }); err != nil {
+			return err // errClosed
+		}
+		if truncateErr != nil {
+			return nil
 		}
 	}
 	return nil
 }
 
-// owedBytes returns how much the next step must free at least, so that deletion outpaces the appends since the last step. A disk that
-// writes a gigabyte in a second would otherwise fill faster than steps of StepBytes can free it. Under a light load, the result is small.
-func (d *Deleter) owedBytes() int64 {
+// takeOwedBytes returns how much the next step must free at least, so that deletion outpaces the appends since the previous
+// call. A disk that writes a gigabyte in a second would otherwise fill faster than steps of StepBytes can free it. Under a
+// light load, the result is small.
+func (d *Deleter) takeOwedBytes() int64 {
 	before := d.appendedAtStep
 	d.appendedAtStep = d.opts.AppendedBytes()
 	return paceFactor * (d.appendedAtStep - before)

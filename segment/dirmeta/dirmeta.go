@@ -31,8 +31,8 @@ var (
 	ErrCorrupt = errors.New("corrupt topic ID")
 )
 
-// lockTimeout is how long a start waits for the lock of a killed process. The kernel releases that lock only when the
-// process's last asynchronous writes have completed, so that they cannot overwrite new data (see uring.New).
+// lockTimeout is how long Lock waits for a lock that may still belong to a killed process. The kernel releases such a lock
+// only when the process's last asynchronous writes have completed, so that they cannot overwrite new data (see uring.New).
 const lockTimeout = 3 * time.Second
 
 // Lock locks a log dir until the returned file is closed. It returns ErrLocked if the log dir is in use.
@@ -42,13 +42,7 @@ func Lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Retry for up to lockTimeout while another process holds the lock.
-	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
-			break
-		}
-	}
+	err = flockWithRetry(f)
 	if err == nil {
 		err = lockAsKafka(f)
 	}
@@ -60,6 +54,18 @@ func Lock(dir string) (*os.File, error) {
 		return nil, fmt.Errorf("lock: %w", err)
 	}
 	return f, nil
+}
+
+// flockWithRetry takes an exclusive flock on f. It returns EWOULDBLOCK if the lock is still held after lockTimeout.
+func flockWithRetry(f *os.File) error {
+	deadline := time.Now().Add(lockTimeout)
+	for {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
 }
 
 // lockAsKafka takes an fcntl lock, which is the kind that Java uses. An fcntl lock and a flock do not exclude each other,

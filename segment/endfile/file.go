@@ -26,13 +26,13 @@ type File struct {
 	fs   vfs.FS
 	path string
 
-	writeMu  sync.Mutex      // guards the fields up to mu; taken before mu
-	fd       int             // -1 while the file is not open
-	stored   int             // pages that the file already has; overwriting them needs no disk space
-	unsynced bool            // a page was written since the last successful flush
-	named    bool            // the directory entry is durable
-	failure  error           // of a failed flush, or os.ErrClosed; every later Write returns it
-	page     [pageBytes]byte // a copy of the page being written, so that mu is not held meanwhile
+	writeMu    sync.Mutex      // guards the fields up to mu; taken before mu
+	fd         int             // -1 while the file is not open
+	filePages  int             // pages that the file already has; overwriting them needs no disk space
+	unsynced   bool            // a page was written since the last successful flush
+	nameSynced bool            // the file's directory entry is durable
+	failure    error           // of a failed flush, or os.ErrClosed; every later Write returns it
+	page       [pageBytes]byte // a copy of the page being written, so that mu is not held meanwhile
 
 	mu      sync.Mutex                 // never held across a file system call
 	content []byte                     // the image of the file, in whole pages
@@ -59,11 +59,11 @@ func Load(fs vfs.FS, path string) (*File, error) {
 // after its first. It marks all pages as dirty, because the last process may have left them in the page cache only.
 func (f *File) parse(content []byte) {
 	f.records, f.free = map[checkpointfile.Key]int{}, map[int][]int{}
-	f.stored = (len(content) + pageBytes - 1) / pageBytes
-	f.content = make([]byte, f.stored*pageBytes)
-	f.dirty = slices.Repeat([]bool{true}, f.stored)
-	// Pad content to whole pages. f.content is still all zeros, and serves as the padding.
-	content = append(content, f.content[len(content):]...)
+	f.filePages = (len(content) + pageBytes - 1) / pageBytes
+	f.content = make([]byte, f.filePages*pageBytes)
+	f.dirty = slices.Repeat([]bool{true}, f.filePages)
+	padding := make([]byte, len(f.content)-len(content)) // up to a whole page
+	content = append(content, padding...)
 	for at := 0; at < len(content); {
 		sectorEnd := at + sectorBytes - at%sectorBytes // a record ends within its sector
 		key, ok := decode(content[at:sectorEnd])
@@ -177,8 +177,8 @@ func (f *File) update() error {
 		f.dirty[i] = true // the next call tries this page again
 		f.mu.Unlock()
 		// The file cannot grow, so this page and all later ones are skipped. That is safe: their logs merely have no entry
-		// on disk, and a missing entry claims nothing.
-		if i >= f.stored && vfs.IsNoSpace(err) {
+		// on disk, and a log without an entry is not expected to reach any offset.
+		if i >= f.filePages && vfs.IsNoSpace(err) {
 			return nil
 		}
 		return fmt.Errorf("write %s: %w", f.path, err)
@@ -212,7 +212,7 @@ func (f *File) writePage(i int) error {
 	if err := f.fs.WriteAt(f.fd, f.page[:], int64(i)*pageBytes); err != nil {
 		return err
 	}
-	f.stored = max(f.stored, i+1)
+	f.filePages = max(f.filePages, i+1)
 	f.unsynced = true
 	return nil
 }
@@ -248,17 +248,21 @@ func (f *File) flush() error {
 	if !f.unsynced {
 		return nil
 	}
-	err := f.fs.Fsync(f.fd)
-	if err != nil && !vfs.IsNoSpace(err) {
+	if err := f.fs.Fsync(f.fd); err != nil {
+		if vfs.IsNoSpace(err) {
+			return err
+		}
 		f.failure = fmt.Errorf("%w %s: %w", ErrFlush, f.path, err)
 		return f.failure
 	}
-	if err == nil && !f.named {
-		err = vfs.SyncDir(f.fs, filepath.Dir(f.path))
-		f.named = err == nil
+	if !f.nameSynced {
+		if err := vfs.SyncDir(f.fs, filepath.Dir(f.path)); err != nil {
+			return err
+		}
+		f.nameSynced = true
 	}
-	f.unsynced = err != nil // a full disk, or a failed SyncDir
-	return err
+	f.unsynced = false
+	return nil
 }
 
 // Close closes the file without writing it. Write fails from then on, and Update must not be called.

@@ -20,7 +20,7 @@ func NewCache(entries []Entry) Cache { return Cache{entries} }
 // Entries returns the entries in ascending order. The slice is valid until the cache changes.
 func (c *Cache) Entries() []Entry { return c.entries }
 
-// Latest returns the newest epoch, or -1 if the cache is empty.
+// Latest returns the epoch of the newest entry (see Last), or -1 if the cache is empty.
 func (c *Cache) Latest() int32 { return c.Last().Epoch }
 
 // Last returns the newest entry, or None if the cache is empty.
@@ -104,11 +104,14 @@ func (c *Cache) TruncateFromStart(offset int64) {
 // with an epoch above lastEpoch that start before nextOffset. If there were any, it makes lastEpoch the newest epoch, beginning
 // at baseOffset at the latest, and returns true.
 func (c *Cache) DropContradicted(lastEpoch int32, nextOffset, baseOffset int64) bool {
+	if lastEpoch < 0 {
+		return false
+	}
 	n := len(c.entries) // the number of entries that stay
 	for n > 0 && c.entries[n-1].Epoch > lastEpoch && c.entries[n-1].StartOffset < nextOffset {
 		n--
 	}
-	if lastEpoch < 0 || n == len(c.entries) {
+	if n == len(c.entries) {
 		return false
 	}
 	c.entries = c.entries[:n]
@@ -123,7 +126,7 @@ func (c *Cache) DropNewer(epoch int32, nextOffset int64) {
 	if c.At(nextOffset-1) <= epoch {
 		return
 	}
-	for c.Latest() > epoch && len(c.entries) > 0 {
+	for len(c.entries) > 0 && c.Latest() > epoch {
 		c.entries = c.entries[:len(c.entries)-1]
 	}
 }

@@ -18,7 +18,7 @@ func (c *Cache) Format() []byte {
 	return b
 }
 
-// ReadFile reads a leader-epoch-checkpoint file. A missing file is an empty cache, and so is the result after an error.
+// ReadFile reads a leader-epoch-checkpoint file. It returns an empty cache if the file is missing, and with every error.
 func ReadFile(path string) (Cache, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,8 +53,9 @@ func Parse(b []byte) (Cache, error) {
 		}
 		header[i] = n
 	}
-	if header[0] != 0 {
-		return c, fmt.Errorf("unknown version %d", header[0])
+	version, count := header[0], header[1]
+	if version != 0 {
+		return c, fmt.Errorf("unknown version %d", version)
 	}
 	for _, line := range lines[len(header):] {
 		f := strings.Fields(line)
@@ -64,18 +65,18 @@ func Parse(b []byte) (Cache, error) {
 		epoch, err1 := strconv.ParseInt(f[0], 10, 32)
 		start, err2 := strconv.ParseInt(f[1], 10, 64)
 		isValid := err1 == nil && err2 == nil && epoch >= 0 && start >= 0
-		previous := c.Last() // None precedes every valid entry
+		previous := c.Last() // {-1, -1} if c is still empty
 		ascends := int32(epoch) > previous.Epoch && start >= previous.StartOffset
 		if !isValid || !ascends {
 			return c, fmt.Errorf("invalid entry %q", line)
 		}
 		c.entries = append(c.entries, Entry{int32(epoch), start})
 	}
-	if len(c.entries) != header[1] {
-		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), header[1])
+	if len(c.entries) != count {
+		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), count)
 	}
-	// Rebuild the cache with Assign, which drops each epoch that starts at the same offset as the next one. Such an epoch
-	// has no batch that could confirm it, and a wrong entry would hide that a follower has diverged.
+	// An epoch that starts at the same offset as the next one has no batch that could confirm it. If such an entry were
+	// wrong, it would hide that a follower has diverged. Assign drops these entries, so rebuild the cache with it.
 	var assigned Cache
 	for _, e := range c.entries {
 		assigned.Assign(e.Epoch, e.StartOffset)

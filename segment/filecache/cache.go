@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxEvictionScan bounds how many slots Put examines. Thousands of files may be being read, and none of those can be
-	// closed.
+	// maxEvictionScan bounds how many slots Put examines in search of files to close. Without it, Put could pass over
+	// thousands of files that are being read and so cannot be closed.
 	maxEvictionScan = 32
 	// contentionWindow is how long Contended stays true after a reader was refused.
 	contentionWindow = 5 * time.Second
@@ -97,7 +97,7 @@ func (c *Cache) Fill(s *Slot, path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.TryRetain() // the caller's reference, because the slot gets the first one; cannot fail
+	f.TryRetain() // a second reference for the caller, because Put gives the first to the slot; cannot fail
 	c.Put(s, f)
 	return f, nil
 }
@@ -163,10 +163,17 @@ func (c *Cache) advanceHand(keep *Slot) {
 		c.hand = 0
 	}
 	victim := c.ring[c.hand]
-	f := victim.file.Load()
-	if victim == keep || takeUsed(f) {
+	if victim == keep {
 		c.hand++
 		return
+	}
+	f := victim.file.Load()
+	if f != nil {
+		wasUsed := f.used.Swap(false)
+		if wasUsed || f.Shared() { // Shared means that a reader holds a reference, in addition to the slot's
+			c.hand++
+			return
+		}
 	}
 	// Slot.Close does not take c.mu, so it may empty the slot first. It then releases the reference itself.
 	if f != nil && victim.file.CompareAndSwap(f, nil) {
@@ -177,12 +184,4 @@ func (c *Cache) advanceHand(keep *Slot) {
 	last := len(c.ring) - 1
 	c.ring[c.hand], c.ring[last] = c.ring[last], nil
 	c.ring = c.ring[:last]
-}
-
-// takeUsed clears the used bit of f, which may be nil. It reports whether the bit was set or f is being read.
-func takeUsed(f *File) bool {
-	if f == nil {
-		return false
-	}
-	return f.used.Swap(false) || f.Shared() // the slot holds one reference, so any other is a reader's
 }

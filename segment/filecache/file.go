@@ -27,9 +27,9 @@ type File struct {
 	Fd int // valid while the caller holds a reference; never 0, which callers use for "no file"
 
 	cache      *Cache
-	counted    bool // it was opened by Cache.Open, and counts towards the limits
+	counted    bool // it was opened by Cache.Open, and counts towards the Cache's limits on open files
 	refs       atomic.Int32
-	used       atomic.Bool    // set by TryRetain, and cleared by the clock hand of the Cache
+	used       atomic.Bool    // recently used: set by TryRetain, and cleared by the Cache's search for files to evict
 	stable     atomic.Int64   // the bytes below this position no longer change
 	unreadable atomic.Bool    // a read has failed; see Unreadable
 	verified   verifiedRanges // ranges whose batches were checked, and whose pages have stayed cached since
@@ -83,8 +83,8 @@ func (f *File) WithFd(use func(fd int)) {
 // goroutines for disk reads for each such value.
 func (f *File) Device() any { return f.cache }
 
-// Unreadable records that the disk failed to read a part of the file, or that the file ends too early. The next reader of
-// the segment learns of it from TakeUnreadable, and has the segment checked for corruption.
+// Unreadable marks the file as unreadable: the disk has failed to read a part of it, or it ends too early. The next reader
+// of the segment learns of it from TakeUnreadable, and has the segment checked for corruption.
 func (f *File) Unreadable() { f.unreadable.Store(true) }
 
 // TakeUnreadable reports whether Unreadable was called since the last call of TakeUnreadable.
@@ -101,8 +101,8 @@ func (f *File) MarkStable(n int64) {
 	}
 }
 
-// NoteRead must be called before n bytes at off are read through the page cache. The read may load evicted pages from the
-// disk again, so NoteRead forgets that such pages were verified. It does not block.
+// NoteRead must be called before n bytes at off are read through the page cache. Pages that have left the page cache are
+// then read from the disk again, and may be corrupt this time. So NoteRead forgets that they were verified. It does not block.
 func (f *File) NoteRead(off int64, n int) { f.verified.forgetEvicted(f.Fd, off, off+int64(n)) }
 
 // Load brings n bytes at off into the page cache. A large load waits in the consumers' queue of the disk's scheduler.
@@ -173,7 +173,8 @@ func (f *File) pread(b []byte, pos int64, block bool) (n int, err error) {
 		switch {
 		case err == nil:
 			return n, nil
-		case errors.Is(err, unix.EINTR): // try again
+		case errors.Is(err, unix.EINTR):
+			continue
 		case !block && errors.Is(err, unix.EAGAIN):
 			return 0, ErrNotCached
 		case !block && errors.Is(err, unix.EOPNOTSUPP):

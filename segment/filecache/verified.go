@@ -11,13 +11,14 @@ import (
 // A log with replicas checks the CRCs of the batches that it sends to consumers from a file. This file remembers which
 // ranges were checked, so that a range that many consumers read is checked only once.
 //
-// A check holds only for the copy in the page cache: a page that is evicted and loaded again may come back corrupt. Once the
-// page is back, the kernel does not say that it was ever evicted, so the eviction must be noticed while the page is missing.
+// A check holds only for the copy in the page cache: a page that is evicted and loaded again may come back corrupt. The
+// kernel does not say whether a cached page was ever evicted, so an eviction can be noticed only while the page is missing.
 // Only a read of the file brings a page back. So before each read, forgetEvicted looks for missing pages near the read, and
 // drops the verified ranges that have any.
 
 const (
-	// A read may load this many bytes before and after itself: the rest of its first block, and the kernel's read-ahead.
+	// A read may also load up to loadedBefore bytes before its range, for the rest of its first block, and up to loadedAfter
+	// bytes after it, by the kernel's read-ahead.
 	loadedBefore = 2 << 20
 	loadedAfter  = 16 << 20
 	// verifiedTimeout bounds how long a range is trusted, because another program may read its pages again unnoticed.
@@ -26,7 +27,7 @@ const (
 	maxVerifiedRanges = 8
 )
 
-// Boundary is the file position between two batches, and the log offset that follows the first of the two.
+// Boundary is the point between two batches. Pos is its file position, and NextOffset the log offset after the earlier batch.
 type Boundary struct{ Pos, NextOffset int64 }
 
 // verifiedRange is the batches between the file positions from and to.Pos.
@@ -51,7 +52,7 @@ func (f *File) MarkVerified(from int64, to Boundary) {
 	merged := verifiedRange{from: from, to: to, since: time.Now()}
 	v.ranges = slices.DeleteFunc(v.ranges, func(r verifiedRange) bool {
 		if r.to.Pos < from || r.from > to.Pos {
-			return false
+			return false // r is apart from the new range, and stays
 		}
 		merged.from = min(merged.from, r.from)
 		if r.to.Pos > merged.to.Pos {
@@ -60,7 +61,7 @@ func (f *File) MarkVerified(from int64, to Boundary) {
 		if r.since.Before(merged.since) {
 			merged.since = r.since
 		}
-		return true
+		return true // merged replaces r
 	})
 	if len(v.ranges) == maxVerifiedRanges {
 		v.ranges = slices.Delete(v.ranges, 0, 1) // forget the least recently extended range
@@ -91,8 +92,10 @@ func (v *verifiedRanges) forgetEvicted(fd int, off, end int64) {
 		if time.Since(r.since) > verifiedTimeout {
 			return true
 		}
-		from, to := max(r.from, off-loadedBefore), min(r.to.Pos, end+loadedAfter)
-		overlapsRead := from < to
-		return overlapsRead && !pagecache.KnownResident(fd, from, to)
+		from, to := max(r.from, off-loadedBefore), min(r.to.Pos, end+loadedAfter) // the part of r that the read could load
+		if from >= to {
+			return false
+		}
+		return !pagecache.KnownResident(fd, from, to)
 	})
 }

@@ -28,7 +28,7 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 	}
 	err = j.disk.Fallocate(fd, 0, size)
 	if err == nil {
-		// Set the size explicitly, because Fallocate may do nothing, and recovery takes a short file for a lost one.
+		// Set the size explicitly, because Fallocate may do nothing. Recovery would treat a short file as lost.
 		err = j.disk.Truncate(fd, size)
 	}
 	if err == nil {
@@ -46,7 +46,8 @@ func (j *Journal) create(path string, size int64) (*File, error) {
 }
 
 // invalidate durably zeroes the first group header of a file, which marks the file as unused. The rest of that block is
-// rewritten unchanged, so that after a torn write the first group is either intact or absent, but never corrupt.
+// rewritten unchanged, so that after a torn write the first group is either intact or absent, but never corrupt. The
+// file's data must already be durable in the segments.
 func (j *Journal) invalidate(fd int) error {
 	// Mapped memory has the alignment that direct I/O needs.
 	block, err := unix.Mmap(-1, 0, Block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
@@ -55,7 +56,7 @@ func (j *Journal) invalidate(fd int) error {
 	}
 	defer unix.Munmap(block)
 	if _, err := unix.Pread(fd, block, 0); err != nil {
-		clear(block) // the file's data is in segment files by now, so an unreadable block is simply zeroed
+		clear(block) // the data is no longer needed, so an unreadable block is simply zeroed
 	}
 	clear(block[:groupHeader])
 	if err := j.disk.WriteAt(fd, block, 0); err != nil {

@@ -21,7 +21,8 @@ const (
 	groupHeader  = 48        // bytes
 	entryHeader  = 48        // bytes, without the name
 	trailerBytes = 4
-	// concurrentFlag is set in a group's entry count if the previous group was in flight when it was placed.
+	// concurrentFlag is set in a group's entry count if the write of the previous group was still in flight when this one
+	// was sealed.
 	concurrentFlag = 1 << 31
 	// maxName is the maximum length of a partition directory name, in bytes.
 	maxName = 255
@@ -41,7 +42,7 @@ const (
 // Positions of the fields in an entry header. The length of the data is at 0.
 const (
 	posNameLength = 4
-	posCheck      = 6
+	posCheck      = 6 // the checksum of the header and the name
 	posTopicID    = 8
 	posSegment    = 24
 	posPosition   = 32
@@ -99,7 +100,7 @@ func NewGroup(size int) (*Group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
-	// With 4 KiB pages, a device that takes 256 scatter-gather segments would split the write at every MiB.
+	// Ask for huge pages. With 4 KiB pages, a device that takes 256 scatter-gather segments would split the write at every MiB.
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
 	g := &Group{mem: mem}
 	g.Reset()
@@ -140,7 +141,8 @@ func (g *Group) Add(e *Entry, n int) {
 	g.entries++
 }
 
-// Fill adds the next part of the last entry's data. The group refers to data, which must not change until Copy, Place or Reset is called.
+// Fill adds the next part of the last entry's data. It does not copy data, which must not change until Copy, Journal.Place or
+// Reset is called.
 func (g *Group) Fill(data []byte) {
 	g.uncopied = append(g.uncopied, piece{g.n, data})
 	g.n += len(data)
@@ -196,7 +198,7 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	binary.LittleEndian.PutUint32(h[posEntries:], entries)
 	g.checkFilled()
 	g.Copy()
-	// Each checksum covers the one before it: first the trailer, then the CRC of the body, then that of the header.
+	// The order matters: the CRC of the body covers the trailer, and the CRC of the header covers that of the body.
 	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.ieee)
 	binary.LittleEndian.PutUint32(h[posBodyCRC:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.n:end]))
 	binary.LittleEndian.PutUint64(h[posSalt:], u.salt)
@@ -224,8 +226,8 @@ func (g *Group) Reset() {
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 
-// incarnation identifies one use of a file, from its first group until it is recycled. Stale groups and records that
-// look like groups do not have its salt.
+// incarnation identifies one use of a file, from its first group until it is recycled. Its salt is random. That tells its
+// groups from those of earlier uses, and from user records that look like groups.
 type incarnation struct{ generation, salt uint64 }
 
 // resembles reports whether u and v are equal except for corruption: either the salts are equal, or the generations are
@@ -242,8 +244,8 @@ type parsedGroup struct {
 	size       int64  // in the file, padding included
 	body       []byte // the entries and the trailer
 	entries    int
-	concurrent bool   // the previous group may not have been written
-	repaired   bool   // body is a corrected copy
+	concurrent bool   // concurrentFlag was set, so the previous group may not have been written
+	repaired   bool   // body is a corrected copy (repair.go)
 	before     []byte // the invalid bytes between the previous valid group and this one; usually empty
 }
 
@@ -294,9 +296,9 @@ func parseGroup(b []byte) (g parsedGroup, ok bool) {
 
 // appendTo appends the group's entries, whose data points into the file. An invalid entry in a group with a valid CRC
 // is an error, because Millrace cannot have written it.
-func (t *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
-	b := t.body
-	for range t.entries {
+func (g *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
+	b := g.body
+	for range g.entries {
 		e, size, ok := parseEntry(b)
 		if !ok {
 			return entries, errEntry

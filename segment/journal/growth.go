@@ -14,11 +14,11 @@ import (
 
 const (
 	// firstBytes is the size of a journal's first file. It is small, so that a lightly loaded broker keeps a small journal.
-	// If the files fill too quickly, the next one is growth times larger, up to the maximum size; see nextBytes.
 	firstBytes = 1 << 20
-	growth     = 8
-	// targetFillTime is roughly the time between checkpoints, which recycle files. If half a file lasts that long, two
-	// files are enough: one is recycled before the other is half full.
+	// growth is the factor by which the next file is larger if the files fill too quickly; see nextBytes.
+	growth = 8
+	// targetFillTime is how long half a file should last, and is roughly the time between checkpoints, which recycle files.
+	// Two files are then enough: one is recycled before the other is half full.
 	targetFillTime = 5 * time.Second
 )
 
@@ -51,10 +51,11 @@ func (j *Journal) needsFile() bool {
 func (j *Journal) nextBytes() int64 {
 	size := j.largest() // 0 if there is no file yet
 	if j.files == 1 {
-		// The file was put into use at currentSince, and has taken j.placed bytes since.
-		shareOfHalfFile := float64(j.placed) / float64(size/2)
-		shareOfFillTime := float64(time.Since(j.currentSince)) / float64(targetFillTime)
-		if shareOfHalfFile <= shareOfFillTime { // at this load, half a file lasts for targetFillTime
+		// Compare how much of half the file has been filled with how much of targetFillTime has passed. The file was put
+		// into use at currentSince, and has taken j.placed bytes since.
+		filled := float64(j.placed) / float64(size/2)
+		elapsed := float64(time.Since(j.currentSince)) / float64(targetFillTime)
+		if filled <= elapsed { // at this load, half a file lasts for targetFillTime
 			return size
 		}
 	}
@@ -101,7 +102,8 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 	// smallest first.
 	var outgrown []*File
 	for len(j.spare) > 0 && j.spare[0].size < size {
-		outgrown, j.spare = append(outgrown, j.spare[0]), j.spare[1:]
+		outgrown = append(outgrown, j.spare[0])
+		j.spare = j.spare[1:]
 	}
 	j.files -= len(outgrown)
 	j.spare = append(j.spare, f)

@@ -15,8 +15,9 @@ import (
 const (
 	// MinFiles is the lowest limit on the number of files.
 	MinFiles = 4
-	// Depth is how many groups may be in flight at once. Done and Scan rely on it being at most 2.
+	// Depth is how many commit groups may be in flight at once. Done and Scan rely on it being at most 2.
 	Depth = 2
+
 	// The first write to a block that was only allocated changes file system metadata, which doubles the latency of a
 	// small group. When a group of at most smallGroupBytes reaches such a block, it therefore also writes zeros up to the
 	// next multiple of zeroFillBytes. The groups after it then find their blocks already written.
@@ -48,7 +49,7 @@ type Journal struct {
 	full           []*File   // oldest generation first; to be recycled
 	spare          []*File   // the largest comes last
 	files          int       // current, full and spare files, and one that Prepare is creating
-	names          int       // the number in the name of the newest file
+	names          int       // files are named by number, and this is the newest file's
 	generation     uint64    // of the file that was put into use last
 	sequence       uint64    // of the last group placed
 	first          uint64    // sequence of the first group in the current file
@@ -59,7 +60,7 @@ type Journal struct {
 	aborted        bool      // see Abort
 }
 
-// Place says where to write a group.
+// Place says where to write a group. It is the result of Journal.Place.
 type Place struct {
 	Fd         int
 	Offset     int64
@@ -104,12 +105,15 @@ func (j *Journal) Claim() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = true
-	buffered := j.flags == 0
-	firstInFlight, zerosInFlight := j.first > j.done, j.lastZeroFill > j.done
-	switch inFlight := j.sequence - j.done; {
-	case inFlight == 0:
+	inFlight := j.sequence - j.done
+	if inFlight == 0 {
 		return j.room()
-	case inFlight == Depth || buffered || j.current == nil || firstInFlight || zerosInFlight:
+	}
+	buffered := j.flags == 0
+	rotated := j.current == nil
+	firstInFlight := j.first > j.done
+	zerosInFlight := j.lastZeroFill > j.done
+	if inFlight == Depth || buffered || rotated || firstInFlight || zerosInFlight {
 		return 0
 	}
 	return j.current.size - j.current.used
@@ -282,7 +286,8 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 		generation = j.full[n-1].generation
 	}
 	// Wait only for the groups placed so far. The writer may place further ones meanwhile.
-	for last := j.sequence; j.done < last && !j.aborted; {
+	last := j.sequence
+	for j.done < last && !j.aborted {
 		j.changed.Wait()
 	}
 	return generation

@@ -15,8 +15,11 @@ import (
 const sectorBytes = 512
 
 // repairGroup returns a corrected copy of the group at the start of b, if at most one byte of its header and one byte of
-// its body are wrong. The CRC-32C proposes the byte of the body, and the trailer, which has another polynomial, confirms
-// it. A torn write that lacks only that byte is completed, which is harmless.
+// its body are wrong.
+//
+// The body has two checksums with different polynomials: a CRC-32C in the header, and the trailer. The first yields the
+// possible corrections, and the second confirms one. repairGroup also completes a torn write that lacks only one byte,
+// which is harmless.
 func repairGroup(b []byte) (parsedGroup, bool) {
 	header, ok := repairHeader(b)
 	if !ok {
@@ -49,18 +52,21 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 
 // repairHeader returns a valid copy of the header at the start of b, if at most one of its bytes is wrong.
 func repairHeader(b []byte) ([]byte, bool) {
-	// The wrong byte may be in the magic, in the stored CRC, or in the fields that the CRC covers. Try them in that order.
+	// The wrong byte may be in the magic.
 	if len(b) < groupHeader || differentBytes(b, []byte(magic)) > 1 {
 		return nil, false
 	}
 	h := bytes.Clone(b[:groupHeader])
 	copy(h, magic)
+	// It may be in the stored CRC.
 	computed := crc32.Checksum(h[posLength:], castagnoli)
 	if differentBytes(h[posHeaderCRC:], binary.LittleEndian.AppendUint32(nil, computed)) <= 1 {
 		binary.LittleEndian.PutUint32(h[posHeaderCRC:], computed)
 		return h, true
 	}
-	for pos, mask := range batch.CRCCorrections(groupHeader-posLength, computed, binary.LittleEndian.Uint32(h[posHeaderCRC:])) {
+	// It may be in the fields that the CRC covers. Take the first correction, if there is one.
+	stored := binary.LittleEndian.Uint32(h[posHeaderCRC:])
+	for pos, mask := range batch.CRCCorrections(groupHeader-posLength, computed, stored) {
 		h[posLength+pos] ^= mask
 		return h, true
 	}
@@ -84,7 +90,7 @@ func differentBytes(b, want []byte) (n int) {
 // error within that sector is corruption. The error must lie there if the header is invalid, or if the whole group fits
 // into the sector.
 func cannotBeTorn(b []byte, expected incarnation) bool {
-	u, _ := incarnationOf(b) // the magic may be the corrupt part, so it is not checked
+	u, _ := incarnationOf(b) // u is set even if the magic is wrong, which may be the corruption
 	firstSectorWritten := len(b) >= groupHeader && expected.resembles(u)
 	if !firstSectorWritten {
 		return false

@@ -29,7 +29,7 @@ func (s *Scanned) salvage(b []byte, expected incarnation, tornSequence uint64) (
 	for len(b) >= groupHeader {
 		u, _ := incarnationOf(b) // the magic may be the corrupt part, so it is not checked
 		if !expected.resembles(u) {
-			break
+			break // no group of this incarnation begins here
 		}
 		mayBeTheTornGroup := !validHeader(b) || sequenceIn(b) == tornSequence // an invalid header has no reliable sequence
 		if tornSequence != 0 && mayBeTheTornGroup {
@@ -67,7 +67,11 @@ func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
 	var entries uint32
 	for {
 		e, size, ok := parseEntry(b[at:end])
-		if !ok || binary.LittleEndian.Uint16(b[at+posCheck:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
+		if !ok {
+			break
+		}
+		headerAndName := b[at:][:entryHeader+len(e.Name)]
+		if binary.LittleEndian.Uint16(b[at+posCheck:]) != checkEntry(headerAndName) {
 			break
 		}
 		e.Suspect = true
@@ -81,7 +85,9 @@ func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
 		return padded(int(sizeIn(b))), true
 	}
 	if !valid {
-		end = at
+		end = at // the group is taken to end after its last valid entry
 	}
-	return padded(int(end)), entries > 0 && entries == binary.LittleEndian.Uint32(b[posEntries:])&^concurrentFlag
+	// The header's count shares its field with concurrentFlag.
+	matchesCount := entries > 0 && entries == binary.LittleEndian.Uint32(b[posEntries:])&^concurrentFlag
+	return padded(int(end)), matchesCount
 }

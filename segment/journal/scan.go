@@ -23,9 +23,13 @@ import (
 // This file reads the journal after a crash. It maps each file and finds its valid groups (parse), and then joins the files
 // in the order of their generations (join). A gap in the groups' sequence numbers shows that groups are missing.
 //
-// The main question is whether an invalid group was torn by the crash or became corrupt later. A torn group was never
-// acknowledged, and is ignored. A corrupt group counts as missing and is salvaged: its entries with valid headers are
-// returned as Suspect (salvage.go). An incarnation is one use of a file, identified by its generation and salt.
+// Journal files are reused. An incarnation is one use of a file, identified by its generation and salt. A file may still
+// hold stale groups of earlier incarnations.
+//
+// The main question is whether an invalid group was torn by the crash or became corrupt later:
+//
+//   - A torn group was never acknowledged, and is ignored.
+//   - A corrupt group counts as missing, and is salvaged: its entries with valid headers are returned as Suspect (salvage.go).
 
 var errEntry = errors.New("invalid journal entry")
 
@@ -35,8 +39,8 @@ type Scanned struct {
 	Entries []Entry
 	Groups  int
 	Bytes   int64 // of entry data
-	// Missing counts groups that were written and are corrupt or absent. The last group, and one that was in flight together
-	// with it, count only if an incomplete write cannot explain their state.
+	// Missing counts the groups that were written and are now corrupt or absent. The last one or two groups may have been in
+	// flight at the crash. They count only if an incomplete write cannot explain their state.
 	Missing uint64
 	// Unattributed is set if some entries of the missing groups could not be salvaged. It is then unknown which logs have
 	// lost data.
@@ -94,21 +98,22 @@ func Read(paths ...string) (s Scanned, err error) {
 	}
 	wg.Wait()
 
-	// Classify them. An unused file has no content, and fits no case.
+	// Classify them. An unused file has no content, and goes into neither list.
 	var files []scannedFile        // those with a valid group
 	var invalidFiles []scannedFile // those whose only group has a valid header and an invalid body
 	for _, f := range read {
 		if f.content != nil {
 			s.files = append(s.files, f.content)
-		}
-		if len(f.groups) > 0 {
-			files = append(files, f)
-		} else if f.content != nil && !validHeader(f.content) {
-			// The file was in use, but even its first header is corrupt. Its groups cannot be told from stale ones.
-			s.Missing++ // the real number may be higher
-			s.Unattributed = true
-		} else if f.content != nil {
-			invalidFiles = append(invalidFiles, f)
+			switch {
+			case len(f.groups) > 0:
+				files = append(files, f)
+			case validHeader(f.content):
+				invalidFiles = append(invalidFiles, f)
+			default:
+				// The file was in use, but even its first header is corrupt. Its groups cannot be told from stale ones.
+				s.Missing++ // the real number may be higher
+				s.Unattributed = true
+			}
 		}
 		// A truncated file has lost an unknown number of groups, which count as one.
 		if f.truncated {
@@ -142,7 +147,8 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 		inHeader, _ := incarnationOf(f.content)
 		return inHeader.generation
 	}
-	var newest, lastSequence uint64
+	var newest uint64       // the highest generation of all files
+	var lastSequence uint64 // of the last valid group
 	if n := len(files); n > 0 {
 		last := files[n-1].groups[len(files[n-1].groups)-1]
 		newest, lastSequence = last.generation, last.sequence
@@ -153,11 +159,13 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 	for _, f := range invalidFiles {
 		lost := false
 		if generation(f) == newest {
+			// The group may be torn, which salvageLast decides. But groups between it and the last valid one are lost.
 			inHeader, _ := incarnationOf(f.content)
 			s.salvageLast(f.content, inHeader)
-			lost = len(files) > 0 && sequenceIn(f.content) > lastSequence+1 // a group before this one
+			lost = len(files) > 0 && sequenceIn(f.content) > lastSequence+1
 		} else {
-			// If the file is newer than a valid one, a gap in the sequence numbers has shown its loss already.
+			// The group is corrupt. It is counted here only if no valid file precedes it. Otherwise a gap in the sequence
+			// numbers has shown its loss already.
 			lost = len(files) == 0 || generation(f) < files[0].groups[0].generation
 		}
 		if lost {
@@ -171,8 +179,9 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 func (s *Scanned) join(files []scannedFile) (err error) {
 	const noneTorn = 0 // tells salvage that all the groups were written completely
 	last := uint64(0)  // the sequence of the previous valid group; 0 before the first
-	// afterGap is a group that was in flight together with its predecessor, and whose predecessor is absent. The crash may
-	// have come before that predecessor was written, so the gap is judged only when it is known whether more groups follow.
+	// Two groups can be in flight together, and a crash can then leave only the second. afterGap is such a second group,
+	// whose predecessor is absent. The predecessor is corrupt if another group follows, and may be torn otherwise. The
+	// decision therefore waits for the next iteration, or for the end of the loop.
 	var afterGap *parsedGroup
 	for i := range files {
 		for k := range files[i].groups {
@@ -189,12 +198,14 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			// Count the groups that are missing between the previous valid group and g.
 			missing := uint64(0)
 			switch {
-			case last != 0 && g.sequence == last+2 && g.concurrent: // only g's predecessor is absent
+			case last == 0: // g is the first valid group
+				if len(g.before) > 0 { // but it is not at the start of its file
+					missing = 1 // at least
+				}
+			case g.sequence == last+2 && g.concurrent: // only g's predecessor is absent, and was in flight with g
 				afterGap = g
-			case last != 0:
-				missing = max(g.sequence, last+1) - last - 1 // 0 unless g.sequence is above last+1
-			case len(g.before) > 0: // the first valid group is not at the start of its file
-				missing = 1 // at least
+			case g.sequence > last+1:
+				missing = g.sequence - (last + 1)
 			}
 			if missing > 0 {
 				s.Missing += missing
@@ -211,7 +222,8 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 				salvagedHere, rest := s.salvage(g.before, g.incarnation, torn)
 				// Before the first valid group, the number of missing groups is unknown, so any bytes left may be one.
 				mayMissMore := last == 0 && len(rest) > 0
-				s.Unattributed = s.Unattributed || salvaged+salvagedHere < missing || mayMissMore
+				foundTooFew := salvaged+salvagedHere < missing
+				s.Unattributed = s.Unattributed || foundTooFew || mayMissMore
 			}
 
 			// Add g itself.
@@ -280,13 +292,14 @@ func readUsed(path string) ([]byte, error) {
 	defer f.Close()
 	var head, zeros [groupHeader]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
-		// A file that is shorter than a header is unused if it holds only zeros, and truncated otherwise.
-		if errors.Is(err, io.EOF) && differentBytes(head[:], zeros[:]) > 0 {
-			err = io.ErrUnexpectedEOF
-		} else if errors.Is(err, io.EOF) {
-			err = nil
+		if !errors.Is(err, io.EOF) {
+			return nil, err
 		}
-		return nil, err
+		// A file that is shorter than a header is unused if it holds only zeros, and truncated otherwise.
+		if differentBytes(head[:], zeros[:]) > 0 {
+			return nil, io.ErrUnexpectedEOF
+		}
+		return nil, nil
 	}
 	if differentBytes(head[:], zeros[:]) <= 1 {
 		return nil, nil
@@ -313,11 +326,13 @@ func readUsed(path string) ([]byte, error) {
 //   - The group is otherwise valid, and its version differs from ours in one bit. A later format must therefore choose a
 //     version that differs in more bits.
 func isOfAnotherVersion(b []byte) bool {
-	// Another version would have a different magic with the same prefix, magicFamily. The byte after it is the version.
-	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
+	// The magic of every version is the prefix magicFamily, followed by the version byte.
+	_, hasOurMagic := incarnationOf(b)
+	if hasOurMagic || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
 	}
-	if _, ok := repairGroup(b); ok && bits.OnesCount8(b[len(magicFamily)]^magic[len(magicFamily)]) == 1 {
+	const posVersion = len(magicFamily)
+	if _, repairable := repairGroup(b); repairable && bits.OnesCount8(b[posVersion]^magic[posVersion]) == 1 {
 		return false
 	}
 	for ; len(b) >= groupHeader; b = b[min(Block, len(b)):] {
@@ -339,7 +354,8 @@ func (f *scannedFile) parse() {
 	current, _ := incarnationOf(b) // read even from a corrupt header
 	confirmed := validHeader(b)    // current comes from a valid header
 	f.rest = b
-	for last := uint64(0); len(b) > 0; {
+	last := uint64(0) // the sequence of the previous valid group
+	for len(b) > 0 {
 		g, ok := parseGroup(b) // sets g.incarnation even if the group is invalid
 		// Repair an invalid group only if its header has the right salt or generation. One wrong byte cannot spoil both.
 		inHeader, _ := incarnationOf(b)
@@ -357,15 +373,16 @@ func (f *scannedFile) parse() {
 		if !ok && validHeader(b) && g.incarnation == current && sizeIn(b) > int64(len(b)) {
 			f.truncated = true
 		}
-		if ok && g.incarnation == current && g.sequence > last {
-			g.before = f.rest[:len(f.rest)-len(b)] // the blocks that were skipped since the previous valid group
-			f.groups = append(f.groups, g)
-			last = g.sequence
-			f.rest = b[min(g.size, int64(len(b))):]
-		} else {
-			g.size = Block // no group of this incarnation begins here, so try the next block
+		isNextGroup := ok && g.incarnation == current && g.sequence > last
+		if !isNextGroup {
+			b = b[min(Block, len(b)):] // try the next block
+			continue
 		}
+		g.before = f.rest[:len(f.rest)-len(b)] // the blocks that were skipped since the previous valid group
+		f.groups = append(f.groups, g)
+		last = g.sequence
 		b = b[min(g.size, int64(len(b))):]
+		f.rest = b
 	}
 	// A file is created with whole blocks. If it ends in the last group's padding or in the next header, it was cut short.
 	if len(f.rest) < groupHeader && len(f.content)%Block != 0 {
@@ -373,8 +390,8 @@ func (f *scannedFile) parse() {
 	}
 }
 
-// Discard durably removes all journal files in dir. It goes from the oldest to the newest, because after a crash Scan
-// would report a gap between the remaining files as corruption.
+// Discard durably removes all journal files in dir, from the oldest to the newest. In any other order, a crash could leave
+// a gap between the remaining files, which Scan would report as corruption.
 func Discard(disk vfs.FS, dir string) error {
 	entries, err := os.ReadDir(dir)
 	isEmpty := err == nil && len(entries) == 0

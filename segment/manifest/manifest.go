@@ -8,9 +8,9 @@
 // Fixed-size integers are big-endian. The ID is repeated in the log dir's clean-shutdown marker, and the manifest counts
 // only if the two match.
 //
-// The current version is 3. Version 2 lacks the last varint of each log, Entry.PlainFrom, and is still read. Version 1 is
-// not read, although it has the layout of version 2. It also listed logs with aborted transactions in the last segment,
-// and logs whose message format had not been checked.
+// The current version is 3. Version 2 lacks the last varint of each log, Entry.PlainFrom, and is still read. Version 1 has
+// the layout of version 2, but is not read, because it may list logs that cannot be opened from a manifest: those with
+// aborted transactions in the last segment, and those whose message format had not been checked.
 //
 // The package has no state, and any goroutine may call it.
 package manifest
@@ -29,9 +29,18 @@ import (
 )
 
 const (
-	magic       = "MRSTOP"
-	version     = 3
-	headerBytes = len(magic) + 2 + 16 + 4 // magic, version, ID and number of logs
+	magic         = "MRSTOP"
+	version       = 3
+	oldestVersion = 2 // that is still read
+
+	// The positions of the header's fields after the magic, and the header's size.
+	versionAt   = len(magic)
+	idAt        = versionAt + 2
+	countAt     = idAt + 16
+	headerBytes = countAt + 4
+
+	lengthBytes = 4 // the length before each entry
+	crcBytes    = 4
 )
 
 // ErrCorrupt means that a file is not a valid manifest.
@@ -72,7 +81,7 @@ func Encode(id [16]byte, logs []*Entry) []byte {
 	for _, s := range logs {
 		at := len(b)
 		b = s.append(append(b, 0, 0, 0, 0)) // the zeros are room for the length
-		be.PutUint32(b[at:], uint32(len(b)-at-4))
+		be.PutUint32(b[at:], uint32(len(b)-at-lengthBytes))
 	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
@@ -102,7 +111,7 @@ func (s *Entry) append(b []byte) []byte {
 	return binary.AppendVarint(append(b, s.Producers...), s.PlainFrom)
 }
 
-// ReadFile reads a manifest. The error for an invalid file wraps ErrCorrupt, unless only its version is unknown.
+// ReadFile reads a manifest. The error for an invalid file wraps ErrCorrupt. The error for an unknown version does not.
 func ReadFile(path string) (id [16]byte, logs []*Entry, err error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -111,34 +120,34 @@ func ReadFile(path string) (id [16]byte, logs []*Entry, err error) {
 	if logs, err = decode(b); err != nil {
 		return id, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return [16]byte(b[len(magic)+2:]), logs, nil // the ID follows the magic and the version
+	return [16]byte(b[idAt:]), logs, nil
 }
 
 // decode checks the header and the CRC of a whole manifest, and returns its entries.
 func decode(b []byte) (logs []*Entry, err error) {
 	be := binary.BigEndian
-	if len(b) < headerBytes+4 || !bytes.HasPrefix(b, []byte(magic)) {
+	if len(b) < headerBytes+crcBytes || !bytes.HasPrefix(b, []byte(magic)) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	if v := be.Uint16(b[len(magic):]); v != version && v != 2 {
+	if v := be.Uint16(b[versionAt:]); v < oldestVersion || v > version {
 		return nil, fmt.Errorf("unsupported version %d", v)
 	}
-	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
+	crcAt := len(b) - crcBytes
+	if want, got := be.Uint32(b[crcAt:]), crc32.Checksum(b[:crcAt], castagnoli); want != got {
 		return nil, fmt.Errorf("%w: stored CRC %#x, computed %#x", ErrCorrupt, want, got)
 	}
-	n := be.Uint32(b[headerBytes-4:]) // the number of logs
-	// The entries lie between the header and the CRC, and each follows its length of 4 bytes.
-	for b = b[headerBytes : len(b)-4]; len(b) > 0; {
-		if len(b) < 4 || be.Uint32(b) > uint32(len(b)-4) {
+	n := be.Uint32(b[countAt:]) // the number of logs
+	for b = b[headerBytes:crcAt]; len(b) > 0; {
+		if len(b) < lengthBytes || be.Uint32(b) > uint32(len(b)-lengthBytes) {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
 		size := int(be.Uint32(b))
-		s, ok := decodeEntry(b[4 : 4+size])
+		s, ok := decodeEntry(b[lengthBytes : lengthBytes+size])
 		if !ok {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
 		logs = append(logs, s)
-		b = b[4+size:]
+		b = b[lengthBytes+size:]
 	}
 	if len(logs) != int(n) {
 		return nil, fmt.Errorf("%w: found %d entries, expected %d", ErrCorrupt, len(logs), n)

@@ -50,9 +50,11 @@ func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64,
 	queue.Do(func() {
 		// Load the whole block. If a part of it may still change, or it cannot be loaded as a huge page, load only the
 		// range.
-		if block+blockSize > stable || !loadBlock(fd, block) {
-			err = loadPages(fd, off, next)
+		blockIsStable := block+blockSize <= stable
+		if blockIsStable && loadBlock(fd, block) {
+			return
 		}
+		err = loadPages(fd, off, next)
 	})
 	return next, err
 }
@@ -94,7 +96,7 @@ func populate(fd int, off, end int64, advice ...int) bool {
 		return false
 	}
 	defer func() { _ = unix.Munmap(m) }()
-	// MADV_RANDOM prevents read-ahead into bytes that may be being written.
+	// MADV_RANDOM prevents read-ahead into bytes that may still change. MADV_POPULATE_READ reads the pages and waits for them.
 	for _, a := range append(advice, unix.MADV_RANDOM, unix.MADV_POPULATE_READ) {
 		if unix.Madvise(m, a) != nil {
 			return false

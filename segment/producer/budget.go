@@ -16,37 +16,37 @@ const (
 	producerBytes = 256
 	// minShare is the number of producers that every log may have, however many logs there are.
 	minShare = 16
-	// minIdleMs is the time without an append after which a producer counts as idle, and may be evicted for the Budget.
+	// minIdleMs is the time without an append after which a producer counts as idle, and may be evicted to make room.
 	// If an evicted producer retried a batch, the batch would be appended twice. minIdleMs is therefore well above the two
 	// minutes after which a client stops retrying by default.
 	minIdleMs = 5 * 60_000
 )
 
-// Stricter rules apply when the number of producers in all logs reaches these multiples of Budget.size.
-const (
-	// At refuseFactor, a log with minShare producers is full even if its share is larger. A leader then admits a
-	// new producer only in place of an idle producer.
-	refuseFactor = 1.5
-	// At evictFactor, a log that has reached its share evicts active producers too.
-	evictFactor = 2
-	// At hardFactor, a log with minShare producers evicts active producers too. It does so when it gets a new
-	// producer, and when it is loaded (SetBudget).
-	hardFactor = 3
-)
-
 // Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. Each
 // log that has producers gets an equal share. (Shares per user are not possible here, because a log does not know
-// users.) While the Budget is used up, a log that has reached its share evicts its idle producers, and refuses new
-// producers if none is idle.
-//
-// Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
-// refuseFactor, evictFactor and hardFactor limit that excess. Any goroutine may use a Budget.
+// users.) While the Budget is used up, a log that has reached its share is "full": it admits a new producer only in place
+// of an idle one. Any goroutine may use a Budget.
 type Budget struct {
 	size      int64        // the number of producers that fit
 	producers atomic.Int64 // the number of producers in all logs
 	logs      atomic.Int64 // the number of logs that have producers
 	expected  atomic.Int64 // the number of retries that all logs await from unknown producers; see State.Expect
 }
+
+// Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
+// The rules get stricter as the producers of all logs reach these multiples of Budget.size:
+//
+//	multiple      a log that has      tested by     then
+//	usedUpFactor  its share           overShare     is full
+//	refuseFactor  minShare producers  overMinShare  is full
+//	evictFactor   its share           overShare     evicts active producers too
+//	hardFactor    minShare producers  overMinShare  evicts active producers too, also when it is loaded (SetBudget)
+const (
+	usedUpFactor = 1
+	refuseFactor = 1.5
+	evictFactor  = 2
+	hardFactor   = 3
+)
 
 // NewBudget returns a Budget of the given memory. For 0 it returns nil, which bounds nothing.
 func NewBudget(bytes int64) *Budget {
@@ -65,8 +65,10 @@ func (s *State) SetBudget(b *Budget) {
 	s.budget = b
 	s.count(len(s.producers))
 	s.countExpected(len(s.expected))
-	for s.overMinShare(hardFactor) && s.forgetOldest() {
-		// Each call of forgetOldest evicts one producer.
+	for s.overMinShare(hardFactor) {
+		if evicted := s.forgetOldest(); !evicted {
+			break // all remaining producers have an open transaction
+		}
 	}
 }
 
@@ -78,8 +80,8 @@ func (s *State) countExpected(n int) {
 	s.countedExpected = n
 }
 
-// expectedFull reports whether State.expected has no room for another entry. The log's limit is usually maxExpected. It falls
-// to minExpected while all logs together have at least Budget.size/2 entries.
+// expectedFull reports whether State.expected, the retries that the log awaits, has no room for another entry. The limit is
+// usually maxExpected. It falls to minExpected while all logs together have at least Budget.size/2 entries.
 func (s *State) expectedFull() bool {
 	n := len(s.expected)
 	nodeHasMany := s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
@@ -117,7 +119,6 @@ func (s *State) overMinShare(factor float64) bool {
 
 // full reports whether a new producer has to replace an idle one.
 func (s *State) full() bool {
-	const usedUpFactor = 1 // all logs together have used up the Budget
 	return s.overShare(usedUpFactor) || s.overMinShare(refuseFactor)
 }
 
@@ -131,12 +132,17 @@ func (s *State) oldestIdle(nowMs int64) *producer {
 	return nil
 }
 
-// CheckBudget returns ErrTooManyProducers if b comes from an unknown producer, the log is full, and Update would find no
-// idle producer to evict. Batches without a producer ID and markers always pass. CheckBudget calls nowMs only if the log
-// is full and the producer is unknown.
+// CheckBudget returns ErrTooManyProducers if b comes from an unknown producer, the log is full, and it has no idle producer
+// to evict. CheckBudget calls nowMs only if the log is full and the producer is unknown.
 func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
-	if b.ProducerID() < 0 || b.IsControl() || !s.full() || s.producers[b.ProducerID()] != nil || s.oldestIdle(nowMs()) != nil {
+	if b.ProducerID() < 0 || b.IsControl() {
+		return nil // batches without a producer ID and markers always pass
+	}
+	if !s.full() || s.producers[b.ProducerID()] != nil {
 		return nil
+	}
+	if s.oldestIdle(nowMs()) != nil {
+		return nil // Update will evict that producer
 	}
 	return fmt.Errorf("%w: the node's memory for %d producers is used up, and the partition has %d active ones",
 		ErrTooManyProducers, s.budget.size, len(s.producers))

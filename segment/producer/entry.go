@@ -74,10 +74,11 @@ func (p *producer) find(baseSequence, lastSequence int32) *Entry {
 
 // add remembers a batch, and forgets the oldest batch if the window is full.
 func (p *producer) add(e Entry) {
-	// A sequence can go backwards during replay, if the producer's state had been dropped with its records and the
-	// producer then started over. Discard the older entries, because new batches could be mistaken for duplicates of
-	// them. After math.MaxInt32, a lower sequence is only the normal wraparound.
-	if last := p.lastSequence(); e.BaseSequence <= last && last < math.MaxInt32 {
+	// During a replay the sequence can go backwards: the broker had dropped the producer's state, and the producer then
+	// started over. The older entries must go, because new batches could be mistaken for duplicates of them.
+	last := p.lastSequence()
+	wrapsAround := last == math.MaxInt32 // a lower sequence is then the normal continuation
+	if e.BaseSequence <= last && !wrapsAround {
 		p.n = 0
 	}
 	if p.n == Window {

@@ -33,7 +33,7 @@ const (
 	sectionProducer  = 9     // lastAppendMs and the number of older batches
 	sectionBatch     = 24    // one older batch
 	sectionEnded     = 16    // one transaction whose marker was not below the high watermark
-	sectionAbortsEnd = 8     // optional; smaller than sectionEnded, so it cannot be mistaken for one more transaction
+	sectionAbortsEnd = 8     // State.abortsEnd, optional; smaller than sectionEnded, so not mistaken for a transaction
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
 		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded + sectionAbortsEnd
@@ -218,8 +218,10 @@ func decodeBatch(lastSequence uint32, lastOffset uint64, offsetDelta uint32, tim
 // is nil.
 func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 	be := binary.BigEndian
-	if len(b) < sectionHeader || string(b[:len(sectionMagic)]) != sectionMagic ||
-		int16(be.Uint16(b[len(sectionMagic):])) != sectionVersion {
+	if len(b) < sectionHeader || string(b[:len(sectionMagic)]) != sectionMagic {
+		return nil, nil
+	}
+	if version := int16(be.Uint16(b[len(sectionMagic):])); version != sectionVersion {
 		return nil, nil
 	}
 	b = b[sectionHeader:]
@@ -234,34 +236,36 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 		if older >= Window || lacksNewestBatch || len(b) < older*sectionBatch {
 			return nil, fmt.Errorf("%w: producer %d: %d older batches in %d bytes", ErrCorrupt, p.id, older, len(b))
 		}
-		// So far p has at most one batch, the newest, from Kafka's part. Rebuild the window with the older batches
-		// before it.
-		newest := p.batches[0]
-		if older > 0 {
-			p.n = 0
-			for ; older > 0; older, b = older-1, b[sectionBatch:] {
-				// The byte positions are: 0 lastSequence | 4 lastOffset | 12 offsetDelta | 16 timestamp
-				e, err := decodeBatch(be.Uint32(b), be.Uint64(b[4:]), be.Uint32(b[12:]), int64(be.Uint64(b[16:])))
-				if err != nil {
-					return nil, fmt.Errorf("producer %d: %w", p.id, err)
-				}
-				p.add(e)
-			}
-			p.add(newest)
+		if older == 0 {
+			continue
 		}
+		// So far p has one batch, the newest, from Kafka's part. Take it out, add the older batches, and add it again.
+		newest := p.batches[0]
+		p.n = 0
+		for range older {
+			// The byte positions are: 0 lastSequence | 4 lastOffset | 12 offsetDelta | 16 timestamp
+			e, err := decodeBatch(be.Uint32(b), be.Uint64(b[4:]), be.Uint32(b[12:]), int64(be.Uint64(b[16:])))
+			if err != nil {
+				return nil, fmt.Errorf("producer %d: %w", p.id, err)
+			}
+			p.add(e)
+			b = b[sectionBatch:]
+		}
+		p.add(newest)
 	}
 	return b, nil
 }
 
 // replace makes the producers in list the state, and derives the open transactions from them. byID maps the same
-// producers by their ID. It drops the ended transactions and the guards, and keeps the expected retries and the Budget.
+// producers by their ID. It drops the ended transactions and those that are being verified (guards). It keeps the
+// expected retries and the Budget.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	s.producers = byID
 	s.byAge.First, s.byAge.Last = nil, nil
 	s.open, s.ended = nil, nil
 	s.guards = nil
-	s.count(len(s.producers))
+	s.count(len(s.producers)) // reports the new number to the Budget
 	for _, p := range list {
 		s.byAge.Push(p)
 		if p.txnFirstOffset >= 0 {

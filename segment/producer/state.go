@@ -38,8 +38,8 @@ type State struct {
 	// ended holds transactions that have a marker, but hold back the last stable offset until the high watermark passes
 	// that marker. They are in offset order. See FirstUnstable.
 	ended []endedTxn
-	// abortsEnd is the offset after the last abort marker, or 0 if there is none. It outlives the producers. It is
-	// abortsUnknown from reading a snapshot that lacks it until the next Update. See AbortsEnd.
+	// abortsEnd is the offset after the last abort marker, or 0 if there is none. It stays when producers are removed. If a
+	// snapshot lacks the value, it is abortsUnknown until the next Update. See AbortsEnd.
 	abortsEnd int64
 	// guards holds, by producer ID, the transactions that are being verified with their coordinator. See Guard.
 	guards map[int64]*Guard
@@ -58,8 +58,8 @@ type expected struct {
 	atMs     int64 // when the batch was refused
 }
 
-// State.expected holds at most maxExpected entries, or only minExpected while all logs together have many. When the limit
-// is reached, all entries are dropped.
+// State.expected holds at most maxExpected entries. The limit falls to minExpected while all logs of the node together have
+// many entries (see expectedFull). When the limit is reached, all entries are dropped.
 const (
 	maxExpected = 10_000
 	minExpected = 8
@@ -97,7 +97,9 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 	p := s.producers[id]
 	if p == nil {
 		// An unknown producer may start at any sequence, unless Expect has recorded a batch of this epoch to be retried.
-		if e, ok := s.expected[id]; ok && !b.IsControl() && e.epoch == b.ProducerEpoch() && e.sequence != b.BaseSequence() {
+		e, ok := s.expected[id]
+		awaitsRetry := ok && !b.IsControl() && e.epoch == b.ProducerEpoch()
+		if awaitsRetry && e.sequence != b.BaseSequence() {
 			return nil, fmt.Errorf("%w: producer %d: sequence %d, but sequence %d must be retried first",
 				ErrOutOfOrderSequence, id, b.BaseSequence(), e.sequence)
 		}
@@ -146,9 +148,10 @@ func (s *State) Expect(b batch.Batch, nowMs int64) {
 	}
 }
 
-// ExpectAfterReset is like Expect, but records b even if its producer ID is known. It is for the log of a mirrored
-// topic, which refuses all producers until its next batch.ResetMarker. A known ID there belongs to a producer of the
-// source cluster, and the marker will make the ID unknown.
+// ExpectAfterReset is like Expect, but records b even if its producer ID is known.
+//
+// It is for the log of a mirrored topic, which refuses all local producers until a batch.ResetMarker is appended. That marker
+// makes the State forget all producers. An ID that is known until then belongs to a producer of the source cluster.
 func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
 	if id < 0 || b.IsControl() {
@@ -314,14 +317,20 @@ func (s *State) Expire(nowMs int64) {
 		}
 		p = next
 	}
-	// Shrink towards the log's share. Idle producers go first. Active producers go only while the Budget is exceeded by
-	// evictFactor.
-	for evicted := true; evicted; {
-		evicted = s.evictIdle(nowMs)
-		if !evicted && s.overShare(evictFactor) {
-			evicted = s.forgetOldest()
-		}
+	for s.evictTowardsShare(nowMs) {
 	}
+}
+
+// evictTowardsShare evicts one producer if the log has too many for its share of the Budget, and reports whether it did. Idle
+// producers go first. An active producer goes only while all logs together have evictFactor times the Budget.
+func (s *State) evictTowardsShare(nowMs int64) bool {
+	if s.evictIdle(nowMs) {
+		return true
+	}
+	if !s.overShare(evictFactor) {
+		return false
+	}
+	return s.forgetOldest()
 }
 
 // Producers describes all producers, the least recently active first.
@@ -379,7 +388,7 @@ func (s *State) LargestID() int64 {
 type LastRecord struct {
 	ProducerID    int64
 	LastOffset    int64 // of its last data batch in its current epoch; -1 if it has only a marker
-	OldestOffset  int64 // like LastOffset, but of the oldest batch whose retry is recognized
+	OldestOffset  int64 // the last offset of the oldest batch whose retry is still recognized; -1 likewise
 	ProducerEpoch int16
 }
 

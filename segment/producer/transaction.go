@@ -30,16 +30,18 @@ const maxEnded = 10_000
 func (s *State) closeTxn(p *producer, markerOffset int64) {
 	i := slices.IndexFunc(s.open, func(t openTxn) bool { return t.producerID == p.id })
 	s.open = slices.Delete(s.open, i, i+1)
-	switch {
-	case i > 0:
-		// An earlier transaction is still open. It begins before this transaction and will end after it, so this
-		// transaction never determines the last stable offset and needs no entry.
-	case len(s.ended) == maxEnded:
-		s.ended[maxEnded-1].markerOffset = markerOffset
-	default:
-		s.ended = append(s.ended, endedTxn{firstOffset: p.txnFirstOffset, markerOffset: markerOffset})
-	}
+	firstOffset := p.txnFirstOffset
 	p.txnFirstOffset = -1
+	if i > 0 {
+		// An earlier transaction is still open. It begins before this transaction and will end after it, so this
+		// transaction never determines the last stable offset and needs no entry in s.ended.
+		return
+	}
+	if len(s.ended) == maxEnded {
+		s.ended[maxEnded-1].markerOffset = markerOffset // the last entry now stands for this transaction too
+		return
+	}
+	s.ended = append(s.ended, endedTxn{firstOffset: firstOffset, markerOffset: markerOffset})
 }
 
 // FirstOpenOffset returns the first offset of the earliest transaction without a marker, or false if there is none.

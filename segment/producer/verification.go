@@ -23,15 +23,15 @@ var ErrUnverified = errors.New("record was not part of an ongoing transaction")
 // ended the verified transaction, and only for the State that has issued it.
 type Guard struct{ epoch int16 }
 
-// whileOpen is the Guard for a batch of a transaction that is already open. It is never stored in State.guards. If the
-// transaction ends before the batch is appended, the batch is therefore refused and does not open a new transaction.
+// whileOpen is the Guard for a batch of a transaction that is already open. It is never stored in State.guards, so it
+// cannot open a transaction. CheckTxn therefore refuses the batch if its transaction has ended in the meantime.
 var whileOpen = new(Guard)
 
 // maxGuards limits the size of State.guards. When the limit is reached, all guards are revoked.
 const maxGuards = 10_000
 
 // TxnRules are the additional rules for a batch or a marker that a leader appends. CheckTxn applies Guard and
-// BumpsEpoch. The other fields are for the log, and are not limited to transactions.
+// BumpsEpoch. The log (package segment) applies the other fields, which are not limited to transactions.
 type TxnRules struct {
 	// Guard, if not nil, is the result of BeginVerification for the batch.
 	Guard *Guard
@@ -39,9 +39,9 @@ type TxnRules struct {
 	// markers carry the next higher epoch.
 	BumpsEpoch bool
 	// FromCoordinator is set for a batch that a coordinator writes for a producer. As in Kafka, each such batch has the
-	// sequence 0, so CheckEpoch takes the place of Check.
+	// sequence 0, so the log calls only CheckEpoch, and not Check, which also checks the sequence.
 	FromCoordinator bool
-	// BeyondBudget skips CheckBudget, and so admits a new producer although the log has reached its share of the Budget.
+	// BeyondBudget skips CheckBudget, and so admits a new producer although the memory for producers is used up.
 	BeyondBudget bool
 	// FromBroker is set for a batch that a broker has made and sent to the leader, such as the dead letters of a queue.
 	// In a dead-letter topic, such a batch may use disk space that is closed to producers.
@@ -122,7 +122,9 @@ func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 		return nil // each rule below needs one of the two
 	}
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
-	switch p := s.producers[id]; {
+	p := s.producers[id]
+	opensTxn := !p.inTxn(epoch)
+	switch {
 	case b.IsControl():
 		// With BumpsEpoch, a marker has a higher epoch than the transaction that it ends. A marker with the epoch of
 		// the open transaction is thus a late copy of the previous transaction's marker, and must not end the open one
@@ -131,8 +133,8 @@ func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 			return fmt.Errorf("%w: producer %d: marker of epoch %d for an open transaction of the same epoch",
 				ErrInvalidProducerEpoch, id, epoch)
 		}
-	case r.Guard != nil && !p.inTxn(epoch) && s.guards[id] != r.Guard:
-		// The batch would open a transaction, but its Guard has been revoked or replaced, or is whileOpen.
+	case opensTxn && r.Guard != nil && s.guards[id] != r.Guard:
+		// The Guard has been revoked or replaced, or is whileOpen.
 		return ErrUnverified
 	case r.BumpsEpoch && p == nil && b.BaseSequence() > 0:
 		// Each transaction has a new epoch and so starts at sequence 0, even if the producer is unknown.

@@ -79,9 +79,9 @@ func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (b
 	return sum == want, nil
 }
 
-// maxOffsetGap exceeds any gap between the offsets of two batches in a segment. Many positions in compressed records
-// look like a header, and Next would read each of these false batches whole to check its CRC. Nearly all of them have a
-// base offset that is more than maxOffsetGap too high, which rules them out without that read.
+// maxOffsetGap lets Next rule out false headers cheaply. Many positions in compressed records look like a header, and
+// checking the CRC of each would mean reading its whole batch. Nearly all of them have a base offset that is more than
+// maxOffsetGap too high, which exceeds any real gap between the offsets of two batches in a segment.
 const maxOffsetGap = 1 << 40
 
 // Next returns the position of the first valid batch at or after pos, trying every byte position. minOffset and minEpoch
@@ -113,8 +113,9 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 			}
 			b := batch.Batch(chunk[i:])
 			size := int64(b.Length()) + batch.LogOverhead
-			if size >= batch.HeaderSize && pos+int64(i)+size <= s.size && b.LastOffsetDelta() >= 0 &&
-				b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap {
+			isPlausible := size >= batch.HeaderSize && pos+int64(i)+size <= s.size && b.LastOffsetDelta() >= 0
+			isInOrder := b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap
+			if isPlausible && isInOrder {
 				candidates = append(candidates, pos+int64(i))
 			}
 		}

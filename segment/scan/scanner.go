@@ -13,7 +13,7 @@ const (
 	WindowBytes = 1 << 20
 
 	blockSize      = 4096     // the alignment of direct I/O
-	firstReadBytes = 32 << 10 // the initial value of Scanner.ahead
+	firstReadBytes = 32 << 10 // how much a Scanner's first read fetches at least
 )
 
 // Scanner reads one file through a buffer, the window. Slices that it returns point into the window, and are valid until
@@ -116,18 +116,27 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 	readBytes := min(max(need, s.ahead), len(s.buf))
 	s.ahead = min(s.ahead*4, WindowBytes)
 	s.from, s.have = start, 0
+	if err := s.fillWindow(readBytes); err != nil {
+		return nil, err
+	}
+	// The reads may have ended before pos+n, or even before pos.
+	available := max(s.have-int(pos-start), 0)
+	return s.buf[pos-start:][:min(n, available)], nil
+}
 
-	// Fill s.buf[:readBytes], or as much of it as the file has.
-	for s.have < readBytes && start+int64(s.have) < s.size {
-		k, err := s.Pread(s.fd, s.buf[s.have:readBytes], start+int64(s.have))
+// fillWindow reads the file from s.from into s.buf[:n], or as much of it as the file has, and advances s.have.
+func (s *Scanner) fillWindow(n int) error {
+	for s.have < n && s.from+int64(s.have) < s.size {
+		dst, pos := s.buf[s.have:n], s.from+int64(s.have)
+		k, err := s.Pread(s.fd, dst, pos)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if errors.Is(err, unix.EIO) && s.SkipUnreadable != nil {
-			k, err = s.salvage(s.buf[s.have:readBytes], start+int64(s.have))
+			k, err = s.salvage(dst, pos)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read at %d: %w", start+int64(s.have), err)
+			return fmt.Errorf("read at %d: %w", pos, err)
 		}
 		if k == 0 {
 			break
@@ -137,9 +146,7 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 			break // the end of the file
 		}
 	}
-	// The reads may have ended before pos+n, or even before pos.
-	available := max(s.have-int(pos-start), 0)
-	return s.buf[pos-start:][:min(n, available)], nil
+	return nil
 }
 
 func alignUp(n, to int) int { return (n + to - 1) / to * to }
@@ -148,7 +155,8 @@ func alignUp(n, to int) int { return (n + to - 1) / to * to }
 // record really holds zeros there, the CRC would match and the unreadable block would go unnoticed.
 var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/len("unreadable block"))
 
-// salvage reads b block by block, and substitutes lostBlock for the blocks that cannot be read.
+// salvage is called when a read of b at position off has failed with EIO. It reads b again block by block, and substitutes
+// lostBlock for the blocks that cannot be read.
 func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {
 	for n < len(b) {
 		block := b[n : n+blockSize]

@@ -18,7 +18,7 @@ import (
 // sectorBytes is the unit in which a write may be torn.
 const sectorBytes = 512
 
-// maxDiagnosedBytes bounds the memory of Diagnose, which follows a length that may be corrupt.
+// maxDiagnosedBytes is the largest batch that Diagnose reads. The length in a corrupt header can have any value.
 const maxDiagnosedBytes = 16 << 20
 
 // Cause is why the bytes at the end of a segment are not a valid batch.
@@ -50,13 +50,14 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 		return Torn, 0, nil
 	}
 
-	// Look for a flipped bit in the fields that the CRC does not cover: base offset, length, leader epoch and magic. The CRC
-	// then matches, given the right length. Try the length with each of its 32 bits flipped, and then as it is.
+	// Look for a flipped bit in the fields that the CRC does not cover: base offset, length, leader epoch and magic. If the
+	// bit is in the length, the CRC matches once that bit is flipped back, so try each of its 32 bits. If it is in another
+	// field, the CRC matches with the length as it is, so try that last.
 	length := uint32(header.Length())
 	for bit := range 33 {
 		flip := uint32(1) << bit // 0 in the last round, because the bit is shifted out
 		size := int64(length^flip) + batch.LogOverhead
-		if size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
+		if !s.isDiagnosableSize(pos, size) {
 			continue
 		}
 		valid, err := s.CheckCRC(pos, size)
@@ -65,10 +66,10 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 		}
 	}
 
-	// The CRC does not match, so the fault is in the bytes that it covers. With a second fault in the header, the batch
-	// counts as torn.
+	// The CRC does not match, so there is a fault in the bytes that it covers. If the base offset, the magic or the length
+	// is wrong as well, the batch counts as torn.
 	size := int64(length) + batch.LogOverhead
-	if wrongBits > 0 || size < batch.HeaderSize || size > maxDiagnosedBytes || pos+size > s.size {
+	if wrongBits > 0 || !s.isDiagnosableSize(pos, size) {
 		return Torn, 0, nil
 	}
 	b, err := s.Bytes(pos, int(size))
@@ -77,6 +78,11 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 	}
 	cause, next = diagnoseContent(bytes.Clone(b), pos)
 	return cause, next, nil
+}
+
+// isDiagnosableSize reports whether a batch at pos can have the given size, and is small enough for Diagnose to read.
+func (s *Scanner) isDiagnosableSize(pos, size int64) bool {
+	return size >= batch.HeaderSize && size <= maxDiagnosedBytes && pos+size <= s.size
 }
 
 // firstSectorMayBeUnwritten reports whether a torn write may have missed the sector in which the header at pos begins.
@@ -96,14 +102,15 @@ func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
 	// Look for a sector of zeros after the first sector, which Diagnose has examined.
 	for at := int(sectorBytes - pos%sectorBytes); at < len(b); at += sectorBytes {
 		part := b[at:min(at+sectorBytes, len(b))]
-		if AllZero(part) && len(part) > 1 {
+		if !AllZero(part) {
+			continue
+		}
+		if len(part) > 1 {
 			return Torn, 0
 		}
-		if AllZero(part) {
-			// Only the batch's last byte is in this sector. The write may have missed it, but most batches end with a
-			// zero anyway, so a flipped bit is still worth looking for.
-			cause = Torn
-		}
+		// Only the batch's last byte is in this sector. The write may have missed it, but most batches end with a zero
+		// anyway, so a flipped bit is still worth looking for.
+		cause = Torn
 	}
 
 	// Look for a flipped bit in the stored CRC itself.

@@ -72,24 +72,28 @@ func (v *Verifier) Run() error {
 			v.Scanner.Invalidate() // read the bytes once more before they count as corrupt
 			b, err = v.validBatch(pos, minOffset)
 		}
-		if err == nil && b == nil && prev.base > prev.minOffset {
-			// The previous batch followed a gap in the offsets. Compaction leaves gaps, but so does a corrupt base offset.
-			// Suppose that a batch has offsets 10-19, and a flipped bit makes them 74-83. minOffset is then 84, and the
-			// intact batch at pos, which begins at 20, seems invalid. In that case, report the previous batch as corrupt,
-			// and try pos again with a minOffset of 20.
-			if base, misplaced, err := v.previousMisplaced(pos, prev.minOffset, minOffset); err != nil {
+		if err != nil {
+			return err
+		}
+		// If the previous batch followed a gap in the offsets, the fault may be there. Compaction leaves gaps, but so does a
+		// corrupt base offset. Suppose that a batch has offsets 10-19, and a flipped bit makes them 74-83. minOffset is then
+		// 84, and the intact batch at pos, which begins at 20, seems invalid. In that case, report the previous batch as
+		// corrupt, and try pos again with a minOffset of 20.
+		prevFollowedGap := prev.base > prev.minOffset
+		if b == nil && prevFollowedGap {
+			base, misplaced, err := v.previousMisplaced(pos, prev.minOffset, minOffset)
+			if err != nil {
 				return err
-			} else if misplaced {
+			}
+			if misplaced {
 				v.Found = append(v.Found, CorruptRange{From: prev.pos, To: pos, FromOffset: prev.minOffset, ToOffset: base})
 				minOffset = base
 				prev.minOffset, prev.base = base, base // no gap remains, so the retry does not come here again
 				continue
 			}
 		}
-		if err != nil {
-			return err
-		}
-		// Advance past the valid batch, or past the corrupt range that begins here.
+		// Advance past the valid batch, or past the corrupt range that begins here. From here on, prev describes that batch
+		// or range.
 		prev.pos, prev.minOffset = pos, minOffset
 		prev.base = minOffset
 		if b != nil {
@@ -141,16 +145,20 @@ func (v *Verifier) previousMisplaced(pos, prevMinOffset, minOffset int64) (offse
 func (v *Verifier) ResumeAfter(pos, minOffset int64) (next, offset int64, err error) {
 	// Usually the length field is intact and leads to the next batch. Trying that first avoids searching the bytes in
 	// between, where the value of a record could look like a batch.
-	if h, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, headerOnly); err != nil {
+	h, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, headerOnly)
+	if err != nil {
 		return 0, 0, err
-	} else if h != nil {
+	}
+	if h != nil {
 		at := pos + int64(h.Size())
 		if at == v.Size {
 			return v.Size, v.NextOffset, nil
 		}
-		if b, err := v.Scanner.BatchAt(at, minOffset, anyEpoch, withCRC); err != nil {
+		b, err := v.Scanner.BatchAt(at, minOffset, anyEpoch, withCRC)
+		if err != nil {
 			return 0, 0, err
-		} else if b != nil && b.NextOffset() <= v.NextOffset {
+		}
+		if b != nil && b.NextOffset() <= v.NextOffset {
 			return at, b.BaseOffset(), nil
 		}
 	}

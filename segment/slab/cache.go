@@ -15,11 +15,12 @@ const (
 	emptyTimeout = time.Minute
 )
 
-// Cache holds the chunks that have left the budget of their pool. The pools of a node share one cache, so the newest data
-// displaces the oldest, whichever log dir it belongs to.
+// Cache holds chunks with older data, which no longer count against the budget of their pool. The pools of a node share one
+// cache, so the newest data displaces the oldest, whichever log dir it belongs to.
 type Cache struct {
-	lendable int64        // the most that lent may be; 0 if the cache is disabled
-	lent     atomic.Int64 // bytes that readers hold in copies and in chunks
+	// The cache lends memory to its readers: they hold copies of cached data, or whole chunks (read.go).
+	lendable int64        // the most bytes that readers may hold; 0 if the cache is disabled
+	lent     atomic.Int64 // the bytes that readers hold now
 
 	mu     sync.Mutex
 	limit  int64        // the size above which the oldest chunk is reused for new data
@@ -35,7 +36,8 @@ func (c *Cache) enabled() bool { return c.lendable > 0 }
 // bytes returns the size of the cache. c.mu must be held.
 func (c *Cache) bytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
 
-// cached is the state of a chunk that is or was in the cache. Guarded by Cache.mu, which from then on also guards chunk.used.
+// cached is the state of a chunk that is or was in the cache. Cache.mu guards it. Once a chunk has entered the cache,
+// Cache.mu guards its field used too.
 type cached struct {
 	until   time.Time        // when trim removes the chunk
 	element *stdlist.Element // in Cache.chunks; nil once the chunk has left the cache
@@ -48,9 +50,12 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	if ch.parked < ch.used {
 		return false // a slab is in use but not parked
 	}
-	// Drop the pool's reference to each parked slab. If a slab has a reader, take the references back.
+	// Drop the pool's reference to each parked slab. If one has a reader, restore the references dropped so far.
 	for i, s := range ch.slabs {
-		if s.parked && !s.suspend() {
+		if !s.parked {
+			continue
+		}
+		if suspended := s.suspend(); !suspended {
 			resume(ch.slabs[:i])
 			return false
 		}
@@ -66,7 +71,8 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	}
 	p.cache.add(ch)
 	p.mapped -= ChunkSize
-	p.minFree = min(p.minFree, p.mapped-p.inUse) // the chunk's free slabs have left the pool too
+	// The chunk's free slabs have left the pool too, so the pool's free memory may be at a new minimum.
+	p.minFree = min(p.minFree, p.mapped-p.inUse)
 	return true
 }
 
@@ -74,7 +80,8 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 // generation, so that readers look for the slab in the cache. pool.mu must be held.
 func (s *Slab) suspend() bool {
 	v := s.state.Load() // generation<<32 | references
-	return uint32(v) == 1 && s.state.CompareAndSwap(v, v-1)
+	references := uint32(v)
+	return references == 1 && s.state.CompareAndSwap(v, v-1)
 }
 
 // resume undoes suspend for the parked slabs.
@@ -124,9 +131,9 @@ func (c *Cache) expire(p *Pool) {
 	}
 }
 
-// takeFirst removes chunks from the front of the list, for as long as due returns true for the first chunk. It stops
-// after removing a chunk without readers, and hands the mapping of that chunk to the caller. ok is false if it found no
-// such chunk. A removed chunk that has readers is unmapped by its last reader. due is called with c.mu held.
+// takeFirst removes the first chunk if due returns true for it, and hands its mapping to the caller. If that chunk has
+// readers, its last reader will unmap it instead, and takeFirst goes on to the next chunk. ok is false once no chunk is
+// left, or the first one is not due. due is called with c.mu held.
 func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

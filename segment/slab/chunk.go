@@ -33,6 +33,7 @@ func (m mapping) unmap() {
 // therefore never share a chunk with other slabs.
 type kind int8
 
+// kinds is the number of kinds.
 const kinds = 2 * kind(classes)
 
 func kindOf(c Class, cacheable bool) kind {
@@ -53,7 +54,7 @@ type chunk struct {
 	slabs  []*Slab
 	used   int     // number of slabs that are not free
 	parked int     // number of used slabs that are parked
-	cached *cached // set when the chunk moves to the cache; it never returns to the pool, but its mapping may be reused
+	cached *cached // set when the chunk moves to the cache for good; later only its mapping may be reused
 }
 
 func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }

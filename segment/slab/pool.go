@@ -10,12 +10,12 @@ import (
 	"millrace/net/wait"
 )
 
-// evictScan limits how many parked slabs with readers one Get skips while it looks for a slab to evict.
-const evictScan = 512
-
-// skippedDivisor limits how much memory eviction passes over. A slab that was skipped once is skipped again only while
-// the skipped slabs make up less than 1/skippedDivisor of the parked memory; see Pool.skip.
-const skippedDivisor = 4
+const (
+	// workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
+	workingBytes = 256 << 20
+	// urgentBytes is how far GetUrgent may exceed the limit of Get.
+	urgentBytes = 4 * ChunkSize
+)
 
 // Stats is a snapshot of a pool. Sizes are in bytes.
 type Stats struct {
@@ -39,7 +39,7 @@ type list struct{ wait.List[Slab, *Slab] }
 type Pool struct {
 	budget  int64
 	working int64 // the part of the budget for unwritten data; the rest is for readers
-	limit   int64 // the budget plus the permitted overcommit
+	limit   int64 // the most that Get maps: the budget, plus what it may add when nothing can be evicted
 
 	cache       *Cache
 	cachedBytes atomic.Int64 // the pool's part of the cache
@@ -80,9 +80,6 @@ func NewWithCache(budget int64, cache *Cache) *Pool {
 	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize), cache: cache}
 }
 
-// workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
-const workingBytes = 256 << 20
-
 // Get returns a slab with one reference, which the caller owns. The slab is of class c, or of any class if memory is
 // short. Its bytes are not zeroed. Get returns nil if the budget is used up by slabs that are being written or read.
 func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false /* cacheable */), p.limit) }
@@ -95,9 +92,6 @@ func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.cache.enab
 func (p *Pool) GetUrgent(c Class) *Slab {
 	return p.get(kindOf(c, false /* cacheable */), p.limit+urgentBytes)
 }
-
-// urgentBytes is how far GetUrgent may exceed the limit.
-const urgentBytes = 4 * ChunkSize
 
 // get allocates a slab while keeping at most limit bytes mapped. It tries the five steps that the package comment lists,
 // and starts over whenever a step has made memory available.
@@ -131,7 +125,7 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 }
 
 // otherFree returns a free slab of another kind than k, preferring larger ones, or nil. This is needed when many logs
-// change class at once: every chunk then still has a slab in use, so none can be carved again.
+// change class at once: every chunk then still has a slab in use, so none can be divided into slabs of kind k.
 func (p *Pool) otherFree(k kind) *Slab {
 	for other := k + 1; other < kinds; other++ {
 		if s := p.free[other].First; s != nil {
@@ -195,31 +189,52 @@ func (p *Pool) take(s *Slab) *Slab {
 	return s
 }
 
-// reclaim makes room for a slab of kind k by evicting the oldest parked slabs. It returns true as soon as a slab of kind
-// k is free, an empty chunk has been carved again or unmapped, or a chunk has moved to the cache. A parked slab that has
-// a reader is called busy, and cannot be evicted.
+// reclaim tries to make room for a slab of kind k. It reports whether get should try again: a slab of kind k is free, or a
+// chunk has been unmapped or has moved to the cache.
 func (p *Pool) reclaim(k kind) bool {
+	if p.evictFor(k) {
+		return true
+	}
+	return p.reuseEmptyChunk(k)
+}
+
+// Eviction goes through the parked slabs from the oldest on. It passes over two sorts of slabs, and moves them to the end
+// of the list:
+//
+//   - A busy slab has a reader, and cannot be evicted.
+//   - A skipped slab is cacheable, but its chunk cannot move to the cache yet, because a log or a reader holds a slab of
+//     that chunk. Evicting the slab would keep its data out of the cache.
+//
+// The chunk of a skipped slab can usually move when eviction next reaches the slab. But an idle log may own its slab for
+// much longer, so a slab may be skipped repeatedly.
+const (
+	// evictScan is the number of busy slabs after which one scan gives up.
+	evictScan = 512
+	// A slab is skipped again only while the skipped slabs make up less than 1/skippedDivisor of the parked memory.
+	skippedDivisor = 4
+)
+
+// evictFor evicts the oldest parked slabs until there is room for a slab of kind k. Its result is that of reclaim.
+func (p *Pool) evictFor(k kind) bool {
 	now := time.Now()
+	busy := 0           // the number of busy slabs that the scan has met
 	var firstBusy *Slab // when the scan meets this slab again, it has seen every slab
-	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end. busy counts the busy
-	// slabs that the scan has met.
-	for s, busy := p.oldest.First, 0; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
-		if s.chunk.kind.cacheable() && p.moveToCache(s.chunk) {
-			return true
+	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end.
+	for s := p.oldest.First; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
+		if s.chunk.kind.cacheable() {
+			if p.moveToCache(s.chunk) {
+				return true
+			}
+			firstTime := !s.skipped
+			maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
+			if firstTime || maySkipAgain {
+				p.skip(s, now)
+				firstBusy = nil // s is now behind firstBusy in the list, and the scan must be able to reach s again
+				continue
+			}
 		}
-		// If s is cacheable, its chunk cannot move yet, and evicting s would keep its data out of the cache. So a cacheable
-		// slab is skipped in two cases:
-		//   - It has not been skipped before.
-		//   - This scan has met no busy slab, and the skipped slabs are within the limit of skippedDivisor.
-		maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
-		maySkip := !s.skipped || maySkipAgain
-		if s.chunk.kind.cacheable() && maySkip {
-			p.skip(s, now)
-			firstBusy = nil // s is now behind firstBusy in the list, and the scan must be able to reach s again
-			continue
-		}
-		if !s.evict() {
-			p.requeue(s, now) // s is busy
+		if evicted := s.evict(); !evicted { // s is busy
+			p.requeue(s, now)
 			firstBusy = cmp.Or(firstBusy, s)
 			busy++
 			continue
@@ -236,7 +251,12 @@ func (p *Pool) reclaim(k kind) bool {
 			return true
 		}
 	}
-	// Eviction has not helped, but a chunk of another kind may be empty.
+	return false
+}
+
+// reuseEmptyChunk looks for an empty chunk of another kind than k, and reports whether there was one. Pool.reuse divides that
+// chunk into slabs of kind k, or unmaps it if the pool is over its budget.
+func (p *Pool) reuseEmptyChunk(k kind) bool {
 	for other := range kinds {
 		if other == k || p.emptyChunks[other] == 0 {
 			continue
@@ -251,9 +271,7 @@ func (p *Pool) reclaim(k kind) bool {
 	return false
 }
 
-// skip postpones the eviction of a slab whose chunk cannot move to the cache yet, because a log or a reader holds a slab
-// of that chunk. The chunk can usually move when eviction next reaches the slab. But an idle log may own its slab for
-// much longer, so reclaim may skip the same slab repeatedly, within the limit of skippedDivisor.
+// skip counts a parked slab as skipped, and postpones its eviction.
 func (p *Pool) skip(s *Slab, now time.Time) {
 	if !s.skipped {
 		s.skipped = true
@@ -286,10 +304,13 @@ func (p *Pool) put(s *Slab) {
 func (p *Pool) recycle(s *Slab) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := s.state.Load()
-	s.state.Store((v>>32 + 1) << 32) // the next generation, with no references
+	s.state.Store(nextGenerationState(s.state.Load()))
 	p.put(s)
 }
+
+// nextGenerationState returns the state of a recycled slab whose state was v: the next generation, with no references.
+// Slab.state has the generation in its high 32 bits, and the number of references in its low 32 bits.
+func nextGenerationState(v uint64) uint64 { return (v>>32 + 1) << 32 }
 
 // Park transfers the caller's reference to the pool. The slab stays readable until the pool evicts it.
 func (p *Pool) Park(s *Slab) {
@@ -328,8 +349,8 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 func (p *Pool) releaseLocked(s *Slab) {
 	v := s.state.Add(^uint64(0)) // subtracts 1 from the references, which are the low 32 bits
 	s.countRelease(v)            // updates p.held
-	if uint32(v) == 0 {
-		s.state.Store((v>>32 + 1) << 32) // the next generation, with no references
+	if references := uint32(v); references == 0 {
+		s.state.Store(nextGenerationState(v))
 		p.put(s)
 	}
 }
@@ -375,7 +396,7 @@ func (p *Pool) trimParked(now time.Time, idle time.Duration) {
 		s = next
 	}
 	for _, ch := range slices.Compact(chunks) {
-		if ch.cached == nil { // chunks may list a chunk more than once
+		if ch.cached == nil { // Compact removes only adjacent duplicates, so ch may already have moved
 			p.moveToCache(ch)
 		}
 	}
@@ -414,13 +435,13 @@ func (p *Pool) unmapFree(bytes int64) {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
-	p.cache.expire(p)
+	p.cache.expire(p) // only this pool's chunks
 	for s := p.oldest.First; s != nil; s = p.oldest.First {
 		p.unpark(s)
 		p.releaseLocked(s)
 	}
 	p.mu.Unlock()
-	p.Trim(0) // unmaps the empty chunks, and the chunks that expire has marked in the cache
+	p.Trim(0) // unmaps the empty chunks, and the expired chunks in the cache
 }
 
 // Stats returns a snapshot of the pool's counters.

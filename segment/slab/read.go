@@ -22,8 +22,7 @@ func (s *Slab) Read(generation uint32, from, to int) (mem []byte, ref Ref, ok bo
 	return s.readLarge(generation, from, to)
 }
 
-// readCopy serves a small read from the cache with a copy, because holding the slab would keep its whole chunk from
-// being unmapped.
+// readCopy serves a small read from the cache with a copy. A reader that held the slab would keep its whole chunk mapped.
 func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	class := Small
 	if to-from > Small.Bytes() {
@@ -67,7 +66,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 	switch s.acquire(generation) {
 	case recycled:
 		return nil, nil, false
-	case retained:
+	case retained: // the move to the cache was undone
 		return s.mem[from:to:to], s, true
 	}
 	// The slab is in the cache. The reader keeps the whole chunk mapped, and is charged for all of it.
@@ -124,14 +123,18 @@ func (s *Slab) acquire(generation uint32) access {
 	if !s.Readable(generation) {
 		return recycled
 	}
-	// The slab still has the generation, but no references. Pool.moveToCache may be at work: under pool.mu, it drops the
-	// references of a chunk's slabs, and restores them if a slab turns out to have a reader. Wait for the outcome.
+	// The slab still has the generation, but no references. It is in the cache, or Pool.moveToCache is trying to move it
+	// there. moveToCache drops the references of a chunk's slabs, and restores them if a slab turns out to have a reader. It
+	// holds pool.mu meanwhile, so taking that lock waits for the outcome.
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	switch {
-	case s.TryRetain(generation): // moveToCache has restored the reference
+	if s.TryRetain(generation) { // moveToCache has restored the reference
 		return retained
-	case s.chunk.cached != nil && s.retainCached(generation):
+	}
+	if s.chunk.cached == nil {
+		return recycled
+	}
+	if s.retainCached(generation) {
 		return inCache
 	}
 	return recycled
@@ -153,7 +156,8 @@ func (s *Slab) releaseCached() {
 	s.pool.cache.mu.Lock()
 	c := s.chunk.cached
 	c.readers--
-	last := c.readers == 0 && c.element == nil
+	leftCache := c.element == nil
+	last := c.readers == 0 && leftCache
 	s.pool.cache.mu.Unlock()
 	if last {
 		s.chunk.unmap()

@@ -38,9 +38,8 @@ type Slab struct {
 	class Class
 
 	// state is generation<<32 | references, so that TryRetain can check the generation and take a reference in one step.
-	// In the code, uint32(v) is the number of references in state v. The generation changes whenever the slab is
-	// recycled. One reference belongs to the owning log, or to the pool while the slab is parked. Any others belong to
-	// readers.
+	// The generation changes whenever the slab is recycled. One reference belongs to the owning log, or to the pool while
+	// the slab is parked. Any others belong to readers.
 	state atomic.Uint64
 
 	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
@@ -49,6 +48,9 @@ type Slab struct {
 	skipped  bool      // eviction was postponed, because the slab's chunk could not move to the cache yet
 	parkedAt time.Time // when the slab was last put at the end of the eviction list
 }
+
+// stateRefs returns the number of references in v, a value of Slab.state.
+func stateRefs(v uint64) uint32 { return uint32(v) }
 
 // Bytes returns the slab's memory, which is valid while the caller holds a reference.
 func (s *Slab) Bytes() []byte { return s.mem }
@@ -61,11 +63,11 @@ func (s *Slab) Generation() uint32 { return uint32(s.state.Load() >> 32) }
 func (s *Slab) TryRetain(generation uint32) bool {
 	for {
 		v := s.state.Load()
-		if uint32(v>>32) != generation || uint32(v) == 0 {
+		if uint32(v>>32) != generation || stateRefs(v) == 0 {
 			return false
 		}
 		if s.state.CompareAndSwap(v, v+1) {
-			if uint32(v) == 1 { // this is the first reader; Pool.held sums up the slabs that have readers
+			if stateRefs(v) == 1 { // this is the first reader; Pool.held sums up the slabs that have readers
 				s.pool.held.Add(int64(s.class.Bytes()))
 			}
 			return true
@@ -77,9 +79,9 @@ func (s *Slab) TryRetain(generation uint32) bool {
 func (s *Slab) Release() {
 	v := s.state.Add(^uint64(0)) // subtracts 1
 	s.countRelease(v)
-	if uint32(v) == 0 {
+	if stateRefs(v) == 0 {
 		s.pool.recycle(s)
-	} else if uint32(v) == ^uint32(0) { // the count has wrapped around
+	} else if stateRefs(v) == ^uint32(0) { // the count has wrapped around
 		panic("slab: released more often than retained")
 	}
 }
@@ -87,7 +89,7 @@ func (s *Slab) Release() {
 // countRelease subtracts the slab from Pool.held if a release has left only one reference. v is the state after that
 // release.
 func (s *Slab) countRelease(v uint64) {
-	if uint32(v) == 1 {
+	if stateRefs(v) == 1 {
 		s.pool.held.Add(-int64(s.class.Bytes()))
 	}
 }
@@ -96,5 +98,8 @@ func (s *Slab) countRelease(v uint64) {
 // pool.mu must be held.
 func (s *Slab) evict() bool {
 	v := s.state.Load()
-	return uint32(v) == 1 && s.state.CompareAndSwap(v, (v>>32+1)<<32)
+	if stateRefs(v) != 1 {
+		return false
+	}
+	return s.state.CompareAndSwap(v, (v>>32+1)<<32) // the next generation, with no references
 }

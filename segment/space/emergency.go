@@ -7,10 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The emergency reserve is a second preallocated file, for the case that another program has taken the space of the
-// released reserve. A write that finds no space draws from it, that is, shortens the file a little. Each priority must
-// leave the same fraction of it as of the ordinary reserve (mustLeave). Restore refills the file when there is room
-// again.
+// The emergency reserve is a second preallocated file. It helps when the ordinary reserve has been released, but another
+// program has taken that space. A write that finds no space then draws from the emergency reserve, that is, shortens the
+// file a little. Each priority must leave a part of the file for higher priorities: the same fraction as of the ordinary
+// reserve (mustLeave). Manager.Restore refills the file when there is room again.
+//
+// Manager.emergencyBytes is the file's present size, and Manager.missing is what it lacks of its full size.
 
 const (
 	// EmergencyFile is the name of the emergency reserve in a log dir.
@@ -60,12 +62,14 @@ func (m *Manager) refill() {
 	}
 }
 
-// draw frees up to n bytes of the emergency reserve for priority p, and reports whether it has freed any. It frees bytes
-// only if p may use the reserves, the ordinary reserve is already released, and free blocks are short. The last
-// condition matters because ENOSPC has other causes, such as a lack of inodes, against which freeing blocks does not
-// help.
+// draw frees up to n bytes of the emergency reserve for priority p, and reports whether it has freed any. The ordinary
+// reserve must have been released first.
 func (m *Manager) draw(p Priority, n int64) bool {
-	if !p.UsesReserve() || !m.released.Load() || m.leaves(reserveBytes, n) {
+	if !p.UsesReserve() || !m.released.Load() {
+		return false
+	}
+	if m.leaves(reserveBytes, n) {
+		// Plenty of blocks are free. The ENOSPC has another cause, such as a lack of inodes, so freeing more would not help.
 		return false
 	}
 	m.emergencyMu.Lock()
@@ -91,5 +95,9 @@ func (m *Manager) draw(p Priority, n int64) bool {
 
 // drawAll is like draw, but frees nothing unless priority p may take all n bytes.
 func (m *Manager) drawAll(p Priority, n int64) bool {
-	return m.missing.Load()+n <= m.emergencyScale*(reserveBytes-mustLeave[p]) && m.draw(p, n)
+	mayBeMissing := m.emergencyScale * (reserveBytes - mustLeave[p]) // how far p may shorten the full file
+	if m.missing.Load()+n > mayBeMissing {
+		return false
+	}
+	return m.draw(p, n)
 }

@@ -70,14 +70,16 @@ func (m *Manager) beginAllocation(p Priority, n int64) bool {
 	free, size, ok := m.measure()
 	left := free - allocating
 	if !ok || size == 0 || left >= m.headroomLeftBy(Data, size) {
-		return true // the space is unknown, or the whole headroom stays free
+		return true // the space is unknown, or the whole headroom (what Data must leave) stays free
 	}
 	// The allocation reaches into the headroom.
 	if p != Data {
 		h.inUse.Store(true)
 	}
-	// Priority Broker may take all of the headroom, so only the file system can refuse it.
-	if p != Broker && left < m.headroomLeftBy(p, size) {
+	if p == Broker {
+		return true // it may take all of the headroom, so only the file system can refuse it
+	}
+	if left < m.headroomLeftBy(p, size) {
 		m.endAllocation(n)
 		return false
 	}

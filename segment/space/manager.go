@@ -43,6 +43,15 @@ func (p Priority) UsesReserve() bool { return p >= Marker }
 var mustLeave = [...]int64{Marker: reserveBytes / 2, Internal: reserveBytes / 4, Metadata: 0}
 
 // Manager owns the reserves of one log dir, and decides by Priority which of its allocations get disk space.
+//
+// Its predicates answer different questions. Only the first two never block:
+//
+//	Released  Is the disk full, except for the space of a released reserve?
+//	Full      Is Released true, or has anything failed for lack of space since ClearFull?
+//	Low       Is this log dir's reserve released, or is less space free than a reserve takes?
+//	HasRoom   Would a large allocation leave the headroom free?
+//	CanSpare  May an optional file be written?
+//	Ample     Is there room for new logs?
 type Manager struct {
 	fs     vfs.FS
 	dir    string
@@ -71,10 +80,12 @@ func NewManager(fs vfs.FS, dir string, shared *FileSystem, log *slog.Logger) *Ma
 
 // setReleased records whether the reserve is released, and keeps the file system's count of released reserves in step.
 func (m *Manager) setReleased(released bool) {
-	switch changed := m.released.Swap(released) != released; {
-	case changed && released:
+	if was := m.released.Swap(released); was == released {
+		return
+	}
+	if released {
 		m.shared.released.Add(1)
-	case changed:
+	} else {
 		m.shared.released.Add(-1)
 	}
 }
@@ -126,8 +137,9 @@ func (m *Manager) Release() bool {
 func (m *Manager) Restore() {
 	defer m.refill() // the emergency reserve comes last, because it is refilled only while the reserve exists
 	defer m.checkHeadroom()
-	// Measure for Released, which must not block: is there room here, although some log dir has released its reserve?
-	m.seesRoom.Store(m.shared.released.Load() > 0 && !m.onlyReserveIsFree())
+	// Released must not block, so measure the free space for it here.
+	anyReleased := m.shared.released.Load() > 0
+	m.seesRoom.Store(anyReleased && !m.onlyReserveIsFree())
 	if !m.released.Load() {
 		// There is nothing to restore. Avoid taking shared.mu: allocations hold it for reading, so waiting for it would
 		// block all new allocations until the slowest one in flight has finished.
@@ -141,10 +153,14 @@ func (m *Manager) Restore() {
 	// One log dir must not restore its reserve from the space that another one has released.
 	others := m.shared.released.Load() - 1 // the number of other log dirs whose reserve is released
 	leavesOthersTheirSpace := others == 0 || m.leaves(others*reserveBytes, reserveBytes)
-	if leavesOthersTheirSpace && m.create() == nil {
-		m.setReleased(false)
-		m.log.Info("restored the disk space reserve; all logs can grow again", "dir", m.dir)
+	if !leavesOthersTheirSpace {
+		return // the next call tries again
 	}
+	if err := m.create(); err != nil {
+		return // likewise
+	}
+	m.setReleased(false)
+	m.log.Info("restored the disk space reserve; all logs can grow again", "dir", m.dir)
 }
 
 // onlyReserveIsFree reports whether the disk is full except for the space of a released reserve. That is so in two cases:
@@ -263,13 +279,7 @@ func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64
 		}
 	} else if m.onlyReserveIsFree() {
 		to = minTo
-		if !m.released.Load() && !m.leaves(mustLeave[p], to-from) {
-			// Only other log dirs have released their reserves, and p's share of that space is too small.
-			m.Release()
-		}
-		// Refuse if p has used up its share of the reserve and cannot take the bytes from the emergency reserve either.
-		// Priority Metadata has to leave nothing, and always goes on to try.
-		if mustLeave[p] > 0 && !m.leaves(mustLeave[p], to-from) && !m.drawAll(p, to-from) {
+		if !m.claimReserveShare(p, to-from) {
 			m.NoteFull()
 			return 0, unix.ENOSPC
 		}
@@ -297,6 +307,22 @@ func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64
 		err = m.Retry(p, err, func() error { return m.fs.Fallocate(fd, from, to-from) })
 	}
 	return to, err
+}
+
+// claimReserveShare reports whether priority p may allocate n bytes while only released reserves are free. To make room,
+// it may release this log dir's reserve and shorten the emergency reserve.
+func (m *Manager) claimReserveShare(p Priority, n int64) bool {
+	if !m.released.Load() && !m.leaves(mustLeave[p], n) {
+		// Only other log dirs have released their reserves, and p's share of that space is too small.
+		m.Release()
+	}
+	if mustLeave[p] == 0 { // priority Metadata may always try
+		return true
+	}
+	if m.leaves(mustLeave[p], n) {
+		return true
+	}
+	return m.drawAll(p, n) // p has used up its share of the reserve, so take the bytes from the emergency reserve
 }
 
 // Admit calls f, which uses a little space for a log. While the reserve is released, a priority that may not use the
@@ -327,11 +353,15 @@ func (m *Manager) Retry(p Priority, err error, f func() error) error {
 		return err
 	}
 	m.NoteFull()
-	if p.UsesReserve() && m.Release() {
-		err = f()
+	if p.UsesReserve() {
+		if worthRetrying := m.Release(); worthRetrying {
+			err = f()
+		}
 	}
-	// draw frees up to n bytes of the emergency reserve, and returns false if it can free none for p.
-	for n := int64(firstDraw); vfs.IsNoSpace(err) && m.draw(p, n); n *= 2 {
+	for n := int64(firstDraw); vfs.IsNoSpace(err); n *= 2 {
+		if freed := m.draw(p, n); !freed { // draw frees up to n bytes of the emergency reserve
+			break
+		}
 		err = f()
 	}
 	return err

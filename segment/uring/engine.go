@@ -26,7 +26,7 @@ type Op struct {
 	Err error
 
 	done int   // bytes written so far, of Bytes
-	slot int32 // index in the ring's in-flight table
+	slot int32 // index in the io_uring engine's table of operations in flight
 }
 
 // Engine executes operations. The package comment says which goroutine may call each method.
@@ -39,8 +39,8 @@ type Engine interface {
 	Queue(op *Op)
 	// Depth returns the maximum number of operations in flight.
 	Depth() int
-	// Submit hands the queued operations to the kernel without waiting for them, which takes CPU time. Calling it is
-	// optional, because Wait submits too. If Submit fails, the next Wait reports the error.
+	// Submit hands the queued operations to the kernel. That takes CPU time, but does not wait for the disk. Calling it
+	// is optional, because Wait submits too. If Submit fails, the next Wait reports the error.
 	Submit()
 	// Wait submits the queued operations and blocks until one completes or Wake is called. It appends the completed
 	// operations to done. After an error the engine is unusable, and the outcome of the operations in flight is

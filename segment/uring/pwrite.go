@@ -84,7 +84,7 @@ func (op *Op) run() {
 			op.Err = err
 			return
 		}
-		if op.advance(n) {
+		if finished := op.advance(n); finished {
 			return
 		}
 	}
@@ -96,9 +96,9 @@ func (op *Op) pwritev2() (int, error) {
 	if op.Durable {
 		flags = unix.RWF_DSYNC
 	}
-	// The position is split into two machine words; on 64-bit systems the first holds all of it.
+	const posHigh = 0 // the upper half of the position, which only 32-bit kernels use
 	n, _, errno := unix.Syscall6(unix.SYS_PWRITEV2, uintptr(op.Fd), uintptr(unsafe.Pointer(&op.Iov[0])),
-		uintptr(len(op.Iov)), uintptr(op.Off), 0, uintptr(flags))
+		uintptr(len(op.Iov)), uintptr(op.Off), posHigh, uintptr(flags))
 	runtime.KeepAlive(op)
 	if errno != 0 {
 		return 0, errno

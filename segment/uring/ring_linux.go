@@ -52,30 +52,33 @@ func newRing(depth, lock int) (Engine, error) {
 }
 
 // Probe returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1, where the engine
-// has not been tested. The setup flags in Probe serve only as the version test: Linux 6.1 is the first to accept them
-// together.
+// has not been tested.
 func Probe() error {
 	result := make(chan error, 1)
 	// The probe has its own goroutine, which never unlocks its thread, so the thread ends with the probe.
 	go func() {
 		runtime.LockOSThread()
-		result <- func() error {
-			r := giouring.NewRing()
-			const entries = 4
-			if err := r.QueueInit(entries, giouring.SetupSingleIssuer|giouring.SetupDeferTaskrun); err != nil {
-				return fmt.Errorf("io_uring_setup: %w", err)
-			}
-			defer r.QueueExit()
-			sqe := r.GetSQE()
-			*sqe = giouring.SubmissionQueueEntry{}
-			sqe.PrepareNop()
-			if _, err := r.SubmitAndWait(1); err != nil {
-				return fmt.Errorf("io_uring_enter: %w", err)
-			}
-			return nil
-		}()
+		result <- probeRing()
 	}()
 	return <-result
+}
+
+// probeRing creates a ring and runs one empty operation.
+func probeRing() error {
+	r := giouring.NewRing()
+	const entries = 4
+	// The flags serve only as the version test: Linux 6.1 is the first to accept them together.
+	if err := r.QueueInit(entries, giouring.SetupSingleIssuer|giouring.SetupDeferTaskrun); err != nil {
+		return fmt.Errorf("io_uring_setup: %w", err)
+	}
+	defer r.QueueExit()
+	sqe := r.GetSQE()
+	*sqe = giouring.SubmissionQueueEntry{}
+	sqe.PrepareNop()
+	if _, err := r.SubmitAndWait(1); err != nil {
+		return fmt.Errorf("io_uring_enter: %w", err)
+	}
+	return nil
 }
 
 func (g *ring) Name() string { return "ring" }
@@ -150,7 +153,8 @@ func (g *ring) submit() error {
 // Wait loops until an operation has finished or Wake was called. A completion alone is not enough, because it may only
 // report a short write, which has to be continued.
 func (g *ring) Wait(done []*Op) ([]*Op, error) {
-	for before := len(done); ; {
+	before := len(done)
+	for {
 		if err := g.submit(); err != nil {
 			return done, err
 		}
@@ -166,11 +170,13 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 		if woken {
 			var count [8]byte
 			_, _ = unix.Read(g.efd, count[:]) // after a failure the next poll reports the eventfd again
-			// A Wake since that read has written nothing, but is not lost, because this Wait is about to return.
+			// A Wake between the read and this line finds wakePending set, and writes nothing. It is not lost, because this
+			// Wait is about to return.
 			g.wakePending.Store(false)
 		}
 		// reap may queue operations again. The next round of this loop, or the next Wait, submits them.
-		if done, err = g.reap(done); err != nil || woken || len(done) > before {
+		done, err = g.reap(done)
+		if err != nil || woken || len(done) > before {
 			return done, err
 		}
 	}
@@ -232,12 +238,12 @@ var one = []byte{1, 0, 0, 0, 0, 0, 0, 0}
 
 func (g *ring) Wake() {
 	if g.wakePending.Swap(true) {
-		return
+		return // an earlier Wake has not been noticed yet, and serves for this one too
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.efd >= 0 {
-		// Only EINTR is possible: wakePending keeps the counter from overflowing.
+	for g.efd >= 0 { // not closed
+		// Repeat the write after EINTR. No other error is possible, because wakePending keeps the counter from overflowing.
 		if _, err := unix.Write(g.efd, one); !errors.Is(err, unix.EINTR) {
 			return
 		}

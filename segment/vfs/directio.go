@@ -25,7 +25,7 @@ type IOMode struct {
 func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
 	buffered := IOMode{Align: 1, Name: "buffered"}
 	switch mode {
-	case "buffered": // checked below
+	case "buffered": // only the probe after the switch applies
 	case "direct", "auto", "":
 		err := probe(dir, scratchPath, unix.O_DIRECT)
 		if err == nil {
@@ -38,15 +38,17 @@ func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
 	default:
 		return IOMode{}, fmt.Errorf("unknown I/O mode %q (want auto, direct or buffered)", mode)
 	}
-	// The mode is buffered. Refuse a file system that does not support the durable writes of a commit, as in some
-	// sandboxes. Any other error of this probe is ignored.
-	if err := probe(dir, scratchPath, 0); errors.Is(err, unix.EOPNOTSUPP) {
+	// Buffered I/O was requested, or is the fallback. Refuse a file system that does not support the durable writes of a
+	// commit, as in some sandboxes. Any other error of this probe is ignored.
+	const noDirect = 0
+	if err := probe(dir, scratchPath, noDirect); errors.Is(err, unix.EOPNOTSUPP) {
 		return IOMode{}, fmt.Errorf("the file system does not support durable writes (pwritev2, RWF_DSYNC): %w", err)
 	}
 	return buffered, nil
 }
 
-// probe writes one block with RWF_DSYNC to a file that is opened with the additional flag.
+// probe writes one block with RWF_DSYNC to a temporary file in dir, or to scratchPath if there is no space for a new file.
+// flag is O_DIRECT or 0.
 func probe(dir, scratchPath string, flag int) error {
 	path := filepath.Join(dir, ".probe.tmp")
 	fd, err := Open(path, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|flag)

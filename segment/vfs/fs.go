@@ -94,8 +94,8 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 func (OS) Remove(path string) error     { return os.Remove(path) }
 func (OS) RemoveAll(path string) error  { return os.RemoveAll(path) }
 
-// Open opens a file with the flags of open(2). It bypasses FS, so it is for callers that do not change a log dir. The
-// descriptor is never 0, so that 0 can mean "no file".
+// Open opens a file with the flags of open(2). It bypasses FS, so code that changes a log dir must call FS.Open
+// instead. The descriptor is never 0, so that 0 can mean "no file".
 func Open(path string, flags int) (fd int, err error) {
 	err = ignoringEINTR(func() (err error) {
 		fd, err = unix.Open(path, flags|unix.O_CLOEXEC, 0o644)

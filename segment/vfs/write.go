@@ -29,13 +29,13 @@ func syncPath(fs FS, path string, flags int) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(fs.Fsync(fd), unix.Close(fd))
+	return cmp.Or(fs.Fsync(fd), unix.Close(fd)) // closes fd even if the sync fails
 }
 
 // WriteAtomic creates or replaces the file at path. When it returns nil, the content and the directory entry are
 // durable. After an error or a crash, the file has either all of its old content or all of the new.
 func WriteAtomic(fs FS, path string, content []byte) error {
-	if err := Replace(fs, path, content, true); err != nil {
+	if err := Replace(fs, path, content, true /* sync */); err != nil {
 		return err
 	}
 	return SyncDir(fs, filepath.Dir(path))
