@@ -44,8 +44,9 @@ func (e *LostRangeError) Error() string {
 func (e *LostRangeError) Unwrap() error { return ErrTierUnreadable }
 
 // TierReader reads the records that an isr.Tier describes from the remote store. No method blocks. If the data is not
-// in memory, a method fails with ErrTierBusy, ErrTierFailed or ErrTierUnreadable, and calls p.Wake once the data has
-// arrived.
+// in memory, a method fails with one of three errors. Each is followed by a call of p.Wake:
+//   - After ErrTierBusy, the call comes when the load has succeeded or failed, or when there may be room to start it.
+//   - After ErrTierFailed and ErrTierUnreadable, the call comes by the time the failed load may be tried again.
 type TierReader interface {
 	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch from o.Offset on.
 	Read(p *Partition, u fair.User, t *isr.Tier, dst []segment.Range, o segment.ReadOptions) (
@@ -62,8 +63,11 @@ type TierReader interface {
 // Tier returns what the remote store has of the partition, or nil. It takes no lock.
 func (p *Partition) Tier() *isr.Tier { return p.tier.Load() }
 
-// setTier publishes the state of tiered storage, and limits local retention to the records that readers can find in the
-// remote store. It must be called before the replica's Update. p.mu must be held.
+// setTier publishes the state of tiered storage. It also keeps local retention from deleting the records that tiered
+// storage still needs in the local log. p.mu must be held.
+//
+// setTier must be called before the replica's Update. Update may give the replica a role in which clients read from it,
+// and those reads depend on the Tier.
 func (p *Partition) setTier(t *isr.Tier) {
 	if old := p.tier.Swap(t); old != nil && t != nil && old.Start != t.Start { // the log start offset has changed
 		p.waiters.wakeWatchers()
@@ -81,9 +85,9 @@ func (p *Partition) limitRetention() {
 	case t.Serves && !p.storeIntact.Load():
 		limit = 0 // keep everything, because the store may have lost records; see SetStoreIntact
 	default:
-		limit = t.KeepFrom // the first offset that tiered storage wants kept locally
+		limit = t.KeepFrom // from the metadata: the first offset that tiered storage wants kept locally
 	}
-	forFollowers := p.KeptFrom()
+	forFollowers := p.KeptFrom() // unrelated to t.KeepFrom: the first offset that a follower needs to catch up
 	p.Log().LimitRetention(min(limit, forFollowers))
 }
 
@@ -121,9 +125,11 @@ func (p *Partition) Wake() {
 	p.waiters.wakeWatchers()
 }
 
-// readTier reads from the remote store, at an offset below localStart, the start of the local log. Usually continueAt is
-// -1, and the other results are the answer to the read. If the store has nothing from o.Offset on, continueAt is the offset
-// at which the caller must read the local log.
+// readTier reads from the remote store, at an offset below localStart, the start of the local log. It returns dst with
+// the records appended, their aborted transactions, continueAt and an error. continueAt tells two outcomes apart:
+//   - If it is -1, the other three results are the answer to the read.
+//   - Otherwise the replica leads, and the store has nothing from o.Offset on. The caller must read the local log at
+//     continueAt.
 func (p *Partition) readTier(
 	u fair.User, dst []segment.Range, o segment.ReadOptions, localStart int64,
 ) (_ []segment.Range, _ []segment.AbortedTxn, continueAt int64, _ error) {
@@ -150,9 +156,11 @@ func (p *Partition) readTier(
 // need.
 const tierTimeout = 5 * time.Second
 
-// NonBlocking wraps the batch.Slot of a request for many partitions. (A slot bounds the memory of a request's reads.) A
-// read with it fails with ErrTierBusy instead of waiting for the store, so that the request can start the loads of all
-// partitions before it waits.
+// NonBlocking wraps a batch.Slot. A read with it fails with ErrTierBusy instead of waiting for the store. A request for
+// many partitions can thus start all its loads before it waits.
+//
+// A slot bounds the memory of a request's reads. In this file it also carries two facts about the request: whether it may
+// wait (awaitTier looks for this wrapper), and who its user is (userOf looks for a method User).
 type NonBlocking struct{ batch.Slot }
 
 // awaitTier calls try until it returns something other than ErrTierBusy, for at most tierTimeout. Between two calls it
@@ -223,6 +231,9 @@ func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batc
 
 // batchesAcrossTier is Batches for a partition with tiered storage. It reads the offsets below the local log from the
 // remote store, and the others from the local log.
+//
+// If o.MaxBytes is 0, it reads up to o.UpTo. Otherwise it stops after the first read that returns batches, from either
+// place. That read returns the first batch, whatever its size, and as many later ones as fit in o.MaxBytes.
 func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch) error) error {
 	if o.Buffer == nil {
 		o.Buffer = new(segment.BatchBuffer)
@@ -326,7 +337,8 @@ func (p *Partition) commitStart(offset int64, epoch int32) error {
 	if t == nil || offset <= t.Start {
 		return nil
 	}
-	// The caller's epoch may be -1, which accepts any epoch. CommitStart needs a definite one.
+	// The caller's epoch may be -1, which accepts any epoch. CommitStart needs a definite one, which is read before
+	// the check. An epoch read after the check could be a newer one, in which this replica does not lead.
 	currentEpoch := p.LeaderEpoch()
 	if err := p.CheckLeaderEpoch(epoch); err != nil {
 		return err
@@ -365,8 +377,10 @@ func (p *Partition) DropTiered(offset int64) {
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())
 	const allHolds = ""
 	if held, _ := p.Log().Held(allHolds); offset > held {
-		upToHold := p.Log().LimitToHolds(offset) // also tells the hold's owner the wanted offset
-		belowLogStart := min(offset, t.Start)    // no hold keeps these records
+		// LimitToHolds also records offset in the log. The owners of the holds read it with Log.Held, and so learn how far
+		// to raise their holds.
+		upToHold := p.Log().LimitToHolds(offset)
+		belowLogStart := min(offset, t.Start) // no hold keeps these records
 		offset = max(upToHold, belowLogStart)
 	}
 	if offset > p.Log().LogStartOffset() {

@@ -15,8 +15,16 @@ import (
 // Kafka, a new epoch is not written at once. Recovery finds the epochs above the recovery point in the batches, so the file
 // must be up to date and durable only before the recovery point advances.
 //
-// Two things are therefore tracked: whether the file lacks an epoch that has records (stale), and whether its last write is
+// Two things are therefore tracked: whether the file lacks an epoch that it must have (stale), and whether its last write is
 // on disk (epochFileState).
+//
+// The code below writes the file in three ways:
+//   - Usually, write replaces the file and flushes it.
+//   - While the partition directory is not durable, write normally omits the flush. A checkpoint flushes the file later
+//     (beginFlush and endFlush).
+//   - replaceStaleEpochFiles replaces the files of many logs with one shared flush (stage and finish).
+//
+// Recovery, createDirectory, log_close.go and log_future.go write the file with their own code.
 
 const epochFileName = "leader-epoch-checkpoint"
 
@@ -26,7 +34,7 @@ type epochFileState uint8
 const (
 	epochsDurable     epochFileState = iota // it is on disk
 	epochsUnsynced                          // it has succeeded, but may not be on disk
-	epochsWriteFailed                       // it has failed (but see adoptEpochs); only a durable write ends this state
+	epochsWriteFailed                       // a durable write is needed: the last write has failed, or adoptEpochs demands one
 )
 
 var epochFileTransitions = invariant.Transitions[epochFileState]{
@@ -44,11 +52,13 @@ type epochFile struct {
 
 // epochFileStatus says how far the file is behind the log's epochs.
 type epochFileStatus struct {
+	// These fields tell whether the last write is on disk.
 	state   epochFileState
-	version int // counts transitions, so that a flush can tell whether the file was replaced meanwhile
+	version int // counts the calls of set, so that endFlush and finish can tell whether the file was replaced meanwhile
 
-	// These fields tell whether the file is stale, which it is while required and saved differ. An epoch without records does
-	// not make it stale.
+	// These fields tell whether the file is stale. required and saved are counters, unrelated to version. The file is stale
+	// while they differ. Starting an epoch does not make it stale. The epoch becomes newest only when it gets a record, or
+	// when content formats it for a write.
 	newest   epoch.Entry // the newest entry that the file must have
 	required int         // counts the changes of newest
 	saved    int         // the value that required had when the file's current content was formatted
@@ -79,8 +89,8 @@ type epochContent struct {
 	required int // epochFile.required when the content was formatted
 }
 
-// content returns the content for the file. That includes the newest epoch even if it has no records, so content also makes
-// that epoch a required one. Log.mu must be held.
+// content returns the content for the file. That includes the last epoch of the cache, even if it has no records. content
+// calls require for that epoch, so the epoch's first record does not make the written file stale. Log.mu must be held.
 func (f *epochFile) content() epochContent {
 	f.require(f.log.epochs.Last())
 	return epochContent{f.log.epochs.Format(), f.required}
@@ -202,8 +212,8 @@ func (l *Log) dropEpochsBelow(offset int64) {
 	}
 }
 
-// write replaces the file with the epochs in the cache. The file is durable afterwards, unless the partition directory
-// itself is not durable yet. write waits for the disk, and Log.mu must not be held.
+// write replaces the file with the epochs in the cache. It flushes the file if the partition directory is durable, or if
+// the state is epochsWriteFailed. write waits for the disk, and Log.mu must not be held.
 func (f *epochFile) write() error {
 	l := f.log
 	f.mu.Lock()
@@ -212,8 +222,8 @@ func (f *epochFile) write() error {
 	path := l.files.epochPath()
 	content := f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
-	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush. But only a flush
-	// ends the state epochsWriteFailed.
+	// While the directory is not durable, a crash may lose it together with the file. The flush is then left to a
+	// checkpoint. The state epochsWriteFailed is the exception, because only a write with a flush ends it.
 	flush := l.directory.durable() || f.writeFailed()
 	next := epochsDurable // the state after the write
 	if !flush {
@@ -246,8 +256,9 @@ func (f *epochFile) write() error {
 	return err
 }
 
-// save calls write, as a job of the file worker. A failure is only logged, because recovery finds a lost entry
-// again in the batches.
+// save calls write, as a job of the file worker. It logs a failure instead of returning it. The state is then
+// epochsWriteFailed, so the recovery point does not advance until a write succeeds. Meanwhile recovery can find the
+// unwritten epochs in the batches. Adopted epochs cannot be found there, so adoptEpochs calls write and returns its error.
 func (f *epochFile) save() {
 	if err := f.write(); err != nil && !errors.Is(err, ErrClosed) && !f.log.isClosed() {
 		f.log.dir.log.Warn("failed to write leader-epoch-checkpoint", "topic", f.log.topic, "partition", f.log.partition, "err", err)

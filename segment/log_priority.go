@@ -14,7 +14,7 @@ import (
 //	Data     a producer's records, which are refused first
 //	Replica  records that a follower copies; they may use half of the headroom
 //	Broker   dead letters and copies of delayed messages; they may use all of the headroom
-//	Marker   transaction markers; they may also use the reserve
+//	Marker   transaction markers and a queue's small hidden batches (hasMarkerPriority); they may also use the reserve
 //
 // The headroom exists for queues. Before a queue can delete an old record, it may have to store the record again: as a dead
 // letter, or as a copy of a message that is still delayed.

@@ -74,7 +74,8 @@ func (lf *logFiles) replayBatchesOf(seg *segment, fromOffset, gapsBelow int64, r
 		pos, minOffset = nextPos, nextOffset
 	}
 	for pos < seg.size {
-		if bad, ok := seg.badAt(pos); ok && pos >= bad.From { // pos is in a range that is known to be corrupt
+		// badAt returns the first known corrupt range at or after pos. The range is skipped only if pos is inside it.
+		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 			skipTo(bad.To, bad.ToOffset)
 			continue
 		}

@@ -23,7 +23,8 @@ type resumePoints struct{ byConn sync.Map }
 // resumePoint describes the last fetch of a connection that has left out a partition with records.
 type resumePoint struct {
 	leftOut partitionKey // the first partition that had records but returned none
-	// served and offset are the first partition that returned data, if any, and where it was read.
+	// served is the first partition that returned data, if any, and offset is its fetch offset. chooseStart compares them
+	// with the next request, to tell whether the client has advanced.
 	served partitionKey
 	offset int64
 }
@@ -44,8 +45,8 @@ func (op *fetchOp) chooseStart() {
 		return
 	}
 	p := v.(resumePoint)
-	// A client that has not advanced in the partition that was served asks for the same records again. Such a fetch is
-	// read in the order of the request, as in Kafka.
+	// A client that has not advanced in the partition that was served asks for the same records again. Starting at
+	// leftOut could leave no room for those records. Such a fetch is read in the order of the request, as in Kafka.
 	asksAgain := func(e *fetchEntry) bool { return e.key == p.served && e.fetch.fetchOffset <= p.offset }
 	if slices.ContainsFunc(op.entries, asksAgain) {
 		return
@@ -77,8 +78,10 @@ func (op *fetchOp) noteResumePoint() {
 	op.s.resumePoints.set(op.r.Conn, p)
 }
 
-// isLeftOut reports whether an entry without data may have records to return: its result is not final (as an
-// error is), its remaining records are not known to be hidden, and its fetch offset is below the end that the client may see.
+// isLeftOut reports whether an entry without data may have records to return. All of these must be true:
+//   - The entry has no error, diverging epoch or preferred read replica to report (endsFetch).
+//   - Its remaining records are not known to be hidden.
+//   - Its fetch offset is below the end that the client may see.
 func (op *fetchOp) isLeftOut(e *fetchEntry) bool {
 	return !e.endsFetch() && e.search.end == endNotHidden && e.fetch.fetchOffset < op.bound(e)
 }
@@ -88,7 +91,7 @@ func (op *fetchOp) entryAt(i int) *fetchEntry { return op.entries[(op.start+i)%l
 
 // rotateSession moves to the end of the session's order the partitions that have returned data, and those that were
 // scanned for visible records. The partition that was scanned first becomes the very last, because it had the largest
-// share of the bytes that one pass may scan.
+// share of the bytes that one pass may scan. A pass is one read of the fetch's active partitions (fetchOp.collect).
 func (op *fetchOp) rotateSession() {
 	var firstScanned *fetchEntry
 	for i := range op.entries {

@@ -29,12 +29,14 @@ type round struct {
 	work    int                      // the number of items handled, which lengthens the pause after the round
 }
 
-// A question is one asynchronous request of a round. It involves three functions:
+// A question is one asynchronous request of a round. Its three functions run in this order (peek is an example):
 //
-//   - The question itself starts the request, and does not block.
-//   - answer is called, on any goroutine, when the request has ended. It hands store to the round's goroutine.
-//   - store saves the result. It runs only on the round's goroutine, so the round needs no lock. It does not run if the
-//     answer is late.
+//  1. ask calls the question, which starts the request and does not block.
+//  2. When the request has ended, its callback calls answer, on any goroutine. ask supplies answer, which only sends its
+//     argument store to the round's goroutine.
+//  3. ask calls store, unless the answer is late. The question supplies store, which saves the result in the round.
+//
+// Only the round's goroutine runs store, so the round needs no lock.
 type question func(answer func(store func()))
 
 func newRound(o Options) *round {
@@ -59,7 +61,8 @@ func (r *round) measure(ctx context.Context) {
 			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // Unknown (-1) without an answer
 		}
 	}
-	// Have the leaders count the records behind each lag, which leaves out hidden offsets such as transaction markers.
+	// So far each lag is a number of offsets. Ask the leaders how many records it contains. The difference is the hidden
+	// offsets, such as transaction markers, which are subtracted from the lag.
 	r.subtractHidden(ctx)
 	// Where no count came, the lag of a share group follows from its position, which only a share coordinator knows.
 	ask(ctx, r.peeks())
@@ -96,7 +99,7 @@ func ask(ctx context.Context, questions []question) {
 			store()
 			pending--
 		case <-ctx.Done():
-			return // the remaining results stay as they are until the next round
+			return // the unanswered questions store nothing, so their positions keep the Unknown that peek has set
 		}
 	}
 }
@@ -109,7 +112,7 @@ func (r *round) addGroup(g group.Progress) {
 		if t == nil {
 			continue
 		}
-		known := r.offsetsOf(t)
+		known := r.offsetsOf(t) // the round's entry for the topic, shared by all groups that read it
 		known.groups++
 		positions := make([]Position, 0, len(offsets))
 		for _, o := range offsets {
@@ -155,7 +158,8 @@ func (r *round) peeks() (questions []question) {
 				if p.hidden.counted() {
 					continue
 				}
-				partitionSize := t.offsets.partitions[p.Partition].lag(Position{}) // the lag from offset 0
+				// The lag of the zero Position is the high watermark minus the log start offset, or Unknown.
+				partitionSize := t.offsets.partitions[p.Partition].lag(Position{})
 				if partitionSize > 0 {
 					key := sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}
 					questions = append(questions, r.peek(key, p))
