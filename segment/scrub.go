@@ -167,11 +167,8 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 // A failed scrub still returns true, so that the caller goes on to the next segment. While the segment is read, pace
 // notices the closing. The exits that skip a segment never reach pace, so they check s.ctx, except after an error from open.
 //
-// scrub does not retry. The next periodic pass, if passes are on, visits the segment again. The failures differ in whether
-// reads may repeat their request:
-//   - If the segment is not opened or the whole disk is unreadable, scrub records no ranges and calls allowScrubRetry.
-//   - If the scan ends with an error or the segment has changed, scrub does not call allowScrubRetry. Only a new cause, such
-//     as an I/O error in a read or Log.ScrubAt, then requests another scrub.
+// scrub does not retry. After a failure it calls allowScrubRetry, so that a later read can request another scrub. The next
+// periodic pass, if passes are on, also visits the segment again.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	// If the file cannot be opened, checkFile sets seg.openFailure. The whole segment then counts as one corrupt range,
 	// and there is nothing to read.
@@ -220,6 +217,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	}
 	published := l.markCorrupt(seg, check.size, check.Found) // false if the segment has changed during the scrub
 	if err != nil || !published {
+		seg.allowScrubRetry()
 		return true // the scrub is incomplete, so a suspect segment stays suspect until a later scrub completes
 	}
 	// All corrupt ranges are known now, so clear seg.suspect. A segment that was suspect and has no corrupt range needs no
