@@ -74,8 +74,8 @@ func (b *Broker) serveControllerClients() {
 	// would count against the Transport's limit on handshakes in progress, and could keep nodes out.
 	servesNodes := func(*server.Listener) bool { return true }
 	d := b.newDispatcher(image, servesNodes)
-	// The Transport keeps the connections that begin with a node's handshake (its hello). A handshake can thus arrive here
-	// only after a client's request, which is an error.
+	// The Transport keeps the connections that begin with a node's hello. So a hello reaches this dispatcher only on a
+	// connection that began as a client's, and such a hello is refused.
 	refuseHandshake := func(r *server.Request) { r.Fail("a node's hello follows a client's request") }
 	d.Serve(b.controllerTable(d), refuseHandshake)
 	d.Open()
@@ -85,7 +85,7 @@ func (b *Broker) serveControllerClients() {
 	o := b.serverOptions(b.config, cores, d)
 	o.Listeners = nil // the Transport accepts the connections
 	o.Loops = 1       // even if net.event.loops is set
-	o.NodeAPIKey = 0  // no API key is treated as a node's handshake, because nodes do not use this server
+	o.NodeAPIKey = 0  // means none: a node's hello gets no exemption from this server's limits
 	// Produce is not served, so the size limit of the other requests applies to all.
 	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
 	// Requests and responses get at most as much memory as those of HTTP callers do.
@@ -120,7 +120,7 @@ func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 			table = append(table, a)
 		}
 	}
-	// The brokers can enforce ACLs although this controller has no authorizer. Its listener would then be a way around the
+	// Suppose that the brokers enforce ACLs, but this controller has no authorizer. Its listener would be a way around the
 	// ACLs, so it serves only super users while the cluster enforces them.
 	if !b.config.Cluster.IsBroker && !b.authorizer.Enabled() {
 		d.GuardUnenforcedACLs(table, b.config.Authorization, b.meta.Image, b.log)

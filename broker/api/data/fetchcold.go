@@ -80,8 +80,8 @@ func (op *fetchOp) readCold() {
 		})
 		return
 	}
-	// A fetch that has parked after an earlier cold read now responds with any data, even less than its min_bytes. The
-	// data may never stay in the page cache, and every wake-up would then cause another cold read.
+	// If this is the fetch's second cold read (wasCold), it responds with any data, even less than its min_bytes. The kernel
+	// might keep evicting that data from the page cache, and every wake-up would then cause another cold read.
 	hasDataFromRepeatedRead := op.wasCold && op.bytes > 0
 	if op.satisfied() || hasDataFromRepeatedRead || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
 		op.finish()
