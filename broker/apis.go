@@ -20,7 +20,7 @@ import (
 //
 // A row names the API key, the lowest and the highest supported version, the authorization rule and the handler. The
 // constructor says how the handler is called:
-//   - Hot: the handler starts on the event loop, and decodes and authorizes the request itself, so the row has no rule.
+//   - Hot: the handler starts on the network event loop. It decodes and authorizes the request itself, so the row has no rule.
 //   - Sync: the handler runs on the connection's goroutine and returns the response.
 //   - Async: like Sync, but the handler passes the response to a callback, possibly later.
 //   - OnConnection: like Async, for a handler that needs the client's connection.
@@ -35,11 +35,11 @@ import (
 //   - Blocking: the connection's next request waits for the response of an Async handler.
 //   - Costs: the limits on the size of the request and the response, as a cost.Bound.
 //
-// The methods of that Bound describe the handler:
-//   - That(cost.Waits): it blocks.
-//   - That(cost.Defers): it replies after a write.
-//   - That(cost.Lists): it builds a response of unknown size.
-//   - Collecting(): it waits while data on all partitions or ACLs is collected.
+// Package cost has a Bound for each shape of request, such as cost.Partitions. The methods of a Bound add what the handler does:
+//   - That(cost.Waits): the handler blocks.
+//   - That(cost.Defers): the handler replies after a write.
+//   - That(cost.Lists): the handler builds a response of unknown size.
+//   - Collecting(): the handler waits while data on all partitions or ACLs is collected.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 	// guide answers Metadata and FindCoordinator. A broker that is cut off from the cluster has outdated metadata, and its
 	// clients should ask another broker. In the rows that guide.Guard wraps, such a broker refers the client to another
@@ -48,8 +48,9 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin, Image: b.meta.Image,
 		Groups: b.groups, Transactions: b.transactions, ShareState: b.shareCoordinator,
 	}
-	// These two rows serve only brokers, and are the arguments of ForBrokers below. Brokers produce dead letters and audit
-	// events. A share coordinator sends a ShareFetch to make a leader load or forget the state of a share partition.
+	// The next two rows serve only brokers, and are the arguments of ForBrokers below. A broker sends Produce to write to
+	// dead-letter topics and to the audit log. A share coordinator sends ShareFetch to make a leader load or forget the state
+	// of a share partition.
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	fromShareCoordinator := dispatch.Async(kmsg.ShareFetch, 1, 2, access.ShareFetch, b.shares.FromCoordinator)
 	tokens := admin.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forwarder.Forward}
@@ -81,7 +82,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.DescribeACLs, 1, 3, access.DescribeACLs, b.admin.DescribeACLs).ReadOnly().Costs(cost.Filter.That(cost.Lists)),
 		dispatch.Sync(kmsg.CreateACLs, 1, 3, access.CreateACLs, b.forwarder.AlterACLs).Costs(cost.Entities.That(cost.Waits)),
 		dispatch.Sync(kmsg.DeleteACLs, 1, 3, access.DeleteACLs, b.forwarder.AlterACLs).Costs(cost.Entities.Collecting()),
-		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.markers.WriteTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
+		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.txnMarkers.WriteTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
 		dispatch.Async(kmsg.TxnOffsetCommit, 0, 6, access.TxnOffsetCommit, b.groups.TxnOffsetCommit).Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Sync(kmsg.DescribeConfigs, 1, 4, access.DescribeConfigs(b.extensions), b.describeConfigs).
 			ReadOnly().BetweenBrokers().Costs(cost.Partitions.That(cost.Waits)),
@@ -150,7 +151,7 @@ func APIBounds() map[int16]cost.Bound {
 
 // ControllerAPIs returns the keys of the APIs that the controller listener serves. Tests use it to cover them all.
 func ControllerAPIs() (keys []int16) {
-	// IsBroker makes controllerTable skip the only step that needs the dispatcher and the node's components.
+	// With IsBroker set, controllerTable needs neither a dispatcher nor the node's components, so an empty Broker is enough.
 	b := &Broker{config: &config.Broker{Cluster: config.Cluster{IsBroker: true}}}
 	for _, a := range b.controllerTable(nil) {
 		keys = append(keys, a.Key)

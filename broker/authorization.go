@@ -24,7 +24,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	if c.File == "" && !c.Topic && !b.config.Authorization.Enabled {
 		return nil
 	}
-	// The function Check tests a node's setup and must write nothing, so it only examines the audit file.
+	// A dry run of the start (Check in check.go) must write nothing, so it only examines the audit file.
 	if b.checkOnly {
 		return preflight.CheckAuditFile(c.File)
 	}
@@ -33,7 +33,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	// The events go to the audit file, to the audit topic, or else to the server log. Only a broker can write to the topic.
 	switch {
 	case c.File != "":
-		// Writing no events shows whether the file can be opened.
+		// Write an empty list of events, to find out now whether the file can be opened.
 		if err := audit.File(c.File).Write(ctx, nil); err != nil {
 			return fmt.Errorf("audit.log.file: %w", err)
 		}

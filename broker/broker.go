@@ -45,7 +45,8 @@ type Options struct {
 	Starting func()                        // if not nil, called periodically while a start makes progress or waits for nodes
 	// LogLevel is the minimum level of Logger, which admin clients read and change. If it is nil, their changes have no effect.
 	LogLevel *slog.LevelVar
-	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
+	// InCluster, if not nil, is called during the start as soon as the node is known to be one of several. The start may then
+	// wait for the other nodes.
 	InCluster func()
 	// Pending, if not nil, reports that the caller has yet to apply the node's file of definitions (the YAML file of
 	// `millrace apply`). The health checks then say that the node is not ready.
@@ -54,7 +55,7 @@ type Options struct {
 	StateDir string
 	// Storage says whether the node may found a new cluster if its log dirs are empty although StateDir records an earlier one.
 	Storage membership.Storage
-	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
+	// FeatureLevel is the feature level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
 	// ClaimWait guards against founding a second cluster by mistake. A node with empty log dirs may belong to an existing
 	// cluster, so it waits this long before it serves. A cluster that counts the node as a member can "claim" it meanwhile,
@@ -65,29 +66,30 @@ type Options struct {
 	// ClockOffset, if not nil, returns a duration to add to the machine's wall clock, to simulate a wrong clock. Tests set
 	// it.
 	ClockOffset func() time.Duration
-	// Decoders, if not nil, takes the place of the schema registry for the queue feature's filters on fields. Tests set it.
+	// Decoders, if not nil, decodes records in place of the schema registry when the queue feature filters them by the
+	// value of a field. Tests set it.
 	Decoders framing.Decoders
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
 type Broker struct {
-	config        *config.Broker
-	nearMisses    []error // misspelled config keys; kept here because joining a cluster replaces config
-	version       string
-	clusterID     string
-	log           *slog.Logger
-	logLevel      *slog.LevelVar
-	recentLog     status.RecentLog // keeps the latest log lines of level info and above
-	startup       *status.Startup  // tracks the current step of the start, and receives the log lines too
-	badRequests   *badrequest.Log
-	quotas        *quota.Limiter
-	startDuration time.Duration
-	clock         *clock.Clock
-	memory        memory.Budget
-	memoryWatch   memory.Watch
-	tls           *security.TLS
-	logins        *security.Logins
-	checkOnly     bool // set by Check: startSecurity must write nothing
+	config         *config.Broker
+	misspelledKeys []error // one error for each misspelled config key; kept here because joining a cluster replaces config
+	version        string
+	clusterID      string
+	log            *slog.Logger
+	logLevel       *slog.LevelVar
+	recentLog      status.RecentLog // keeps the latest log lines of level info and above
+	startup        *status.Startup  // tracks the current step of the start, and receives the log lines too
+	badRequests    *badrequest.Log
+	quotas         *quota.Limiter
+	startDuration  time.Duration
+	clock          *clock.Clock
+	memory         memory.Budget
+	memoryWatch    memory.Watch
+	tls            *security.TLS
+	logins         *security.Logins
+	checkOnly      bool // set by Check: startSecurity must write nothing
 
 	dirs               *logdirs.Dirs
 	decompressionSlots *decompress.Slots
@@ -95,6 +97,7 @@ type Broker struct {
 	authorizer *auth.Authorizer // nil: everything is allowed
 	audit      *audit.Log       // nil: no events are kept
 
+	// A feature is an optional part of the server, such as tiered storage or queues.
 	features []feature
 	seams    seams  // the hooks that the features install in the core; see features.go
 	offers   offers // the functions that the features provide to each other
@@ -106,14 +109,14 @@ type Broker struct {
 	gateway    *gateway.Gateway
 	httpRouter *gateway.Router
 
-	pending  func() bool     // see Options.Pending
-	started  atomic.Bool     // the components of the node's roles exist
-	running  context.Context // canceled by stop at shutdown, which ends the waits for other nodes
-	stop     context.CancelFunc
-	watchers sync.WaitGroup // the goroutines that end when running is canceled
-	failed   chan error     // holds the first fatal error; see Done
-	shutdown sync.Once
-	stopErr  error // the result of Shutdown
+	hasPendingDefinitions func() bool     // see Options.Pending
+	started               atomic.Bool     // the components of the node's roles exist
+	running               context.Context // canceled by cancelRunning at shutdown, which ends the waits for other nodes
+	cancelRunning         context.CancelFunc
+	backgroundTasks       sync.WaitGroup // the goroutines that end when running is canceled
+	failed                chan error     // holds the first fatal error; see Done
+	shutdownOnce          sync.Once
+	shutdownErr           error // the result of Shutdown
 
 	extensions extension.Table // the requests that Millrace adds to Kafka's
 }
@@ -142,14 +145,14 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	started := time.Now()
 	b := newBroker(&o)
 	if err := b.start(ctx, o); err != nil {
-		b.stop()
+		b.cancelRunning()
 		cleanup, cancel := context.WithTimeout(context.Background(), failedStartDrainTimeout)
 		defer cancel()
 		return nil, errors.Join(err, b.close(cleanup))
 	}
 	b.startDuration = time.Since(started)
 	b.startStatus()
-	b.watchers.Go(b.watchMembership)
+	b.backgroundTasks.Go(b.watchMembership)
 	return b, nil
 }
 
@@ -171,25 +174,25 @@ func (o Options) files() logdirs.Files { return logdirs.Files{Dirs: o.Config.Log
 // logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
 var logClock func() time.Time
 
-// newBroker returns a node of which nothing is open yet. It changes *o: it fills in the defaults, lowers the config's
+// newBroker returns a node that has opened no file or port yet. It changes *o: it fills in the defaults, lowers the config's
 // limits to what the memory and the file descriptors allow, and wraps the logger.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
 	budget := memory.NewBudget(o.Config, o.Memory)
-	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, clientConnections()))
+	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, maxClientConnections()))
 	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
 	// Log lines also go to recentLog and startup, and repeated warnings about the same disk fault are rate limited.
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log, b.logLevel = o.Logger, o.LogLevel
-	b.pending = o.Pending
-	b.nearMisses = o.Config.NearMisses
-	b.running, b.stop = context.WithCancel(context.Background())
+	b.hasPendingDefinitions = o.Pending
+	b.misspelledKeys = o.Config.NearMisses
+	b.running, b.cancelRunning = context.WithCancel(context.Background())
 	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
 	b.tls = security.NewTLS(b.running, o.Logger)
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.Throttled)
 	b.callChannels = map[peer.Purpose]*callChannel{}
-	b.httpRouter = &gateway.Router{Budget: gateway.NewBudget(httpConnections())}
+	b.httpRouter = &gateway.Router{Budget: gateway.NewBudget(maxHTTPConnections())}
 	b.gateway = gateway.New(gateway.Options{
 		Seed: b.httpRouter.Seed, Dial: b.httpRouter.Dial, NewClients: o.Web.NewClients,
 		Unready: b.unreadyFor, AnyOffline: b.httpRouter.AnyOffline, Listeners: b.httpRouter.ClientListeners, PortURL: b.portURL,
@@ -201,7 +204,7 @@ func newBroker(o *Options) *Broker {
 	})
 	b.member = membership.New(membership.Options{
 		Config: o.Config, Files: o.files(), StateDir: o.StateDir, Storage: o.Storage, ClaimWait: o.ClaimWait, InCluster: o.InCluster,
-		Starting: o.Starting, SilenceTimeout: o.Timeouts.Connection, ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
+		Starting: o.Starting, SilenceTimeout: o.Timeouts.SilenceTimeout, ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
 	})
 	b.features, b.offers = newFeatures(b), newOffers()
 	b.extensions = Extensions()
@@ -214,7 +217,7 @@ const failedStartDrainTimeout = time.Second
 // start takes the steps that the package documentation lists. After an error the caller must close b.
 func (b *Broker) start(ctx context.Context, o Options) error {
 	hasMemoryLimit := o.Memory > 0
-	b.watchers.Go(func() { b.memoryWatch.Run(b.running, hasMemoryLimit, b.log) })
+	b.backgroundTasks.Go(func() { b.memoryWatch.Run(b.running, hasMemoryLimit, b.log) })
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
@@ -248,8 +251,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
-	// b.clock keeps the time on which the cluster agrees. From now on it saves its state in each log dir, for as long as
-	// d.Err reports no failure.
+	// b.clock keeps the time on which the cluster agrees. Have it save its state in each log dir, for as long as that dir
+	// has not failed.
 	for _, d := range b.dirs.Opened {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
@@ -265,28 +268,31 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		return err
 	}
 	b.logins.WarnOfUsers(b.config)
-	start, err := b.dirs.CountStart(b.meta)
+	countedStart, err := b.dirs.CountStart(b.meta)
 	if err != nil {
 		return err
 	}
 
 	// Steps 5 to 7: start the node's role.
 	if b.config.Cluster.IsBroker {
-		err = b.startBrokerRole(ctx, o, start)
+		err = b.startBrokerRole(ctx, o, countedStart)
 	} else {
 		err = b.startControllerOnly(ctx)
 	}
 	if err != nil {
 		return err
 	}
+	// The controller now knows of any rollback or lost metadata that the log dirs had recorded, so drop those records.
 	if err := b.dirs.FinishStart(); err != nil {
 		return err
 	}
 
-	// In the background, keep the node's record of the members up to date, and likewise its settings in the metadata.
+	// In the background, keep two things up to date: the node's stored list of the cluster's members, and the copy of the
+	// node's settings in the metadata.
 	b.member.KeepMembers(b.running)
-	b.client.PublishSettings(ctx, b.settings())
-	// A node without configured voters may still have to ask to become a voter. The audit log records those requests.
+	b.client.PublishSettings(ctx, b.publishedSettings())
+	// A node without configured voters may still have to ask to become a voter of the metadata quorum.
+	// The audit log records those requests.
 	b.member.SettleVoters(b.running, b.audit.Answered)
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
@@ -295,10 +301,11 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	return b.serveHTTP(o.Web, secureHTTP)
 }
 
-// resolveMembership asks which cluster the node belongs to. If the node joins a cluster now or has joined one before, that
-// gives it b.clusterID, and a b.config with its node ID. For any other node b.clusterID stays empty, and openDirs finds it.
+// resolveMembership finds out which cluster the node belongs to. If the node joins a cluster now or has joined one before,
+// resolveMembership sets b.clusterID, and replaces b.config with one that has the node's ID. For any other node b.clusterID
+// stays empty until openDirs sets it.
 func (b *Broker) resolveMembership(ctx context.Context) (err error) {
-	b.clusterID, err = b.member.Resolve(ctx, b.nodes)
+	b.clusterID, err = b.member.Resolve(ctx, b.nodeAuth)
 	b.config = b.member.Config()
 	return err
 }
@@ -326,8 +333,8 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	if err := b.dirs.Open(paths, b.config, b.clusterID, b.declared().sideFilePrefixes); err != nil {
 		return err
 	}
-	if b.memory.Cache > 0 {
-		b.watchers.Go(func() { memory.SizeCache(b.running, b.dirs.Cache, b.memory.Cache) })
+	if b.memory.Cache > 0 { // the memory budget includes a cache of log data
+		b.backgroundTasks.Go(func() { memory.SizeCache(b.running, b.dirs.Cache, b.memory.Cache) })
 	}
 	if newCluster {
 		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))
@@ -344,8 +351,8 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 	return nil
 }
 
-// startSecurity loads the credentials and rules that the node needs before it talks to any other.
-// It continues after an error, so that Check finds all problems.
+// startSecurity loads the credentials and rules that the node needs before it talks to any other node.
+// It continues after an error, so that Check, which calls it too, reports all problems at once.
 func (b *Broker) startSecurity(ctx context.Context) error {
 	listenersErr := b.tls.AddListeners(b.config)
 	authorizationErr := b.startAuthorization(ctx)
@@ -355,11 +362,11 @@ func (b *Broker) startSecurity(ctx context.Context) error {
 	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log) // not nil, even with an error
 	errs = errors.Join(errs, err)
 
-	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
+	b.nodeAuth, err = nodeauth.New(b.running, nodeauth.Options{
 		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator,
 		Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
 	})
-	b.logins.IsOwnUser = b.nodes.IsOwnUser
+	b.logins.IsOwnUser = b.nodeAuth.IsOwnUser
 	return errors.Join(errs, err)
 }
 
@@ -390,11 +397,11 @@ func (b *Broker) Done() <-chan error { return b.failed }
 //     waits at most 10 seconds for such a write.
 //   - The writes of a self-test to its unnamed files.
 func (b *Broker) Shutdown(ctx context.Context) error {
-	b.shutdown.Do(func() {
+	b.shutdownOnce.Do(func() {
 		b.handOver(ctx)
-		b.stopErr = b.close(ctx)
+		b.shutdownErr = b.close(ctx)
 	})
-	return b.stopErr
+	return b.shutdownErr
 }
 
 // close stops the components from the top down. Components that were never started are nil.
@@ -410,17 +417,17 @@ func (b *Broker) close(ctx context.Context) error {
 	b.gateway.Close()
 
 	// Answer the Kafka requests in flight. In a cluster, a forwarded request might wait for a controller that has stopped
-	// too, so b.stop ends such waits first. A standalone node is its own controller, and lets those requests finish.
+	// too, so such waits are canceled first. A standalone node is its own controller, and lets those requests finish.
 	if b.meta == nil || !b.meta.Alone() {
-		b.stop()
+		b.cancelRunning()
 	}
 	b.stopServing(ctx)
 	b.stopControllerClients(ctx)
 	b.closeAudit()
 
-	// Stop the background work and the delivery of new images, and then the components that they use.
-	b.stop() // for a standalone node; a second call does nothing
-	b.watchers.Wait()
+	// Stop the background work and the delivery of new metadata images, and then the components that they use.
+	b.cancelRunning() // a standalone node has not called it above; a second call does nothing
+	b.backgroundTasks.Wait()
 	if b.meta != nil {
 		b.meta.StopPublishing()
 	}

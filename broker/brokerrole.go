@@ -40,24 +40,24 @@ type brokerRole struct {
 	lifecycle          *cluster.Lifecycle
 	data               *data.Service
 	groups             *group.Service
-	lag                *grouplag.Monitor
+	lagMonitor         *grouplag.Monitor
 	status             *status.Recorder
-	connections        *connadmin.Service
-	handlers           map[kmsg.ConfigResourceType]extension.Handler // for Millrace's own requests; see collectHandlers
+	connectionAdmin    *connadmin.Service
+	handlers           map[kmsg.ConfigResourceType]extension.Handler // of the requests that Millrace adds; see collectHandlers
 	telemetry          *telemetry.Service
 	transactions       *txn.Service
 	shares             *share.Service
 	shareCoordinator   *sharestate.Service
-	shareState         *sharestate.Client
+	shareState         *sharestate.Client            // calls the share coordinators, on any broker
 	calls              *call.Client                  // for requests to other brokers, over callChannels[peer.Call]
 	callChannels       map[peer.Purpose]*callChannel // immutable once the listeners are bound
 	callHandlers       call.Handlers
-	router             *txn.Router
-	markers            *txn.MarkerHandler
+	txnRouter          *txn.Router
+	txnMarkers         *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
-	peerHandshakes     peer.Handshakes           // handshakes of nodes in progress on the inter-broker listener
-	outsiderHandshakes peer.Handshakes           // those on other listeners; separate, so that clients cannot displace nodes
+	peerHandshakes     peer.Handshakes           // the handshakes with other nodes that are in progress on the inter-broker listener
+	outsiderHandshakes peer.Handshakes           // the same on other listeners; separate, so that clients cannot displace nodes
 	controllerWatch    atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
 }
 
@@ -74,28 +74,29 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
 	// A cluster can lose committed metadata, for example through recover-quorum. A replica on this node may then hold the only
-	// copy of some records, although the remaining metadata would have the replica deleted or truncated. doubt says whether
-	// such a loss may have happened. If so, loadReplicas sets those replicas aside instead. One that is still assigned to this
-	// node starts again with an empty log, and doubt.Emptied lists it for the registration.
+	// copy of some records, although the remaining metadata would have the replica deleted or truncated. The variable doubt
+	// says whether such a loss may have happened. If so, loadReplicas sets those replicas aside instead. Such a replica starts
+	// again with an empty log if it is still assigned to this node, and doubt.Emptied lists it for the registration.
 	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
 	b.startup.Step("opening and recovering its partitions")
 	if err := b.loadReplicas(image, doubt, o); err != nil {
 		return err
 	}
 	// The listeners are bound before the broker registers, because the registration states their ports, and the controller
-	// treats a broker with a closed port as dead. Clients' requests wait until d.Open, which runs when this function returns.
-	d, err := b.listen(image, o)
+	// treats a broker that refuses connections as dead. Clients' requests wait until dispatcher.Open, which runs when this
+	// function returns.
+	dispatcher, err := b.listen(image, o)
 	if err != nil {
 		return err
 	}
-	defer d.Open()
+	defer dispatcher.Open()
 	b.startup.Step("registering with the controller")
 	if err := b.member.CheckIdentity(ctx, b.failed); err != nil {
 		// The node may belong to another cluster, so the waiting clients must get no answer from this one. With a canceled
-		// context, Shutdown closes their connections before the deferred d.Open lets their requests run.
-		ended, cancel := context.WithCancel(ctx)
+		// context, Shutdown closes their connections before the deferred dispatcher.Open lets their requests run.
+		canceled, cancel := context.WithCancel(ctx)
 		cancel()
-		_ = b.server.Shutdown(ended) // its error only says that connections were closed early
+		_ = b.server.Shutdown(canceled) // its error only says that connections were closed early
 		return err
 	}
 	b.serveControllerClients() // admin clients on the controller listener, if the node has one
@@ -108,7 +109,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 
 	// The partitions have their roles and the cluster's time is known, so the background work may begin.
 	b.dirs.AllowDeletion(b.client)
-	b.cleaner = b.dirs.StartCleaner(b.seams.holdsTombstones)
+	b.cleaner = b.dirs.StartCleaner(b.seams.holdsTombstones) // b.seams holds the hooks of the optional features
 	b.startAuditTopic()
 	b.watchLeaderships()
 	b.groups.Start()
@@ -133,7 +134,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, o Options)
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Logger: b.log,
-			Timeouts: o.Timeouts.forISR(b.config.Cluster.ReplicaLagTimeMax), SilenceTimeout: o.Timeouts.Connection,
+			Timeouts: o.Timeouts.forISR(b.config.Cluster.ReplicaLagTimeMax), SilenceTimeout: o.Timeouts.SilenceTimeout,
 			Memory:        b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers),
 			MaxBatchBytes: func() int64 { return b.meta.Image().MaxBatchBytes() },
 		},
@@ -163,7 +164,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	b.callHandlers = d.CallHandler
 	// Create the services, each after those that it uses.
 	b.prepareShareState(cfg)
-	b.router = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
+	b.txnRouter = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
 	// Without an authorizer, dataGuard must be a nil interface and not hold a nil pointer, so that Produce and Fetch skip
 	// their checks.
 	var dataGuard data.Guard
@@ -172,13 +173,13 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	}
 	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
-		Checks: b.seams.appendChecks, Now: b.clock.Now, Doubt: b.clock.Doubt,
+		Checks: b.seams.appendChecks, Now: b.clock.Now, ClockUncertainty: b.clock.Doubt,
 	}
 	b.data = data.New(data.Options{
 		Replicas:         b.replicas,
 		Guard:            dataGuard,
 		Checker:          checker,
-		AddToTransaction: b.router.AddToTransaction,
+		AddToTransaction: b.txnRouter.AddToTransaction,
 		RaiseHold:        b.seams.raiseHold,
 		Traffic:          &b.status.Traffic,
 		LogDirs:          len(b.dirs.Opened),
@@ -202,7 +203,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		ProducerIDs:       txn.NewProducerIDs(b.client, b.replicas.LargestProducerID, b.log),
 		Version:           func() int16 { return b.meta.Image().TransactionVersion() },
 		ExpiryMs:          b.dirs.ExpiryMs,
-		RewrittenMs:       b.seams.rewrittenMs,
+		RewrittenMs:       b.seams.lastFailbackMs,
 	})
 	b.groups = group.New(group.Options{
 		Host:     b.coordinatorHost(b.internalTopics().ForGroups()),
@@ -210,7 +211,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		Config:   cfg.GroupCoordinator,
 		ExpiryMs: b.dirs.ExpiryMs,
 
-		AddToTransaction: b.router.AddToTransaction,
+		AddToTransaction: b.txnRouter.AddToTransaction,
 		CreateTopics:     b.forwarder.Create,
 		MayCreate:        b.guard.MayCreate,
 		MayMatch:         b.guard.MayMatch,
@@ -219,9 +220,9 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 		Call:             b.calls.Call,
 		LogRefusal:       b.badRequests.MemberRefused,
 	})
-	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
+	b.txnMarkers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
-	b.connections = b.newConnectionAdmin()
+	b.connectionAdmin = b.newConnectionAdmin()
 	for _, f := range b.features {
 		f.connect(o)
 	}
@@ -236,7 +237,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	interBroker := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool {
 		return l.Name == cfg.Cluster.InterBrokerListener
 	})
-	early := b.early.take()
+	early := b.earlyListener.take()
 	options.Listeners[interBroker].Bound = early
 	b.server, err = server.Start(options)
 	if err != nil {
@@ -247,7 +248,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	}
 	l := b.server.Listeners()[interBroker]
 	b.listenForGateways(options, l)
-	if cfg.Cluster.SharesListener() { // the quorum's connections use this listener too
+	if cfg.Cluster.SharesListener() { // the metadata quorum's connections use this listener too
 		b.announce(l.AdvertisedHost, l.AdvertisedPort)
 	}
 	return d, nil
@@ -262,7 +263,7 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 //   - those in emptied, whose logs were set aside.
 func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.Start, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
-	info.Settings = b.settings()
+	info.Settings = b.publishedSettings()
 	for i, l := range b.server.Listeners() {
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
 	}
@@ -278,11 +279,12 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	if err != nil {
 		return fmt.Errorf("register with the controller: %w", err)
 	}
-	// The controller now knows of the restored log dirs, so they may record this start, after which they count as current.
+	// Each log dir counts the node's starts, so that an older copy can be recognized. The controller now knows of the restored
+	// log dirs, so they may record this start too. From then on they count as current.
 	b.dirs.CountRestored(start)
 	// The current image has the registration. Wait until every subscriber has seen it, so that the partitions have their
 	// roles before the broker asks to be unfenced.
-	registered := b.meta.Image().Version
+	registeredVersion := b.meta.Image().Version
 	b.replicas.Activate(epoch)
 	b.meta.Subscribe(image, b.replicas.Apply)
 	b.meta.Subscribe(image, b.reportTopicsToGroups)
@@ -290,7 +292,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.
 	b.meta.Subscribe(image, b.admin.TrackBrokers)
 	b.meta.Subscribe(image, b.admin.TrackDeletions)
 	b.meta.Subscribe(image, b.followQuotas)
-	if err := b.meta.AwaitPublished(ctx, registered); err != nil {
+	if err := b.meta.AwaitPublished(ctx, registeredVersion); err != nil {
 		return err
 	}
 	b.replicas.FinishStartup()
@@ -327,8 +329,8 @@ func (b *Broker) stopServing(ctx context.Context) {
 	for _, f := range slices.Backward(b.features) {
 		f.stop()
 	}
-	if b.lag != nil {
-		b.lag.Close()
+	if b.lagMonitor != nil {
+		b.lagMonitor.Close()
 	}
 	if b.groups != nil {
 		b.groups.Close() // answers waiting JoinGroup and SyncGroup requests, so that connections can drain
@@ -386,14 +388,14 @@ func (r *brokerRole) close(features []feature) {
 func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }
 
 func (b *Broker) startLagMonitor() {
-	b.lag = grouplag.Start(grouplag.Options{
+	b.lagMonitor = grouplag.Start(grouplag.Options{
 		Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call, Count: b.seams.countLag,
 		NowMs: b.clock.NowMs, Permits: b.authorizer.Permits,
 	})
 }
 
 // inSyncHighWatermark returns the high watermark of this broker's replica, or 0 unless the replica is in sync in the partition's
-// current leader epoch. Any other replica may have records that an unclean election has given up.
+// current leader epoch. Any other replica may have records that an unclean election has discarded.
 func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {
 	p, err := b.replicas.Lookup(t.Name, partition)
 	if err != nil || p.TopicID != t.ID || p.CheckFollowerRead(t.Partitions[partition].LeaderEpoch) != nil {
@@ -402,7 +404,7 @@ func (b *Broker) inSyncHighWatermark(t *meta.Topic, partition int32) int64 {
 	return p.HighWatermark()
 }
 
-// watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.
+// watchLeaderships installs a callback that tells each coordinator when the leadership of one of its partitions changes.
 func (b *Broker) watchLeaderships() {
 	b.replicas.OnLeadershipChange(func(p *replication.Partition, _ int32, _ bool) {
 		switch p.Topic {

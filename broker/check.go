@@ -17,12 +17,12 @@ func Check(ctx context.Context, o Options, r *preflight.Report) {
 	o.Logger = r.Logger()
 	b := newBroker(&o)
 	b.checkOnly = true
-	defer b.stop()
-	// Check the config, the files of earlier runs and the security settings. MustChange records an error, if there is one,
-	// and the check goes on. NearMisses are config keys that are probably misspelled.
+	defer b.cancelRunning()
+	// Check the config, the files of earlier runs and the security settings. r.MustChange records a non-nil error as
+	// something that the operator must change, and the check goes on. NearMisses are config keys that are probably misspelled.
 	r.MustChange(errors.Join(cfg.NearMisses...))
-	r.MustChange(meta.CheckLevelOfDirs(cfg.LogDirs))
-	r.MustChange(b.member.CheckFiles(true)) // true: read only
+	r.MustChange(meta.CheckLevelOfDirs(cfg.LogDirs)) // fails if the format of the stored metadata is too old
+	r.MustChange(b.member.CheckFiles(true /* readOnly */))
 	r.MustChange(b.startSecurity(ctx))
 	if b.servesHTTP() {
 		_, err := b.tls.AddHTTP(b.config)
@@ -44,7 +44,7 @@ func Check(ctx context.Context, o Options, r *preflight.Report) {
 	}
 	inUse := logdirs.Check(b.config, r) // whether a running node has locked a log dir
 	listeners.Check(r, inUse)
-	// Check that the memory suffices for the config.
+	// Check that the memory suffices for the config. r.Works records a finding that needs no action.
 	r.Works("cache: %s", b.memory.DescribeCache())
 	for _, w := range b.memory.Warnings(b.config) {
 		r.Logger().Warn(w)

@@ -12,10 +12,10 @@ import (
 // the conditions from the node's components, for the health checks, the metrics and DescribeCluster. The Check method of
 // a component adds its findings to the list that it is given.
 //
-//	conditions           everything that is wrong with the node
-//	readinessConditions  the part of it that cheap checks find
-//	unready              those of the readinessConditions because of which clients should use other nodes
-//	checkReady           fails for unready, and for pendingDefinitions
+//	conditions           returns everything that is wrong with the node
+//	readinessConditions  returns the subset that cheap checks find
+//	unreadyConditions    returns the subset of those that should send clients to other nodes
+//	checkReady           fails if there are unreadyConditions, or if the file of definitions is not applied yet
 //	checkInSync          fails as checkReady does, and also while a replica is catching up
 
 // readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may report the
@@ -40,8 +40,8 @@ func (b *Broker) conditions() condition.List {
 		return l // the components below may not exist yet
 	}
 	l = append(l, b.pendingDefinitions()...)
-	condition.CheckOpenFiles(&l, filesForClients())
-	for _, err := range b.nearMisses { // config keys that are probably misspelled
+	condition.CheckOpenFiles(&l, clientFileLimit())
+	for _, err := range b.misspelledKeys { // config keys that are probably misspelled
 		l.Add(condition.New(condition.Warning, condition.ConfigMisspelled, "%v, and restart the node", err))
 	}
 	b.clock.Status().Check(&l)
@@ -69,7 +69,7 @@ func (b *Broker) checkBrokerRole(l *condition.List) {
 	b.transactions.CheckOutages(l, "transactions")
 	b.shareCoordinator.CheckOutages(l, "share groups")
 	b.transactions.CheckOverdue(l)
-	b.lag.Check(l)
+	b.lagMonitor.Check(l)
 	b.shares.Check(l)
 	for _, f := range b.features {
 		f.checkHealth(l)
@@ -77,23 +77,25 @@ func (b *Broker) checkBrokerRole(l *condition.List) {
 }
 
 // pendingDefinitions returns a condition until the node's file of definitions (the YAML file of `millrace apply`) is
-// applied. That condition fails the health checks. It is not part of Broker.unready, because the node's metadata and
+// applied. That condition fails the health checks. It is not among the unreadyConditions, because the node's metadata and
 // replicas are current, so clients may use the node.
 func (b *Broker) pendingDefinitions() condition.List {
-	if !b.pending() {
+	if !b.hasPendingDefinitions() {
 		return nil
 	}
 	return condition.List{condition.New(condition.Problem, condition.DefinitionsPending, "the node has not applied its file of definitions yet; its log says why")}
 }
 
 // checkReady answers /readyz.
-func (b *Broker) checkReady() error { return append(b.unready(), b.pendingDefinitions()...).Err() }
+func (b *Broker) checkReady() error {
+	return append(b.unreadyConditions(), b.pendingDefinitions()...).Err()
+}
 
-// unready returns the conditions because of which clients should use other nodes.
-func (b *Broker) unready() condition.List { return b.readinessConditions().Unready() }
+// unreadyConditions returns the conditions that should send clients to other nodes.
+func (b *Broker) unreadyConditions() condition.List { return b.readinessConditions().Unready() }
 
-// checkInSync returns an error unless the node is ready and its replicas have caught up. A rolling restart may then stop
-// the next node.
+// checkInSync returns an error unless the node is ready and its replicas have caught up. Once it returns nil, a rolling
+// restart may stop the next node.
 func (b *Broker) checkInSync() error {
 	if err := b.checkReady(); err != nil {
 		return err
@@ -115,10 +117,10 @@ func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 		r.Conditions, r.Version = b.conditions(), b.version
 	case condition.Controllers: // their reports are added at the end
 	default:
-		r.Conditions = b.unready()
+		r.Conditions = b.unreadyConditions()
 	}
-	// The report states the metadata on which the node acts. On a broker that is the image which its replicas have been
-	// given, and which can be older than the latest one.
+	// Report the version of the metadata on which the node acts. On a broker, that is the metadata that has been applied to
+	// its replicas, which can be older than the latest.
 	r.MetadataVersion = b.meta.Image().Version
 	if b.started.Load() && b.config.Cluster.IsBroker {
 		r.MetadataVersion = b.replicas.Applied().Version
@@ -131,16 +133,17 @@ func (b *Broker) conditionReport(scope condition.Scope) condition.Report {
 
 // Liveness is the result of Broker.Ping.
 type Liveness struct {
-	// LoopsAnswered has an element for each event loop. A node that is only a controller has none.
+	// LoopsAnswered says for each event loop whether it has answered the previous ping. A node that is only a controller
+	// has no event loops.
 	LoopsAnswered []bool
 	// Writers has an element for each log dir that is online.
 	Writers []WriterLiveness
 }
 
-// WriterLiveness describes the writer of a log dir.
+// WriterLiveness describes the writer of a log dir, the goroutine that writes its appends to disk.
 type WriterLiveness struct {
 	Dir string
-	// Answered is also true while the writer waits for its disk.
+	// Answered is true if the writer has answered the previous ping, or is waiting for its disk.
 	Answered bool
 	// Stalled is true while the log dir completes none of its operations.
 	Stalled bool

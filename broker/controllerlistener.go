@@ -17,8 +17,8 @@ import (
 )
 
 // controllerAPIs are the APIs that the controller listener serves with the same handlers as a broker. controllerTable adds
-// DescribeCluster and DescribeConfigs, and the result is what Kafka's controller offers to clients. As in Kafka, Metadata
-// is missing, which is how a client learns that it has not reached a broker.
+// DescribeCluster and DescribeConfigs, and the result is what Kafka's controller offers to clients. As in Kafka, the Metadata
+// API is not served, which is how a client learns that it has not reached a broker.
 var controllerAPIs = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
 	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
@@ -44,7 +44,7 @@ type controllerClients struct {
 // controllerAcceptor returns the Acceptor for the controller listener with the given name. It authenticates nodes, audits
 // refused TLS handshakes, and passes the connections of Kafka clients to controllerClients.
 func (b *Broker) controllerAcceptor(name string) peer.Acceptor {
-	a := b.nodes.Acceptor(name)
+	a := b.nodeAuth.Acceptor(name)
 	a.TLSRefused = func(from net.Addr, err error) {
 		c := server.Client{Listener: &server.Listener{Name: name}}
 		c.Host, _, _ = net.SplitHostPort(from.String())
@@ -69,13 +69,14 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	// If servesNodes is true, the dispatcher applies the connection rate quota to a connection's first request, instead of
-	// delaying the new connection. This listener needs that, although nodes never reach this server. A delayed connection
-	// would count against the Transport's limit on handshakes in progress, and could keep nodes out.
+	// The connection rate quota must not delay new connections on this listener. A delayed connection would count against
+	// the Transport's limit on handshakes in progress, and could keep nodes out. On a listener that serves nodes, the
+	// dispatcher applies the quota to a connection's first request instead. So declare that this listener serves nodes,
+	// although they never reach this server.
 	servesNodes := func(*server.Listener) bool { return true }
 	d := b.newDispatcher(image, servesNodes)
-	// The Transport keeps the connections that begin with a node's hello. So a hello reaches this dispatcher only on a
-	// connection that began as a client's, and such a hello is refused.
+	// A node opens a connection with a handshake request, its hello, and the Transport keeps such connections. So a hello
+	// reaches this dispatcher only on a connection that began as a client's, and is refused.
 	refuseHandshake := func(r *server.Request) { r.Fail("a node's hello follows a client's request") }
 	d.Serve(b.controllerTable(d), refuseHandshake)
 	d.Open()
@@ -87,11 +88,15 @@ func (b *Broker) serveControllerClients() {
 	o.Loops = 1       // even if net.event.loops is set
 	o.NodeAPIKey = 0  // means none: a node's hello gets no exemption from this server's limits
 	// Produce is not served, so the size limit of the other requests applies to all.
-	o.MaxFrameBytes, o.MaxProduceBytes = o.MaxControlBytes, 0
-	// Requests and responses get at most as much memory as those of HTTP callers do.
-	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
-	// Connections get an eighth of a broker's limits.
-	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8
+	o.MaxFrameBytes = o.MaxControlBytes
+	o.MaxProduceBytes = 0
+	// Requests and responses get at most as much memory as those of the HTTP gateway do.
+	o.MaxInputBytes = min(o.MaxInputBytes, b.memory.Gateway)
+	o.MaxOutputBytes = min(o.MaxOutputBytes, b.memory.Gateway)
+	// Admin clients are few too, so their connections get only an eighth of a broker's limits.
+	o.MaxClients /= 8
+	o.MaxConnMemory /= 8
+	o.MaxSocketBytes /= 8
 	clients := &controllerClients{OnDemand: server.NewOnDemand(o), listener: server.ExternalListener(server.ListenerConfig{
 		Name: name, TLS: b.tls.Of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),
 	})}
@@ -103,21 +108,22 @@ func (b *Broker) serveControllerClients() {
 	}
 }
 
-// controllerTable lists the APIs of the controller listener.
+// controllerTable returns the APIs of the controller listener, which it selects from a broker's API table.
 func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 	describeCluster := func(_ server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 		leadership, _ := b.meta.Leadership() // the second result is a channel for changes
 		return admin.DescribeControllers(req, b.meta.Image(), b.meta.Members().Voters, leadership.Leader)
 	}
 	var table []*dispatch.API
-	for _, a := range b.table(d) {
-		switch key := kmsg.Key(a.Key); {
-		case key == kmsg.DescribeCluster:
-			table = append(table, dispatch.Sync(key, a.Min, a.Max, access.DescribeControllers, describeCluster).ReadOnly().Costs(cost.Single))
+	for _, api := range b.table(d) {
+		switch key := kmsg.Key(api.Key); {
+		case key == kmsg.DescribeCluster: // describes the controllers instead of the brokers
+			table = append(table,
+				dispatch.Sync(key, api.Min, api.Max, access.DescribeControllers, describeCluster).ReadOnly().Costs(cost.Single))
 		case key == kmsg.DescribeConfigs: // without the resource types that Millrace adds on brokers
-			table = append(table, dispatch.Sync(key, a.Min, a.Max, a.Rule, b.admin.DescribeConfigs).ReadOnly().Costs(a.Bound))
+			table = append(table, dispatch.Sync(key, api.Min, api.Max, api.Rule, b.admin.DescribeConfigs).ReadOnly().Costs(api.Bound))
 		case slices.Contains(controllerAPIs, key):
-			table = append(table, a)
+			table = append(table, api)
 		}
 	}
 	// Suppose that the brokers enforce ACLs, but this controller has no authorizer. Its listener would be a way around the

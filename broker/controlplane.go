@@ -30,24 +30,29 @@ import (
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
 // controller.
 type controlPlane struct {
-	member     *membership.Node // how this node founds or joins a cluster
-	nodes      *nodeauth.Policy // how nodes authenticate each other
-	transport  *transport.Transport
-	meta       *meta.Store
-	controller *controller.Controller // nil unless the node has the controller role
-	client     *cluster.Client
-	early      earlyListener // the inter-broker listener, if it is bound before the server starts
-	guard      *access.Guard // nil without an authorizer
-	forwarder  cluster.Forwarder
-	admin      *admin.Admin
+	member        *membership.Node // how this node founds or joins a cluster
+	nodeAuth      *nodeauth.Policy // how nodes authenticate each other
+	transport     *transport.Transport
+	meta          *meta.Store
+	controller    *controller.Controller // nil unless the node has the controller role
+	client        *cluster.Client
+	earlyListener earlyListener // the inter-broker listener, if it is bound before the server starts
+	guard         *access.Guard // nil without an authorizer
+	forwarder     cluster.Forwarder
+	admin         *admin.Admin
 
 	controllerClients atomic.Pointer[controllerClients] // nil until admin clients may use the controller listener
 }
 
-// findClusterID opens the controller listener and returns the cluster ID. That is the ID of the cluster that the node has
-// joined, or the ID in the log dirs, or else the one that the voters agree on. isNew reports that the cluster is being
-// founded now. findClusterID waits for other nodes until ctx ends, and calls waiting periodically meanwhile.
-func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
+// findClusterID opens the controller listener and returns the cluster ID, which is the first of these that exists:
+//
+//  1. The ID of the cluster that the node has joined.
+//  2. The ID in the log dirs.
+//  3. The ID that the voters agree on.
+//
+// isNew reports that the cluster is being founded now. findClusterID waits for other nodes until ctx ends, and calls onWait
+// periodically meanwhile.
+func (b *Broker) findClusterID(ctx context.Context, dirs []string, onWait func()) (id string, isNew bool, err error) {
 	id, known, err := logdirs.StoredClusterID(dirs)
 	if err != nil {
 		return "", false, err
@@ -61,12 +66,14 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 	if b.clusterID != "" {       // set by resolveMembership for a node that has joined a cluster
 		id, known = b.clusterID, true
 	}
-	options := b.member.TransportOptions(id, waiting)
+	options := b.member.TransportOptions(id, onWait)
 	// A node that founds a quorum together with other voters must describe itself to them before its metadata log is open.
+	// That description is its statement. Other nodes have none.
 	if s := b.member.FirstVoterStatement(); s != nil {
 		options.BeforeStart = cluster.ServeStatement(*s)
 	}
-	// Ask who is at the voters' addresses before listening, so that a misconfigured node fails without misleading others.
+	// Check which nodes answer at the voters' addresses before listening, so that a misconfigured node fails before it can
+	// mislead other nodes.
 	if c := b.config.Cluster; !c.Standalone() && len(c.Voters) > 0 {
 		if err := transport.Probe(ctx, options); err != nil {
 			return "", false, err
@@ -79,23 +86,24 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 	return b.transport.FindClusterID(ctx)
 }
 
-// joinQuorum opens the metadata log and starts the controller, if the node has that role. It returns when the image is
-// up to date, and waits for a majority of the voters until ctx ends.
+// joinQuorum opens the metadata log and starts the controller, if the node has that role. It returns when the node's
+// metadata image is up to date. That needs a majority of the voters, for which it waits until ctx ends.
 func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
 
-	// Open the metadata log. That may replace the file in which Kafka's format step has left users, so they are read first.
+	// Opening the metadata log may replace the file in which `kafka-storage format` has left SCRAM users, so read them first.
 	formattedUsers := b.formattedUsers()
 	b.meta, err = meta.Open(b.metaOptions(o))
 	if err != nil {
 		return err
 	}
 	b.logins.UseMetadata(b.meta)
-	// Replays keeps the Kerberos authenticators that were used, so that none can be replayed at this node or another.
+	// Open the Kerberos replay cache. It keeps the authenticators that were used, so that none can be replayed at this node
+	// or another.
 	b.logins.Replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
-	b.nodes.SetMembers(b.memberAddresses)
+	b.nodeAuth.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster() // tells the caller that the start may wait for other nodes
 	}
@@ -106,7 +114,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 
 	// Create the controller, if the node has that role, and the client through which the node reaches the active controller.
 	clientOptions := cluster.Options{
-		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
+		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodeAuth.Inquirer(), BrokerDialer: b.nodeAuth.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(condition.Node).Encode() },
 		Clock:      b.clock,
@@ -161,9 +169,9 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	return b.dirs.RestoreIDs(b.meta.Image())
 }
 
-// createController sets b.controller, and enters it in the options of the cluster client.
-func (b *Broker) createController(o Options, formattedUsers []*meta.UserScramCredentialRecord, client *cluster.Options) {
-	declared := b.declared() // the rules and change handlers that the features add to the controller
+// createController sets b.controller, and adds the controller and its change handlers to clientOptions.
+func (b *Broker) createController(o Options, formattedUsers []*meta.UserScramCredentialRecord, clientOptions *cluster.Options) {
+	declared := b.declared() // the rules and change handlers that the features (features.go) add to the controller
 	options := controller.Options{
 		FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Rules: declared.rules, Logger: b.log,
 	}
@@ -172,25 +180,27 @@ func (b *Broker) createController(o Options, formattedUsers []*meta.UserScramCre
 	}
 	options.Quotas = b.quotas
 	options.MaxConfigBytes = b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
-	options.StallTimeout = o.Timeouts.Decision
+	options.StallTimeout = o.Timeouts.DecisionTimeout
 	options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 	b.controller = controller.New(b.meta, options)
-	client.Controller, client.Changes = b.controller, declared.changes
+	clientOptions.Controller = b.controller
+	clientOptions.Changes = declared.changes
 }
 
-// settings returns what the other nodes need to know of this node's configuration.
-func (b *Broker) settings() map[string]string {
+// publishedSettings returns what the other nodes need to know of this node's configuration.
+func (b *Broker) publishedSettings() map[string]string {
 	settings := b.config.SettingsForController()
 	maps.Copy(settings, b.logins.Replays.Settings())
 	return settings
 }
 
+// metaOptions returns the options with which the metadata log is opened.
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		SnapshotBytes: b.memory.MetadataLog / 4, RetainedBytes: b.memory.MetadataLog,
 		Dir: b.dirs.Metadata, Disk: o.files().InjectedDisk(b.dirs.Metadata.Path()),
 		Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
-		RestartWait: quorum.DefaultRestartWait, ElectionTimeout: o.Timeouts.Election,
+		RestartWait: quorum.DefaultRestartWait, ElectionTimeout: o.Timeouts.ElectionTimeout,
 		RolledBack: b.dirs.RecordRollback, OnHeld: b.dirs.MetadataHeld, FoundingError: b.member.FoundingError(b.clusterID),
 	}
 }
@@ -210,12 +220,12 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 // servesWithoutMetadataLog reports whether the node keeps serving its open partitions after its metadata log has failed.
 // That needs two conditions:
 //   - The node is standalone, so no other node can take the partitions over.
-//   - The log has not stopped with quorum.ErrDiverged or quorum.ErrSuperseded, which Status reports as Excluded.
+//   - The node has not been excluded from its quorum, which stops the log with quorum.ErrDiverged or quorum.ErrSuperseded.
 func (b *Broker) servesWithoutMetadataLog() bool {
 	return b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil
 }
 
-// watchMembership reports a failure through Done when the node can no longer take part in its cluster: its metadata log has
+// watchMembership reports a failure through Broker.Done when the node can no longer take part in its cluster: its metadata log has
 // failed, or its broker has lost its registration. It returns after the first failure, or at shutdown.
 func (b *Broker) watchMembership() {
 	quorumStopped := b.meta.Quorum().Done()
@@ -288,7 +298,7 @@ func (c *controlPlane) close(ctx context.Context) {
 		defer stop()
 	}
 	// If the start failed before the server took over the inter-broker listener, that listener is still open.
-	if l := c.early.take(); l != nil {
+	if l := c.earlyListener.take(); l != nil {
 		l.Close()
 	}
 	c.member.Wait() // for its background goroutines, which Broker.stop has canceled

@@ -1,5 +1,5 @@
 // Package broker assembles a Millrace node from its components: it starts them, connects them, and stops them. It also
-// has the table of supported APIs (apis.go). What a request means is in the subpackages.
+// has the table of supported APIs (apis.go). The subpackages handle the requests.
 //
 // The package is a library: tools/millrace runs it as a program, and tests start it in their own process. The methods
 // of Broker may be called from any goroutine.
@@ -12,13 +12,13 @@
 // is only a controller skips steps 5 to 7, apart from the check of its identity.
 //
 //  1. startSecurity loads the certificates, logins and rules that the node needs to talk to others. The HTTP port opens,
-//     and says in which step the node is.
-//  2. resolveMembership finds the node's cluster. A new node may join one and get its ID there, or found one with other
-//     empty controllers (node/membership).
+//     and reports which step the node has reached.
+//  2. resolveMembership finds the node's cluster. A new node may join an existing cluster, which gives it a node ID, or
+//     create a cluster together with other controllers that have no data yet (node/membership).
 //  3. openDirs opens the controller listener, finds the cluster ID, locks each log dir and replays its commit journal.
 //  4. joinQuorum opens the metadata log, starts the controller, and waits until the image is up to date
 //     (controlplane.go). The start then fails if a log dir has been replaced by an old copy of itself.
-//  5. loadReplicas opens and recovers the partitions. They have no role yet (brokerrole.go).
+//  5. loadReplicas opens and recovers the partitions. They neither lead nor follow yet (brokerrole.go).
 //  6. listen creates the request handlers and binds the listeners; requests wait. The node checks with the other members
 //     that it may serve. register gets a new broker epoch, the partitions take their roles, and the controller unfences
 //     the broker. The broker then learns the time on which the cluster agrees.
@@ -35,7 +35,7 @@
 //
 // # Features
 //
-// A feature is an optional part of the server, such as tiered storage. It takes part in the start and the shutdown through
-// a wiring file; see features.go. The feature's own packages never get the Broker. They get only the components that they
+// A feature is an optional part of the server, such as tiered storage. A small file in this package connects it to the start
+// and the shutdown; see features.go. The feature's own packages never get the Broker. They get only the components that they
 // need, as options.
 package broker

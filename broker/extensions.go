@@ -18,12 +18,12 @@ import (
 // They have no API keys. Each travels as a DescribeConfigs request with one resource, whose resource type is unknown to
 // Kafka and identifies the request. See package extension.
 
-// Extensions returns the requests that the core and the features add to Kafka's. A controller listener answers none of
-// them, but needs the table to authorize and audit them.
+// Extensions returns the table of all added requests: those of the core, and those of features such as queues and mirrors
+// (see newFeatures). A controller listener answers none of them, but needs the table to authorize and audit them.
 func Extensions() extension.Table {
 	t := extension.Table{}
 	t.Add(status.NodeRequest, status.TopicCall.Kind(), lagtime.Call.Kind(), connections.ListCall.Kind(), connections.CloseCall.Kind())
-	for _, f := range newFeatures(nil) { // the method calls needs no Broker
+	for _, f := range newFeatures(nil) { // f.calls, which lists the feature's requests, does not use the Broker
 		t.Add(f.calls()...)
 	}
 	return t
@@ -35,9 +35,9 @@ func (b *Broker) collectHandlers() {
 	answerStatus := func(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 		return b.status.Answer(req, b.authorizer.Describable(c))
 	}
-	// b.lag does not exist yet, so the closure reads the field when a request arrives.
-	answerLag := func(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) { return b.lag.Answer(r, q) }
-	all := append(b.connections.Handlers(),
+	// b.lagMonitor does not exist yet, so the closure reads the field when a request arrives.
+	answerLag := func(r *extension.Request, q lagtime.Query) ([]lagtime.Group, error) { return b.lagMonitor.Answer(r, q) }
+	all := append(b.connectionAdmin.Handlers(),
 		extension.Handler{Type: status.NodeRequest.Type, Answer: answerStatus},
 		status.TopicCall.Serve(extension.CodeOr(kerr.InvalidRequest), b.status.AnswerTopic),
 		lagtime.Call.Serve(extension.CodeOr(kerr.InvalidRequest), answerLag),

@@ -18,11 +18,12 @@ import (
 	"millrace/net/server"
 )
 
-// mirrorFeature wires mirrors, which copy topics and groups from other clusters. Its methods are the steps of the interface
-// feature (features.go), which the node calls as it starts and stops. b.seams holds the hooks that features install in the
-// core, and b.offers the functions that they provide to each other.
+// mirrorFeature connects mirrors to the node. A mirror copies topics and groups from another cluster, its source.
+//
+// The type implements the feature interface (features.go), whose methods the node calls as it starts and stops. Broker.seams
+// holds the hooks that features install in the core, and Broker.offers the functions that features provide to each other.
 type mirrorFeature struct {
-	noSteps
+	noSteps // empty implementations of the methods that mirrors do not need
 	b       *Broker
 	service *mirror.Service // nil until connect
 }
@@ -43,11 +44,12 @@ func (f *mirrorFeature) declare(d *declarations) {
 func (f *mirrorFeature) open(Options) error {
 	// A mirrored topic takes its records and its log start offset only from its source.
 	f.b.seams.logPolicies = append(f.b.seams.logPolicies, mirror.LogPolicy)
-	// A failback turns a topic into a mirror again and may remove records. The hook tells the transaction coordinator the
-	// time of the failback, with which it finds the transactions that have lost records.
-	f.b.seams.rewrittenMs = func(topic string) int64 { return link.FailedBackMs(f.b.meta.Image(), topic) }
-	// The schema registry asks where the source cluster's schemas end. The closure reads f.service late, after connect has
-	// set it.
+	// In a failback, a topic that was mirrored before goes back to copying from another cluster, and may lose its newest
+	// records. The hook gives the transaction coordinator the time of a topic's last failback, so that the coordinator can find
+	// the transactions that have lost records.
+	f.b.seams.lastFailbackMs = func(topic string) int64 { return link.FailedBackMs(f.b.meta.Image(), topic) }
+	// The schema registry asks for the end offset of the source cluster's schema topic. This is a closure and not a method
+	// value, because f.service is nil until connect.
 	f.b.offers.sourceSchemasEnd = func(ctx context.Context) (int64, error) { return f.service.SchemasEnd(ctx) }
 	return nil
 }
@@ -72,6 +74,7 @@ func (f *mirrorFeature) connect(Options) {
 	})
 }
 
+// calls returns the requests that mirrors add to the Kafka protocol.
 func (*mirrorFeature) calls() []extension.Kind {
 	return []extension.Kind{mirrors.StatusCall.Kind(), mirrors.CommandCall.Kind(), mirror.NodeCall.Kind()}
 }

@@ -32,10 +32,13 @@ import (
 	"millrace/replication"
 )
 
-// queueFeature connects the queue services to the broker: delays, priorities, filters, views, expiry, look-ups and the deletion
-// of acknowledged records. Its methods are the steps of the interface feature (features.go), which the node calls as it starts
-// and stops. b.seams holds the hooks that features install in the core, and b.offers the functions that they provide to each
-// other.
+// queueFeature connects the broker to the services that let a topic work as a message queue: delays, priorities, filters,
+// views, expiry, look-ups and the deletion of acknowledged records. It implements the interface feature (features.go), whose
+// methods are the steps that the node calls as it starts and stops.
+//
+// A feature is connected through two fields of the Broker:
+//   - b.seams holds the hooks that features install in the core of the broker.
+//   - b.offers holds the functions that features provide to each other.
 type queueFeature struct {
 	noSteps  // implements the remaining steps, which do nothing
 	b        *Broker
@@ -63,7 +66,7 @@ func (f *queueFeature) open(Options) error {
 
 	f.filter = &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots}
 	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
-	b.seams.renamedInDeadLetter = header.RenamedInDeadLetter
+	b.seams.renamesDeadLetterHeader = header.RenamedInDeadLetter
 
 	// A queue may still need old records, for example a delayed message that is not due yet. Its log therefore has a hold:
 	// the first offset that may not be deleted. The log policies make deletion respect the hold. DeleteRecords calls
@@ -74,11 +77,12 @@ func (f *queueFeature) open(Options) error {
 	}
 	b.seams.progressStored = f.wake // called when a share group's progress has been stored
 
-	// The log of a queue has records that consumers never see, so lag is not a difference of offsets. The leaders count it.
+	// The log of a queue has records that consumers never see, so lag is not a difference of offsets. The partition
+	// leaders count it instead.
 	leaders := report.Client{Image: b.meta.Image, Call: b.calls.Call}
 	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
-	// Mirrors use these two.
+	// These two are for the mirror feature, which copies topics from another cluster.
 	b.offers.hasNoContent = mark.HasNoContent
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
 	return nil
@@ -107,14 +111,14 @@ func (f *queueFeature) connect(o Options) {
 		Image: b.meta.Image, Replica: b.replicas.Lookup, NowMs: b.clock.NowMs, Counter: counter,
 		Shares: b.shares, Delay: f.delay, Quotas: b.quotas, Authorizer: b.authorizer, TieredTimeMs: b.offers.remoteTimeMs,
 	})
-	// A record is deleted as expired only if it has expired by two clocks. One is the cluster's time. The other is the time
-	// that the log dirs use for deletion, which is 0 while nothing may be deleted.
+	// Records expire by the earlier of two clocks: the cluster's time, and the time that the log dirs use for deletion. The
+	// latter is 0 while nothing may be deleted, so no record is deleted as expired then.
 	expiryMs := func() int64 { return min(b.clock.NowMs(), b.dirs.ExpiryMs()) }
 	// Looking up the coordinator of any group, here the one named "", creates the offsets topic if it is missing.
 	createOffsetsTopic := func() { b.groups.Find("", b.config.Cluster.InterBrokerListener) }
 	f.consumed = consumed.New(consumed.Options{
 		Image: b.meta.Image, Replicas: b.replicas, MayDelete: b.dirs.MayDelete, Call: b.calls.Call, Logger: b.log,
-		ExpiryMs: expiryMs, Held: b.offers.acknowledgedHeld, CreateOffsetsTopic: createOffsetsTopic,
+		ExpiryMs: expiryMs, Held: b.offers.backupHoldsQueues, CreateOffsetsTopic: createOffsetsTopic,
 		Shares: b.shares, Backlog: counter, Delay: f.delay, Slots: b.decompressionSlots, Schemas: f.filter.Schemas,
 	})
 	f.indexes = keyindex.New(keyindex.Options{Image: b.meta.Image, Replicas: b.replicas, Slots: b.decompressionSlots, Logger: b.log})
@@ -132,10 +136,10 @@ func (*queueFeature) calls() []extension.Kind {
 }
 
 func (f *queueFeature) handlers() []extension.Handler {
-	// An error without a protocol code of its own is answered with INVALID_REQUEST.
-	explain := extension.CodeOr(kerr.InvalidRequest)
-	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(explain, f.counts.Answer),
-		workers.Call.Serve(explain, f.counts.AnswerWorkers), status.QueueCall.Serve(explain, f.counts.AnswerHistory))
+	// errorCode answers an error that has no protocol code of its own with INVALID_REQUEST.
+	errorCode := extension.CodeOr(kerr.InvalidRequest)
+	all := append(f.delay.Handlers(f.b.data), counts.Call.Serve(errorCode, f.counts.Answer),
+		workers.Call.Serve(errorCode, f.counts.AnswerWorkers), status.QueueCall.Serve(errorCode, f.counts.AnswerHistory))
 	return append(all, f.lookups.Handlers()...)
 }
 
@@ -143,7 +147,7 @@ func (f *queueFeature) start() {
 	f.indexes.Start()
 	f.consumed.Start()
 	f.delay.Start()
-	f.b.watchers.Go(func() { f.counts.RecordHistory(f.b.running) })
+	f.b.backgroundTasks.Go(func() { f.counts.RecordHistory(f.b.running) })
 }
 
 func (f *queueFeature) metrics() []metrics.Metric {

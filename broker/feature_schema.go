@@ -19,10 +19,12 @@ import (
 )
 
 // schemaFeature wires the schema registry and the validation of produced records against their schemas. Its methods are the
-// steps of the interface feature (features.go), which the node calls as it starts and stops. b.seams holds the hooks that
-// features install in the core, and b.offers the functions that they provide to each other.
+// steps of the interface feature (features.go), which the node calls as it starts and stops.
+//
+// A feature connects to the rest of the broker through two fields of Broker: seams holds the hooks that features install in
+// the core, and offers holds the functions that features provide to each other.
 type schemaFeature struct {
-	noSteps
+	noSteps // empty implementations of the steps that this feature does not need
 	b       *Broker
 	service *registry.Service
 }
@@ -59,9 +61,10 @@ func (f *schemaFeature) open(o Options) (err error) {
 	// channel of its own, because a client can make its calls large and slow. On the common channel, such a call would fill
 	// the window and hold up all other calls.
 	//
-	// A nil window selects the largest one, which is more than the registry allows for its requests.
+	// A nil window selects the largest window, which exceeds the registry's own limit on the size of its requests.
 	calls := b.addCallChannel(peer.RegistryCall, nil /* window */)
-	// Replica and SourceEnd are closures because b.replicas and b.offers.sourceSchemasEnd are set after this step.
+	// Replica and SourceEnd are closures because b.replicas and b.offers.sourceSchemasEnd are set after this step. SourceEnd is for
+	// a registry whose schemas are mirrored from another cluster: it returns their end offset in that cluster.
 	f.service, err = registry.New(registry.Options{
 		Config: c, ClusterID: b.clusterID, Version: o.Version, MaxBytes: b.memory.Schemas, Image: b.meta.Image,
 		Replica:      func(topic string, index int32) *replication.Partition { return b.replicas.Partition(topic, index) },

@@ -22,6 +22,7 @@ type selfTestFeature struct {
 	cancel  context.CancelFunc // ends a test in progress; nil until open
 }
 
+// calls lists the feature's admin calls: one runs a self-test, and one returns the last result.
 func (*selfTestFeature) calls() []extension.Kind {
 	return []extension.Kind{hardware.RunCall.Kind(), hardware.LastCall.Kind()}
 }
@@ -32,7 +33,7 @@ func (f *selfTestFeature) open(Options) error {
 	}
 	f.service = selftest.Service{Brokers: f.healthyBrokers, Dial: dial, Logger: f.b.log}
 	f.service.Running, f.cancel = context.WithCancel(f.b.running)
-	// The core passes the connections that other brokers dial for a network test to ServeLink.
+	// Other brokers dial this one for a network test. Have Broker.servePeer pass their connections to ServeLink.
 	f.b.seams.serveTestLink = f.service.ServeLink
 	return nil
 }
@@ -46,14 +47,15 @@ func (f *selfTestFeature) stop() {
 	}
 }
 
-// healthyBrokers returns the IDs of all brokers. It fails if any broker is fenced or unreachable, or if this node is not
-// ready and in sync.
-func (f *selfTestFeature) healthyBrokers() (ids []int32, _ error) {
-	for _, n := range f.b.meta.Image().Brokers {
-		if n.Status == election.Fenced || slices.Contains(f.b.client.Unreachable(), n.ID) {
-			return nil, fmt.Errorf("broker %d is down or unreachable", n.ID)
+// healthyBrokers returns the IDs of all brokers. It fails if any broker is fenced or unreachable, if this node is not ready,
+// or if this node's replicas have not caught up.
+func (f *selfTestFeature) healthyBrokers() (ids []int32, err error) {
+	for _, broker := range f.b.meta.Image().Brokers {
+		if broker.Status == election.Fenced || slices.Contains(f.b.client.Unreachable(), broker.ID) {
+			return nil, fmt.Errorf("broker %d is down or unreachable", broker.ID)
 		}
-		ids = append(ids, n.ID)
+		ids = append(ids, broker.ID)
 	}
-	return ids, f.b.checkInSync()
+	err = f.b.checkInSync()
+	return ids, err
 }

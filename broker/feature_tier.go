@@ -16,8 +16,8 @@ import (
 )
 
 // tierFeature wires tiered storage and backups. Its methods are the steps of the interface feature (features.go), which the
-// node calls as it starts and stops. b.seams holds the hooks that features install in the core, and b.offers the functions
-// that they provide to each other.
+// node calls as it starts and stops. Broker.seams holds the hooks that features install in the core, and Broker.offers holds
+// the functions that features provide to each other.
 type tierFeature struct {
 	noSteps
 	b       *Broker
@@ -37,7 +37,8 @@ func (f *tierFeature) declare(d *declarations) {
 	d.changes[tier.Operation] = cluster.HandleChange(func(ctx context.Context, c state.Change) (any, error) {
 		return nil, tier.Commit(ctx, f.b.controller, c)
 	})
-	d.discardRemote = state.Discard // for mirrors, when they truncate a log that has records in the remote store
+	// A mirror, which copies topics from another cluster, needs this when it truncates a log that has records in the remote store.
+	d.discardRemote = state.Discard
 }
 
 // open creates the service and installs the hooks. It runs before any partition is open.
@@ -55,14 +56,16 @@ func (f *tierFeature) open(Options) (err error) {
 	}
 	b.seams.remoteLog = f.service
 	b.seams.logPolicies = append(b.seams.logPolicies, tier.LogPolicy)
-	// A backup reads the logs as a new replica does, so compaction must keep the tombstones while a round of it is pending.
+	// A backup reads the logs as a new replica does, so compaction must keep the tombstones while a backup round is pending.
 	b.seams.holdsTombstones = func() bool { return state.RoundsOf(b.meta.Image()).Pending }
 
-	// These offers are for queues. The first tells the age of records that only the remote store has. The other two tell
-	// whether a backup still needs the records that a queue would delete: in one partition, and in all queues.
+	// These offers are for queues, which are topics that delete consumed records:
+	//   - remoteTimeMs tells the age of records that only the remote store has.
+	//   - deletionPaused tells whether a backup still needs the records that one partition would delete.
+	//   - backupHoldsQueues tells the same for all queues at once.
 	b.offers.remoteTimeMs = f.service.TimeBoundMs
 	b.offers.deletionPaused = f.service.PausesDeletion
-	b.offers.acknowledgedHeld = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
+	b.offers.backupHoldsQueues = func() bool { return state.HoldsQueues(b.meta.Image(), b.clock.NowMs()) }
 	return nil
 }
 
@@ -82,7 +85,7 @@ func (f *tierFeature) stop() {
 	}
 }
 
-// close waits for the requests to the remote store that were given up but are still in progress.
+// close waits for the requests to the remote store that were abandoned but are still in progress.
 func (f *tierFeature) close() {
 	if f.service != nil {
 		f.service.CloseStore()

@@ -26,9 +26,15 @@ import (
 	"millrace/segment/batch"
 )
 
-// Features are the optional parts of the server, such as queues or tiered storage, each in a folder of feature/. The core
-// does not import those folders. Only the wiring files feature_NAME.go do, and each implements the interface feature. There
-// are three ways in which a feature connects to the rest of the node:
+// Features are the optional parts of the server, each in a folder of feature/:
+//   - Schemas: a schema registry, and the validation of produced records.
+//   - Tiered storage: keeps records in a remote store, and makes backups.
+//   - Queues: topics that delete the records that their consumers have finished, and can delay messages.
+//   - Mirrors: copy topics from another cluster.
+//   - The self-test.
+//
+// The core does not import those folders. Only the wiring files feature_NAME.go do, and each implements the interface feature.
+// There are three ways in which a feature connects to the rest of the node:
 //   - declarations: the rules that the controller, the authorizer and the log dirs need early in the start.
 //   - seams: hooks that the core calls, for example to check an append or to filter a read.
 //   - offers: functions that one feature provides to another.
@@ -111,15 +117,15 @@ func (noSteps) close()                                   {}
 // declarations holds what the core needs from the features before the step open.
 type declarations struct {
 	rules            controller.Rules                // what the controller applies to changes of the metadata
-	changes          map[uint8]cluster.ChangeHandler // by operation; they commit the features' own changes
+	changes          map[uint8]cluster.ChangeHandler // commit the features' own metadata changes; keyed by operation
 	configRights     []access.ConfigRule             // further rights that a client needs to set a feature's configs
 	sideFilePrefixes []string                        // name prefixes of the files that features keep beside a log
 
 	// discardRemote is set by tiered storage, and called by mirrors when they truncate a log at truncateAt. If the remote
 	// store has records at or above that offset, it returns the metadata changes that discard the partition's records in
-	// the store. served reports that consumers were reading from the store, and not only from the local log. The local log
-	// may then lack some of the discarded records.
-	discardRemote func(im *meta.Image, topic meta.ID, index int32, truncateAt int64) (changes []meta.Change, served bool)
+	// the store. readFromStore reports that consumers were reading from the store, and not only from the local log. The local
+	// log may then lack some of the discarded records.
+	discardRemote func(im *meta.Image, topic meta.ID, index int32, truncateAt int64) (changes []meta.Change, readFromStore bool)
 }
 
 // declared collects the declarations. The Broker does not keep them, so that no later step can add one that would be ignored.
@@ -144,12 +150,12 @@ type seams struct {
 	logPolicies []replica.LogPolicy // delay or prevent the deletion of records
 
 	// Set by queues.
-	fetchFilter         data.Filter                  // hides records from consumers
-	shareFilter         share.Filter                 // hides records from share groups
-	renamedInDeadLetter func(key, value []byte) bool // whether a record's header gets another name in its dead letter
-	progressStored      func(*replication.Partition) // called when a share group's progress has been stored
-	// A hold keeps delayed messages that are still waiting from being deleted. DeleteRecords calls raiseHold to move the
-	// hold as far towards offset as is possible without losing one.
+	fetchFilter             data.Filter                  // hides records from consumers
+	shareFilter             share.Filter                 // hides records from share groups
+	renamesDeadLetterHeader func(key, value []byte) bool // whether a record's header gets another name in its dead letter
+	progressStored          func(*replication.Partition) // called when a share group's progress has been stored
+	// A partition's hold is an offset at or above which no record is deleted. It protects the delayed messages that are still
+	// waiting. DeleteRecords calls raiseHold to move the hold as far towards offset as is possible without losing such a message.
 	raiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// countLag and countShareLag count the lag of consumer groups and of share groups.
 	countLag      func(context.Context, []counts.Question) []counts.Answer
@@ -163,9 +169,9 @@ type seams struct {
 	serveTestLink func(net.Conn) // serves a connection of another broker's network test
 
 	// Set by mirrors. In a failback, a topic goes back to copying from another cluster, and may lose its newest records.
-	// rewrittenMs returns the time of a topic's last failback, or 0. The transaction coordinator uses it to find the
+	// lastFailbackMs returns the time of a topic's last failback, or 0. The transaction coordinator uses it to find the
 	// transactions whose records the failback has removed.
-	rewrittenMs func(topic string) int64
+	lastFailbackMs func(topic string) int64
 }
 
 // offers holds what the features give to each other, in types that belong to none of them. A feature sets its fields in open.
@@ -179,34 +185,35 @@ type offers struct {
 
 	// deletionPaused reports whether a backup in progress needs the partition's hold to stay where it is.
 	deletionPaused func(*replication.Partition) bool
-	// acknowledgedHeld reports whether a backup in progress needs all queues to keep the records that are finished.
-	acknowledgedHeld func() bool
+	// backupHoldsQueues reports whether a backup in progress needs all queues to keep the records that are finished.
+	backupHoldsQueues func() bool
 	// remoteTimeMs returns a bound on the time of the first record at or after offset, if only tiered storage has that record.
 	// It returns 0 or less if the time is unknown. Queues use it for the age of their backlog.
 	remoteTimeMs func(p *replication.Partition, offset int64) int64
 
-	// decoders turn the keys and values that have a schema ID into JSON. The default is nil.
+	// decoders turn the keys and values that have a schema ID into JSON. The schema feature sets them. The default is nil.
 	decoders framing.Decoders
 
 	// hasNoContent reports whether a record holds no message, and only cancels or purges delayed ones. The queue feature sets it,
 	// and mirrors call it.
 	hasNoContent func(batch.Batch, *batch.Record) bool
 
-	// hasRegistry reports whether a broker of the cluster serves schemas.
+	// hasRegistry reports whether a broker of the cluster serves schemas. The schema feature sets it.
 	hasRegistry func() bool
 
-	// sourceSchemasEnd returns the end offset of the schemas in the cluster from which this one mirrors them.
+	// sourceSchemasEnd returns the end offset of the schemas in the source cluster, if this cluster mirrors its schemas. The
+	// mirror feature sets it.
 	sourceSchemasEnd func(context.Context) (int64, error)
 }
 
 func newOffers() offers {
 	return offers{
-		admitDelayed:     func(string) error { return nil },
-		deletionPaused:   func(*replication.Partition) bool { return false },
-		acknowledgedHeld: func() bool { return false },
-		remoteTimeMs:     func(*replication.Partition, int64) int64 { return 0 },
-		hasNoContent:     func(batch.Batch, *batch.Record) bool { return false },
-		hasRegistry:      func() bool { return false },
-		sourceSchemasEnd: func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
+		admitDelayed:      func(string) error { return nil },
+		deletionPaused:    func(*replication.Partition) bool { return false },
+		backupHoldsQueues: func() bool { return false },
+		remoteTimeMs:      func(*replication.Partition, int64) int64 { return 0 },
+		hasNoContent:      func(batch.Batch, *batch.Record) bool { return false },
+		hasRegistry:       func() bool { return false },
+		sourceSchemasEnd:  func(context.Context) (int64, error) { return 0, errors.ErrUnsupported },
 	}
 }

@@ -25,17 +25,19 @@ import (
 	"millrace/net/server"
 )
 
-// The HTTP port opens in two stages. Early in the start, openHTTP serves only the health checks and the current step of the
-// start. At the end, serveHTTP adds the metrics, the API and the console, and opens the features' own ports.
+// The HTTP port opens in two stages. Early in startup, openHTTP serves only the health checks and the progress of the
+// startup. At the end, serveHTTP adds the metrics, the API and the console. It also opens the features' ports: a feature,
+// such as the schema registry, may listen on HTTP ports of its own.
 //
 // The API and the console reach the cluster through the gateway (package http/gateway). It gives a handler Kafka
 // connections that act as the HTTP caller, so that ACLs, quotas and the audit log apply as to any client.
 
-// Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
-// server; see tools/web. Without them the port serves metrics, health checks and profiles.
+// Web holds the constructors of the two applications on the HTTP port: the API and the web console. They reach the cluster
+// only as Kafka clients, so they are implemented outside the broker, in tools/web. Without them the port serves metrics,
+// health checks and profiles.
 type Web struct {
 	API, Console func(WebNode) nethttp.Handler
-	// NewClients is required if API or Console is set.
+	// NewClients creates the pool of Kafka clients for the HTTP callers. It is required if API or Console is set.
 	NewClients func() gateway.Clients
 	// WriteLogin writes the login page. It is required if Console is set.
 	WriteLogin func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page login.Page)
@@ -48,46 +50,47 @@ type WebNode struct {
 	ID      int32
 }
 
-// openHTTP opens the HTTP port for the health checks and the status of the start. It returns the TLS config of that port and
+// openHTTP opens the HTTP port for the health checks and the progress of the startup. It returns the TLS config of that port and
 // of the features' ports.
-func (b *Broker) openHTTP() (secure *tls.Config, err error) {
+func (b *Broker) openHTTP() (tlsConfig *tls.Config, err error) {
 	if !b.servesHTTP() {
 		return nil, nil
 	}
-	secure, err = b.tls.AddHTTP(b.config)
+	tlsConfig, err = b.tls.AddHTTP(b.config)
 	if err != nil || b.config.HTTPAddr == "" { // without an address, only the features have ports
-		return secure, err
+		return tlsConfig, err
 	}
 	b.http, err = http.Start(http.Options{
-		Addr: b.config.HTTPAddr, Remote: !b.config.HTTPLoopback(), TLS: secure, MaxConnections: httpConnections(), Logger: b.log,
+		Addr: b.config.HTTPAddr, Remote: !b.config.HTTPLoopback(), TLS: tlsConfig, MaxConnections: maxHTTPConnections(), Logger: b.log,
 		RequiresLogin: b.config.HTTPRequiresLogin(), Starting: b.startup.Describe, Proxy: b.httpProxy(),
 		Logins: login.Options{Report: b.logins.ReportHTTP},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		// b.http stays nil, and serveHTTP tries again. The address may be in use because this node is already running. A
-		// step before serveHTTP then fails with a clearer message.
-		return secure, nil
+		// Do not fail yet: b.http stays nil, and serveHTTP tries again. The address may be in use because another process
+		// already runs this node. A step before serveHTTP then fails with a clearer message.
+		return tlsConfig, nil
 	}
-	return secure, err
+	return tlsConfig, err
 }
 
 // serveHTTP serves all paths of the HTTP port and starts the features' ports, if their addresses are configured.
-func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
+func (b *Broker) serveHTTP(web Web, tlsConfig *tls.Config) error {
 	if !b.servesHTTP() {
 		return nil
 	}
-	// These options are common to the HTTP port and the features' ports.
+	// callers authenticates and authorizes the HTTP callers.
 	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
 	callers.EnforcesACLs = func() bool { return b.meta.Image().EnforcesACLs() }
+	// These options are common to the HTTP port and the features' ports.
 	o := http.Options{
-		TLS:            secure,
+		TLS:            tlsConfig,
 		Logger:         b.log,
 		Gateway:        b.gateway,
 		RequiresLogin:  b.config.HTTPRequiresLogin(),
 		Logins:         b.httpLogins(callers),
 		Proxy:          b.httpProxy(),
 		KnownHost:      callers.KnownHost,
-		MaxConnections: httpConnections(),
+		MaxConnections: maxHTTPConnections(),
 	}
 	if err := b.servePorts(o); err != nil {
 		return err
@@ -99,7 +102,8 @@ func (b *Broker) serveHTTP(web Web, secure *tls.Config) error {
 	// The remaining options are for the HTTP port alone.
 	o.Addr = b.config.HTTPAddr
 	o.Remote = !b.config.HTTPLoopback() // other machines can reach the port
-	o.Metrics, o.Partitions = append(b.metrics(b.version), b.gatewayMetrics()...), b.partitionMetrics()
+	o.Metrics = append(b.metrics(b.version), b.gatewayMetrics()...)
+	o.Partitions = b.partitionMetrics()
 	o.Live, o.Ready, o.InSync = b.dirs.Live, b.checkReady, b.checkInSync
 	o.Node = b.identity()
 	o.RecentLog = b.recentLog.Lines
@@ -166,7 +170,7 @@ func (b *Broker) loginProvider() (*oidc.Provider, error) {
 		return nil, nil
 	}
 	c := b.config.OIDC()
-	c.Token.CheckUser = b.logins.RefuseNode // no user may log in under a name that nodes have
+	c.Token.CheckUser = b.logins.RefuseNode // refuses the user names that are reserved for the cluster's nodes
 	return oidc.New(oidc.Options{
 		ClientID: c.ClientID, ClientSecret: c.ClientSecret, Scopes: c.Scopes, Token: c.Token, Logger: b.log,
 		RedirectURL: b.config.HTTPPublicURL().String() + http.CallbackPath, Report: b.logins.ReportHTTP,
@@ -177,10 +181,10 @@ func (b *Broker) httpProxy() proxy.Options {
 	return proxy.Options{URL: b.config.HTTPPublicURL(), Trusted: b.config.HTTPTrustedProxies()}
 }
 
-// unreadyFor returns the conditions that make this node unready, as DescribeCluster would show them to the HTTP caller with
-// the identity id. VisibleReport blanks a message that the caller may not see, and the kind of the condition replaces it.
-func (b *Broker) unreadyFor(id gateway.Identity) condition.List {
-	l := admin.VisibleReport(b.conditionReport, condition.Readiness, b.authorizer.Describable(id.Client())).Conditions
+// unreadyFor returns the conditions that make this node unready, as DescribeCluster would show them to an HTTP caller.
+// VisibleReport blanks each message that the caller may not see. unreadyFor replaces it with the kind of the condition.
+func (b *Broker) unreadyFor(caller gateway.Identity) condition.List {
+	l := admin.VisibleReport(b.conditionReport, condition.Readiness, b.authorizer.Describable(caller.Client())).Conditions
 	for i, c := range l {
 		l[i].Message = cmp.Or(c.Message, "its condition is "+string(c.Kind))
 	}
@@ -200,8 +204,8 @@ func (b *Broker) gatewayMetrics() []metrics.Metric {
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
 // listenForGateways prepares a second Kafka server, for the connections that the gateway of any node opens to this broker.
-// o holds the options of the first server, whose handler the second shares. The second has event loops and memory limits of
-// its own, so that HTTP traffic cannot use up those of Kafka clients. It advertises the address of interBroker.
+// o holds the options of the main Kafka server. The second server shares the main server's handler, but has its own event
+// loops and memory limits, so that HTTP traffic cannot use up those of Kafka clients. It advertises the address of interBroker.
 func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listener) {
 	b.httpRouter.Listener.Store(gateway.NewListener(server.Options{
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,

@@ -12,7 +12,7 @@ import (
 )
 
 // metrics collects the metrics of /metrics from the components: first those of every node, then those of the broker role.
-// version is the label of build_info.
+// version is the broker's version, which becomes a label of the metric build_info.
 func (b *Broker) metrics(version string) []metrics.Metric {
 	rows := slices.Concat([]metrics.Metric{
 		{
@@ -22,7 +22,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		metrics.Conditions(b.conditions),
 		b.badRequests.Metric(),
 		b.logins.Metric(),
-		metrics.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", metrics.Counter, b.nodes.Refusals),
+		metrics.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", metrics.Counter, b.nodeAuth.Refusals),
 	},
 		metrics.Storage(b.dirs.Opened, b.dirs.LostPaths()),
 		metrics.Quorum(b.meta.Quorum().Status),
@@ -63,7 +63,7 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 		b.transactions.Metrics(),
 		b.shares.Metrics(),
 		b.shareCoordinator.Metrics(b.shareState),
-		b.lag.Metrics(),
+		b.lagMonitor.Metrics(),
 		b.groups.Metrics(),
 	)
 }
@@ -74,7 +74,7 @@ func (b *Broker) partitionMetrics() []metrics.Metric {
 	if !b.config.Cluster.IsBroker {
 		return nil
 	}
-	return append(metrics.Partitions(b.dirs.Opened, b.replicas.Partition), b.groups.OffsetMetric(), b.lag.PartitionMetric())
+	return append(metrics.Partitions(b.dirs.Opened, b.replicas.Partition), b.groups.OffsetMetric(), b.lagMonitor.PartitionMetric())
 }
 
 // Metrics describes the metrics of /metrics and /metrics/partitions, including those that have no series yet. It leaves out
@@ -121,7 +121,7 @@ func (b statusSource) Disks() []status.Disk      { return b.dirs.Disks() }
 func (b statusSource) HasTopic(name string) bool { return b.meta.Image().Topic(name) != nil }
 
 func (b statusSource) Lag() (groups []status.Group) {
-	for _, g := range b.lag.Groups() {
+	for _, g := range b.lagMonitor.Groups() {
 		// Identifier shortens a name that is very long or is not valid UTF-8.
 		groups = append(groups, status.Group{Name: wire.Identifier(g.Name), Lag: g.Lag})
 	}

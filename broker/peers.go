@@ -43,9 +43,9 @@ func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 	}
 	endHandshake := handshakes.Begin(nc)
 	go func() {
-		acceptor := b.nodes.Acceptor(client.Listener.Name)
-		// BrokerOnly refuses the purposes Identify and Control, which belong on the controller listener. A controller that
-		// has no such listener must accept them here.
+		acceptor := b.nodeAuth.Acceptor(client.Listener.Name)
+		// BrokerOnly refuses the purposes peer.Identify and peer.Control, which belong on the controller listener. A
+		// controller that has no such listener shares this one, and so must accept them here.
 		acceptor.BrokerOnly = !b.config.Cluster.SharesListener()
 		self := peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}
 		c, err := acceptor.Answer(nc, self, version, hello)
@@ -77,7 +77,7 @@ func (b *Broker) servePeer(d *dispatch.Dispatcher, client server.Client, c *peer
 	case peer.Watch:
 		b.serveControllerWatch(c)
 		return
-	case peer.Ask: // one Kafka request from the controller's balancer
+	case peer.Ask: // the balancer on the active controller sends one Kafka request
 		if err := d.ServeAsk(b.running, c); err != nil {
 			b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
 		}
@@ -89,9 +89,9 @@ func (b *Broker) servePeer(d *dispatch.Dispatcher, client server.Client, c *peer
 		return
 	}
 
-	// The other purposes are only for registered brokers. Their connections do not count towards max.connections, so
-	// invented node IDs could open any number of them. A new broker whose registration has not reached this node yet
-	// will reconnect.
+	// The other purposes are only for registered brokers. Their connections do not count toward max.connections, so without
+	// this check a peer could open any number of them under invented node IDs. A new broker whose registration has not
+	// reached this node yet is refused too, and will reconnect.
 	if !b.meta.Image().HasBroker(c.Remote.NodeID) {
 		b.badRequests.RefusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 		c.Close()
@@ -100,7 +100,7 @@ func (b *Broker) servePeer(d *dispatch.Dispatcher, client server.Client, c *peer
 	switch {
 	case c.Purpose == peer.Probe:
 		b.client.AnswerProbes(c)
-	case c.Purpose == peer.SelfTest && b.seams.serveTestLink != nil:
+	case c.Purpose == peer.SelfTest && b.seams.serveTestLink != nil: // set by the self-test feature
 		b.seams.serveTestLink(c)
 	case b.callChannels[c.Purpose] != nil:
 		b.callChannels[c.Purpose].server.Serve(b.running, c.Remote.NodeID, c)
@@ -163,10 +163,11 @@ type callChannel struct {
 }
 
 // addCallChannel creates a channel and returns its client. The channel serves the APIs that are marked BetweenBrokers in
-// the API table. A nil window selects the largest. A feature may call addCallChannel in its method open, but must not use
-// the client before its method connect (features.go).
+// the API table. A nil window selects the largest window.
+//
+// A feature (features.go) may call addCallChannel in its open step, but must not use the client before its connect step.
 func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.Client {
-	// b.callHandlers is set later in the start, so it is read at each call.
+	// b.callHandlers is set only later during startup, so the closure reads it at each call.
 	handlers := func(key, version int16) call.Handler { return b.callHandlers(key, version) }
 	s := call.NewServer(handlers, b.log)
 	s.Window = window
@@ -184,7 +185,7 @@ func (b *Broker) addCallChannel(purpose peer.Purpose, window call.Window) *call.
 	return client
 }
 
-// failCalls ends the calls to a broker now, instead of at their time limit.
+// failCalls fails the calls in flight to a broker now, instead of letting them time out.
 func (b *Broker) failCalls(broker int32, cause error) {
 	for _, c := range b.callChannels {
 		c.client.Disconnect(broker, cause)
@@ -192,13 +193,13 @@ func (b *Broker) failCalls(broker int32, cause error) {
 }
 
 // disconnectFenced fails the calls to brokers that were fenced between prev and next. Their partitions have new
-// leaders, so the callers should not wait for the time limit.
+// leaders, so the callers should not wait for callTimeout.
 func (b *Broker) disconnectFenced(prev, next *meta.Image) {
-	for _, was := range prev.Brokers {
-		now, registered := next.Broker(was.ID)
-		fencedOrGone := !registered || now.Status == election.Fenced
-		if was.Status != election.Fenced && fencedOrGone {
-			b.failCalls(was.ID, errFenced)
+	for _, before := range prev.Brokers {
+		after, registered := next.Broker(before.ID)
+		fencedOrGone := !registered || after.Status == election.Fenced
+		if before.Status != election.Fenced && fencedOrGone {
+			b.failCalls(before.ID, errFenced)
 		}
 	}
 }

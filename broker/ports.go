@@ -51,6 +51,7 @@ func (b *Broker) portURL(name string) string {
 	bound, _ := netip.ParseAddrPort(p.Addr())
 	host, _, _ := net.SplitHostPort(p.configuredAddr)
 	if bound.Addr().IsUnspecified() {
+		// Take the host of the first listener that advertises an address for this node.
 		for _, l := range b.httpRouter.ClientListeners() {
 			if advertised, _, err := net.SplitHostPort(l.Addresses[b.config.NodeID]); err == nil {
 				host = advertised

@@ -10,8 +10,8 @@ import (
 )
 
 // RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
-// It returns a description of the node's metadata log, and changes the voters only if commit is set. It fails if a node of
-// the cluster is running. See meta.Recover.
+// It returns a description of the node's metadata log, and changes the voters only if commit is set; otherwise the call is
+// a dry run. It fails if a node of the cluster is running. See meta.Recover.
 func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Survivor, err error) {
 	if !o.Config.Cluster.IsController {
 		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")

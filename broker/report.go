@@ -13,11 +13,11 @@ import (
 
 // Report summarizes a broker that has just started, for display to the operator.
 type Report struct {
-	Cluster    string   // the node's roles and the voters; empty for a standalone node
+	Cluster    string   // the node's roles and the voters of the metadata quorum; empty for a standalone node
 	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
 	HTTP       string   // address of the HTTP server; empty if it is disabled
 	Console    string   // URL of the web console; empty if it is disabled
-	Password   string   // for visitors of the console from other machines; empty unless the node has generated one
+	Password   string   // for access to the console from other machines; empty unless the node has generated a password
 	Engine     string   // the I/O engine in use, and why
 	IO         string   // direct or buffered writes, and why
 	Cache      string   // the size of the cache of recent data

@@ -8,12 +8,12 @@ import (
 	"millrace/broker/cluster/transport"
 )
 
-// earlyListener is the socket of the inter-broker listener, from early in the start until the broker's server takes it
-// over.
+// earlyListener holds the socket of the inter-broker listener during startup, until the broker's server takes it over.
 //
-// A voter without a controller listener gets the quorum's connections on its inter-broker listener. The server starts only
-// after the quorum has elected a leader. If nothing accepted connections until then, the voters of a stopped cluster would
-// all wait for each other. So the Transport, which carries the quorum's traffic, borrows the socket meanwhile.
+// A voter of the metadata quorum that has no controller listener gets the quorum's connections on its inter-broker listener.
+// The server starts only after the quorum has elected a leader. If nothing accepted connections until then, no election could
+// take place after a restart of the whole cluster. So the Transport, which carries the quorum's traffic, borrows the socket
+// meanwhile.
 type earlyListener struct {
 	*net.TCPListener        // nil if the listener was not bound early, or after take
 	release          func() // makes the Transport stop accepting, and leaves the socket open
@@ -30,12 +30,13 @@ func (b *Broker) listenEarly() error {
 	if err != nil {
 		return err
 	}
-	b.early = earlyListener{TCPListener: tcp, release: b.transport.Borrow(tcp, b.nodes.Acceptor(l.Name))}
-	b.announce(l.AdvertisedHost, cmp.Or(l.AdvertisedPort, int32(tcp.Addr().(*net.TCPAddr).Port)))
+	b.earlyListener = earlyListener{TCPListener: tcp, release: b.transport.Borrow(tcp, b.nodeAuth.Acceptor(l.Name))}
+	boundPort := int32(tcp.Addr().(*net.TCPAddr).Port)
+	b.announce(l.AdvertisedHost, cmp.Or(l.AdvertisedPort, boundPort))
 	return nil
 }
 
-// announce tells the quorum where this node accepts control connections.
+// announce tells the quorum where this node accepts the quorum's connections.
 func (b *Broker) announce(host string, port int32) {
 	b.meta.Quorum().SetAddress(net.JoinHostPort(host, strconv.Itoa(int(port))))
 }

@@ -15,8 +15,9 @@ import (
 )
 
 // Share groups (KIP-932) have two parts on a broker. The share service delivers the records of the partitions that the
-// broker leads. The share coordinator stores each group's progress in an internal topic. A share service reaches the
-// coordinator of a share partition, on this broker or another, through b.shareState.
+// broker leads. The share coordinator stores each group's progress in an internal topic. A share partition is one topic
+// partition as consumed by one group. The share service reaches the coordinator of a share partition, on this broker or
+// another, through the client b.shareState.
 
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
 func (b *Broker) prepareShareState(cfg *config.Broker) {
@@ -47,7 +48,8 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	})
 }
 
-// newShareService returns the service that delivers records to share groups. It takes the hooks of queues from b.seams.
+// newShareService returns the service that delivers records to share groups. The queue feature, which builds on share groups,
+// extends the service through the hooks in b.seams.
 func (b *Broker) newShareService() *share.Service {
 	var mayConsume func(server.Client, string) bool // nil without an authorizer
 	if b.guard != nil {
@@ -68,7 +70,7 @@ func (b *Broker) newShareService() *share.Service {
 			Call:         b.calls.Call,
 			Forward:      func(req kmsg.Request) kmsg.Response { return b.forwarder.Forward(server.Client{}, req) },
 			AwaitCurrent: b.client.AwaitCurrent,
-			Renames:      b.seams.renamedInDeadLetter,
+			Renames:      b.seams.renamesDeadLetterHeader,
 			MaxBytes:     b.memory.State.DeadLetters,
 			Slots:        b.decompressionSlots,
 			Now:          b.clock.Now,
@@ -82,15 +84,16 @@ func (b *Broker) newShareService() *share.Service {
 	})
 }
 
-// recreateShareState asks the coordinator of share group id to replace the group's lost state for p, starting at the log start
-// offset. See share.Options.Recreate.
-func (b *Broker) recreateShareState(id string, p *replication.Partition, done func(error)) {
-	node, ok := b.groups.Find(id, b.config.Cluster.InterBrokerListener)
+// recreateShareState asks the coordinator of a share group to replace the group's lost state for partition p. The new state
+// starts at the log start offset. See share.Options.Recreate.
+func (b *Broker) recreateShareState(groupID string, p *replication.Partition, done func(error)) {
+	node, ok := b.groups.Find(groupID, b.config.Cluster.InterBrokerListener)
 	if !ok {
 		done(kerr.CoordinatorNotAvailable)
 		return
 	}
-	b.calls.Call(node.ID, group.NewRecreateRequest(id, p.Topic, p.Index, p.LogStartOffset()), func(resp kmsg.Response, err error) {
+	req := group.NewRecreateRequest(groupID, p.Topic, p.Index, p.LogStartOffset())
+	b.calls.Call(node.ID, req, func(resp kmsg.Response, err error) {
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode)
 		}

@@ -15,7 +15,7 @@ func TestEveryAppendLeavesTheQueueOnceAndInOrder(t *testing.T) {
 			"push": func(t *rapid.T) {
 				for _, end := range rapid.SliceOfN(rapid.Int64Range(1, 500), 1, 100).Draw(t, "ends") {
 					waiting[next] = end
-					q.push(pendingAck{end: end, token: next})
+					q.push(pendingAck{endOffset: end, token: next})
 					next++
 				}
 			},
@@ -29,11 +29,11 @@ func TestEveryAppendLeavesTheQueueOnceAndInOrder(t *testing.T) {
 			"pop": func(t *rapid.T) {
 				offset, last := rapid.Int64Range(0, 500).Draw(t, "offset"), int64(0)
 				for a, ok := q.pop(offset); ok; a, ok = q.pop(offset) {
-					if a.end != waiting[a.token] || a.end > offset || a.end < last {
+					if a.endOffset != waiting[a.token] || a.endOffset > offset || a.endOffset < last {
 						t.Fatalf("got %+v after end %d at offset %d", a, last, offset)
 					}
 					delete(waiting, a.token)
-					last = a.end
+					last = a.endOffset
 				}
 				for token, end := range waiting {
 					if end <= offset {

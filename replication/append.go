@@ -14,9 +14,10 @@ import (
 // base offset and leader epoch. rules holds the checks for a transactional batch or a transaction marker. ack, which may be
 // nil, receives the outcome together with token. After an error nothing has been appended and ack is not called.
 //
-// What the acknowledgement waits for is decided by the first case that applies:
+// The acknowledgement waits until the batch is below the high watermark, or only until the leader's own log has stored it. The
+// first case that applies decides:
 //
-//   - A marker, or a batch that another broker has made (such as a queue's dead letters): the high watermark.
+//   - A marker, or a batch that another broker has made (such as a share group's dead letters): the high watermark.
 //   - A topic with durability=async: the leader's own log.
 //   - isr.AcksAll: the high watermark.
 //   - Any other acks: the leader's own log.
@@ -34,16 +35,16 @@ func (p *Partition) AppendAsLeader(
 	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
-	// wait is what the acknowledgement waits for: isr.AcksAll for the high watermark, or isr.AcksLeader for the leader's log.
-	epoch, wait, err := p.replica.CheckAppend(acks)
+	// effectiveAcks is isr.AcksAll to wait for the high watermark, or isr.AcksLeader to wait for the leader's log.
+	epoch, effectiveAcks, err := p.replica.CheckAppend(acks)
 	if err != nil {
-		return segment.AppendInfo{}, p.refusal(err)
+		return segment.AppendInfo{}, p.errorForClient(err)
 	}
 	if b.IsControl() || rules.FromBroker {
-		wait = isr.AcksAll
+		effectiveAcks = isr.AcksAll
 	}
 	rules.FollowersFull = p.replica.FollowersAreFull() // if the followers' disks are full, the log refuses a producer's batch
-	return p.append(b, rules, int32(epoch), wait, pendingAck{ack: ack, token: token})
+	return p.append(b, rules, int32(epoch), effectiveAcks, pendingAck{ack: ack, token: token})
 }
 
 // AppendInEpoch is AppendAsLeader with acks=all for a coordinator, whose state is valid for one leader epoch. It
@@ -52,43 +53,43 @@ func (p *Partition) AppendAsLeader(
 func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
-	if err := p.checkCommits(epoch); err != nil {
+	if err := p.checkAcksAllAppend(epoch); err != nil {
 		return segment.AppendInfo{}, err
 	}
 	return p.append(b, rules, epoch, isr.AcksAll, pendingAck{ack: ack, token: token})
 }
 
-// checkCommits returns nil if the replica leads in the given epoch, and may append with acks=all. If a storage error has
-// stopped the replica, it returns that error. p.mu must be held.
-func (p *Partition) checkCommits(epoch int32) error {
+// checkAcksAllAppend returns nil if the replica leads in the given epoch, and may append with acks=all. If a storage error
+// has stopped the replica, it returns that error. p.mu must be held.
+func (p *Partition) checkAcksAllAppend(epoch int32) error {
 	err := p.checkLeads(epoch)
 	if err == nil {
 		_, _, err = p.replica.CheckAppend(isr.AcksAll)
 	}
 	if err != nil {
-		return p.refusal(err)
+		return p.errorForClient(err)
 	}
 	return nil
 }
 
-// append appends a batch and queues its acknowledgement, pending. wait selects the queue: isr.AcksAll waits for the high
-// watermark, and any other value for the leader's own log. p.mu must have been held since the check of the role.
+// append appends a batch and queues its pending acknowledgement. With isr.AcksAll the acknowledgement waits for the high
+// watermark, and otherwise for the leader's own log. p.mu must have been held since the check of the role.
 func (p *Partition) append(
-	b batch.Batch, rules segment.TxnRules, epoch int32, wait isr.Acks, pending pendingAck,
+	b batch.Batch, rules segment.TxnRules, epoch int32, acks isr.Acks, pending pendingAck,
 ) (segment.AppendInfo, error) {
 	if p.swapping {
-		return segment.AppendInfo{}, segment.ErrWouldBlock // a Swap is replacing the log; the caller retries after Await
+		return segment.AppendInfo{}, segment.ErrWouldBlock // the log is moving to another dir; the caller retries after Await
 	}
 	// The log may call OnDurable from within the append, while p.mu is held. From here to endAppend, that callback does
 	// not take the lock, and leaves its work to endAppend.
 	p.appending.begin()
 	info, err := p.Log().TryAppendInTxn(b, epoch, rules)
 	if err == nil && pending.ack != nil {
-		pending.end = info.LastOffset + 1
-		p.waiters.queue(wait).push(pending)
+		pending.endOffset = info.LastOffset + 1
+		p.waiters.queue(acks).push(pending)
 		// If a duplicate's original batch is acknowledged already, no later event would end this wait. So check now.
 		if info.Duplicate {
-			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
+			p.waiters.acknowledge(acks, p.replica.Acknowledged(acks))
 		}
 	}
 	p.endAppend()
@@ -97,9 +98,10 @@ func (p *Partition) append(
 
 // endAppend ends an append that p.appending.begin has started. p.mu must be held.
 //
-// Usually the replica has nothing to do until the records are flushed, so endAppend only wakes the senders to the
-// followers. In two cases the records may count as stored already, and the replica gets LogAdvanced: the log has called
-// OnDurable during the append, or the topic's durability does not wait for the flush.
+// Usually the state machine, p.replica, has nothing to do until the records are flushed. endAppend then only notifies the
+// senders, which stream records to the followers. But the records may count as stored already if the log has called OnDurable
+// during the append, or if the topic's durability does not wait for the flush. In those cases the state machine gets the event
+// LogAdvanced, and p.act carries out the actions that it returns.
 func (p *Partition) endAppend() {
 	calledOnDurable := p.appending.end()
 	if calledOnDurable || p.replica.CountsUnflushed() {
@@ -121,11 +123,11 @@ func (p *Partition) Await(err error, timeout time.Duration) bool {
 	expired := time.NewTimer(timeout)
 	defer expired.Stop()
 	changed := make(signal, 1)
-	was := p.loadStatus()
+	initialStatus := p.loadStatus() // the role and the leader epoch
 	p.Watch(changed)
 	defer p.Unwatch(changed)
 	unblocked := p.changes.unblocked.start(p) // see unblockWait
-	for p.loadStatus() == was {               // the status is the role and the leader epoch
+	for p.loadStatus() == initialStatus {
 		select {
 		case <-unblocked:
 			return true
@@ -159,7 +161,7 @@ func (w *unblockWait) start(p *Partition) <-chan struct{} {
 // run waits for the three causes of segment.ErrWouldBlock in turn: the replica is still becoming the leader, a Swap or a
 // truncation is in progress (settledLog), and the log's files are not ready.
 func (w *unblockWait) run(p *Partition) {
-	p.awaitRole()
+	p.waitWhileBecomingLeader()
 	p.settledLog().AwaitAppends()
 	w.mu.Lock()
 	defer w.mu.Unlock()

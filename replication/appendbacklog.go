@@ -7,26 +7,26 @@ import "sync"
 // to the same partition. The zero value is empty.
 type AppendBacklog struct {
 	mu sync.Mutex
-	// last holds, for each partition with waiting appends, a channel that is closed when the latest one has ended.
-	last map[*Partition]chan struct{}
+	// lastEnded holds, for each partition with waiting appends, a channel that is closed when the latest one has ended.
+	lastEnded map[*Partition]chan struct{}
 }
 
-// has reports whether appends to p are waiting.
-func (q *AppendBacklog) has(p *Partition) bool {
+// hasWaiting reports whether appends to p are waiting.
+func (q *AppendBacklog) hasWaiting(p *Partition) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.last[p] != nil
+	return q.lastEnded[p] != nil
 }
 
-// run calls f on a new goroutine, after the earlier functions for p have returned.
-func (q *AppendBacklog) run(p *Partition, f func()) {
+// runInOrder calls f on a new goroutine, after the earlier functions for p have returned.
+func (q *AppendBacklog) runInOrder(p *Partition, f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.last == nil {
-		q.last = map[*Partition]chan struct{}{}
+	if q.lastEnded == nil {
+		q.lastEnded = map[*Partition]chan struct{}{}
 	}
-	previous, ended := q.last[p], make(chan struct{})
-	q.last[p] = ended
+	previous, ended := q.lastEnded[p], make(chan struct{})
+	q.lastEnded[p] = ended
 	go func() {
 		if previous != nil {
 			<-previous
@@ -35,8 +35,8 @@ func (q *AppendBacklog) run(p *Partition, f func()) {
 		close(ended)
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		if q.last[p] == ended { // no later function is queued
-			delete(q.last, p)
+		if q.lastEnded[p] == ended { // no later function is queued
+			delete(q.lastEnded, p)
 		}
 	}()
 }

@@ -21,30 +21,30 @@ const copyRunBytes = 256 << 10
 func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Duration) error {
 	deadline := time.Now().Add(timeout)
 	for len(batches) > 0 {
-		// Take the next run of whole batches, n bytes in all.
-		n := 0
-		for n < len(batches) && n < copyRunBytes {
-			b, size, err := batch.Next(batches[n:])
+		// Take the next run of whole batches, and stamp them with the leader epoch.
+		runBytes := 0
+		for runBytes < len(batches) && runBytes < copyRunBytes {
+			b, size, err := batch.Next(batches[runBytes:])
 			if err != nil {
 				return segment.ErrInvalidBatch
 			}
 			b.SetLeaderEpoch(epoch)
-			n += size
+			runBytes += size
 		}
-		rest, err := p.tryAppendCopies(batches[:n], epoch)
-		if len(rest) < n { // some batches were appended, even if err is set
-			batches = batches[n-len(rest):]
+		rest, err := p.tryAppendCopies(batches[:runBytes], epoch)
+		if len(rest) < runBytes { // some batches were appended, even if err is set
+			batches = batches[runBytes-len(rest):]
 			deadline = time.Now().Add(timeout)
 		}
 		if err == nil {
 			continue
 		}
-		// Try again if the log only had to wait, and becomes ready in time.
-		left := time.Until(deadline)
-		if !MustWait(err) || left <= 0 {
+		// If the append failed only because it would have blocked, wait for the log and try again, until the deadline.
+		timeLeft := time.Until(deadline)
+		if !MustWait(err) || timeLeft <= 0 {
 			return err
 		}
-		if ready := p.Await(err, left); !ready {
+		if ready := p.Await(err, timeLeft); !ready {
 			return err
 		}
 	}
@@ -55,10 +55,10 @@ func (p *Partition) AppendCopies(batches []byte, epoch int32, timeout time.Durat
 func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, err error) {
 	p.mu.Lock()
 	defer p.unlock()
-	if err := p.checkCommits(epoch); err != nil {
+	if err := p.checkAcksAllAppend(epoch); err != nil {
 		return batches, err
 	}
-	// In a failback, a topic goes back to copying from another cluster, and first discards its records from CutTo on.
+	// In a failback, a topic goes back to copying from another cluster, and first discards its records at or above CutTo.
 	// Nothing may be appended until that has finished.
 	if p.replica.State().CutTo != nil {
 		return batches, isr.ErrNotLeader
@@ -78,7 +78,7 @@ func (p *Partition) tryAppendCopies(batches []byte, epoch int32) (rest []byte, e
 func (p *Partition) FollowersMatch(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.checkCommits(epoch) != nil {
+	if p.checkAcksAllAppend(epoch) != nil {
 		return false
 	}
 	var buffer [4]isr.FollowerStatus

@@ -112,7 +112,7 @@ func (c *cluster) start(id int32, dir *segment.Dir) *broker {
 	must(c.t, err)
 	b := &broker{id: id, listener: listener, log: newLogBuffer()}
 	timeouts := isr.DefaultTimeouts()
-	timeouts.SlowFollower, timeouts.MaxLag, timeouts.MaxBackoff = time.Hour, time.Hour, 50*time.Millisecond
+	timeouts.SlowFollowerTimeout, timeouts.MaxLag, timeouts.MaxBackoff = time.Hour, time.Hour, 50*time.Millisecond
 	n := NewNode(NodeOptions{
 		ID: id, Cluster: c, Propose: c.propose, Timeouts: timeouts, Logger: b.log.logger(),
 		Dial: func(ctx context.Context, to int32, purpose peer.Purpose) (*peer.Conn, error) {

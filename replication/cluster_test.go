@@ -345,7 +345,7 @@ func TestAFollowerRestartsItsLogWhileItsBrokerRestoresOthers(t *testing.T) {
 	_, err := c.leader().DeleteRecords(2)
 	must(t, err)
 	c.elect(isr.NoLeader, 1, 2)
-	must(t, c.restart(behind).node.repairs.restores.Acquire(t.Context(), maxRestores))
+	must(t, c.restart(behind).node.repairs.restoreSlots.Acquire(t.Context(), maxRestores))
 	c.elect(1, 1, 2)
 	c.awaitISR(1, 2, 3)
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // This file has both ends of a small protocol with which a broker reads another broker's copy of a partition, outside of
-// the replication stream. A repair uses it to fetch or verify batches, from a replica in any role. A follower uses it to ask
-// its leader for the producer state and the leader epochs.
+// the replication stream. The repair of a corrupt log uses it to fetch or verify batches, from a replica in any role. A
+// follower uses it to ask its leader for the producer state and the leader epochs.
 //
 // The connection has the purpose peer.Repair, and carries one copyRequest at a time. Each is answered with a copyReply, a
 // 4-byte size, and a body of that size: the content that was asked for, or the text of an error. The fields of the structs
@@ -50,6 +50,7 @@ const (
 	wantEpochs                       // the leader epochs (segment.Log.Epochs), back to Offset; only a leader answers
 )
 
+// copyReply is the fixed-size start of the answer to a copyRequest.
 type copyReply struct {
 	Failed bool // the body is the text of an error
 	// Next is the Offset of the next request. If it is not above this request's Offset, the replica has no more batches.
@@ -63,14 +64,17 @@ func (n *Node) serveCopies(c *peer.Conn) {
 	stop := context.AfterFunc(n.repairs.ctx, func() { c.Close() }) // interrupts a read or write when the node is closed
 	defer stop()
 	for {
-		var q copyRequest
-		if c.SetDeadline(time.Now().Add(2*copyTimeout)) != nil || binary.Read(c, binary.BigEndian, &q) != nil {
+		var req copyRequest
+		if err := c.SetDeadline(time.Now().Add(2 * copyTimeout)); err != nil {
 			return
 		}
-		body, next, err := n.readCopy(q)
+		if err := binary.Read(c, binary.BigEndian, &req); err != nil {
+			return
+		}
+		body, next, err := n.readCopy(req)
 		if err != nil {
 			body = []byte(err.Error())
-		} else if q.Want == wantNothing {
+		} else if req.Want == wantNothing {
 			body = nil
 		}
 		head, _ := binary.Append(nil, binary.BigEndian, copyReply{Failed: err != nil, Next: next}) // a fixed size cannot fail
@@ -81,29 +85,29 @@ func (n *Node) serveCopies(c *peer.Conn) {
 	}
 }
 
-// readCopy returns the body of the reply to q, and the value of copyReply.Next.
-func (n *Node) readCopy(q copyRequest) (body []byte, next int64, err error) {
-	p := n.lookup(election.PartitionID{Topic: q.Topic, Index: q.Partition})
+// readCopy returns the body of the reply to req, and the value of copyReply.Next.
+func (n *Node) readCopy(req copyRequest) (body []byte, next int64, err error) {
+	p := n.lookup(election.PartitionID{Topic: req.Topic, Index: req.Partition})
 	if p == nil {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
 	log := p.Log()
 	// Only a leader may supply the producer state and the epochs. The role is checked after they have been read. If the
 	// check fails, serveCopies sends the error and drops the body.
-	switch q.Want {
+	switch req.Want {
 	case wantProducers:
-		producers := log.ProducersBelow(q.Offset)
-		return producers, q.Offset, p.checkLeaderRole()
+		producers := log.ProducersBelow(req.Offset)
+		return producers, req.Offset, p.checkLeaderRole()
 	case wantEpochs:
 		epochs := log.Epochs()
-		if q.Offset < log.LogStartOffset() { // the epochs may no longer reach back to q.Offset
+		if req.Offset < log.LogStartOffset() { // the epochs may no longer reach back to req.Offset
 			return nil, 0, segment.ErrOffsetOutOfRange
 		}
-		return epochs, q.Offset, p.checkLeaderRole()
+		return epochs, req.Offset, p.checkLeaderRole()
 	}
 	// For wantBatches and wantNothing, read one chunk of the range, as far as this log has it. log.Batches verifies the
 	// CRCs and leaves the batches at the start of buf, so the callback only has to measure them.
-	offset, end := max(q.Offset, log.LogStartOffset()), min(q.End, log.LogEndOffset())
+	offset, end := max(req.Offset, log.LogStartOffset()), min(req.End, log.LogEndOffset())
 	if offset >= end {
 		return nil, end, nil
 	}
@@ -147,9 +151,9 @@ func (p *Partition) askLeader(ctx context.Context, leader int32, offset int64, w
 }
 
 // readReplica asks another broker to read and verify its batches from offset to end, skipping those that it has
-// deleted. If the callback each is not nil, the broker also sends the batches, and each receives them in chunks.
+// deleted. If onChunk is not nil, the broker also sends the batches, and onChunk receives them in chunks.
 // readReplica returns the offset that it has reached, which is below end if the other broker's log is shorter.
-func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end int64, each func([]byte) error) (int64, error) {
+func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end int64, onChunk func([]byte) error) (int64, error) {
 	c, err := p.node.opts.Dial(ctx, broker, peer.Repair)
 	if err != nil {
 		return offset, err
@@ -158,7 +162,7 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 	stop := context.AfterFunc(ctx, func() { c.Close() }) // interrupts the request when ctx ends
 	defer stop()
 	want := wantNothing
-	if each != nil {
+	if onChunk != nil {
 		want = wantBatches
 	}
 	for offset < end {
@@ -168,8 +172,8 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 		if err != nil {
 			return offset, err
 		}
-		if each != nil {
-			if err := each(batches); err != nil {
+		if onChunk != nil {
+			if err := onChunk(batches); err != nil {
 				return offset, err
 			}
 		}
@@ -181,11 +185,11 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 	return offset, nil
 }
 
-// requestCopy sends q, and returns the body of the reply and copyReply.Next. A failure that the other broker reports is an
+// requestCopy sends req, and returns the body of the reply and copyReply.Next. A failure that the other broker reports is an
 // error.
-func requestCopy(c *peer.Conn, q copyRequest) (body []byte, next int64, err error) {
+func requestCopy(c *peer.Conn, req copyRequest) (body []byte, next int64, err error) {
 	_ = c.SetDeadline(time.Now().Add(copyTimeout)) // fails only if c is closed, and then so does the write
-	if err := binary.Write(c, binary.BigEndian, q); err != nil {
+	if err := binary.Write(c, binary.BigEndian, req); err != nil {
 		return nil, 0, err
 	}
 	var reply copyReply
@@ -195,7 +199,7 @@ func requestCopy(c *peer.Conn, q copyRequest) (body []byte, next int64, err erro
 	const noSizeLimit = math.MaxInt32
 	body, err = peer.ReadFrame(c, nil, noSizeLimit)
 	if err == nil && reply.Failed {
-		err = fmt.Errorf("read at offset %d: %.500s", q.Offset, body)
+		err = fmt.Errorf("read at offset %d: %.500s", req.Offset, body)
 	}
 	return body, reply.Next, err
 }

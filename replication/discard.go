@@ -16,7 +16,8 @@ import (
 //
 //   - DiscardDamaged: recovery has found that the log may lack records.
 //   - DiscardCorrupt: the log has an unreadable range, which cannot be repaired with another replica's batches.
-//   - DiscardCopy: the log is intact but compacted. If it were continued, it could end up with other keys than the leader's.
+//   - DiscardCopy: the log is intact but compacted, and must be copied again from its start. If the follower went on
+//     appending to it, it could end up with other keys than the leader's log.
 //
 // The follower may have the last good copy of the records, so it discards nothing until the leader has verified its own.
 
@@ -28,7 +29,7 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 	c := cut{kind: kind, leader: s.Leader} // the truncation to carry out; its offset is set below
 	following := newStatus(isr.Follower, s.LeaderEpoch)
 	go func() {
-		ctx, cancel := p.whileStatus(following)
+		ctx, cancel := p.contextWhileStatus(following)
 		defer cancel()
 		var err error
 		c.offset, err = p.prepareDiscard(ctx, kind, s.Leader)
@@ -46,17 +47,18 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 		p.node.workers.submit(p.Log().Dir(), func() {
 			err := p.cutLog(c)
 			if err == nil && kind != isr.DiscardCopy { // the statistic counts only repairs
-				p.node.repairs.discarded.Add(1)
+				p.node.repairs.discardedLogs.Add(1)
 			}
 			p.logOperationDone(err)
 		})
 	}()
 }
 
-// prepareDiscard returns the offset from which to discard the log, once that is safe.
+// prepareDiscard waits until it is safe to discard records, and returns the offset at or above which to discard them.
 func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, leader int32) (int64, error) {
 	log := p.Log()
-	// The offset for DiscardDamaged. It is math.MaxInt64 if the log is not damaged. The other two actions change it below.
+	// DiscardDamaged discards from the first damaged offset, which is math.MaxInt64 if the log is not damaged. The other two
+	// actions change offset below.
 	offset, _ := log.FirstDamagedOffset()
 	if kind == isr.DiscardCorrupt {
 		ranges := log.CorruptRanges()
@@ -71,13 +73,13 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 	}
 	if log.Config().Compact || kind == isr.DiscardCopy {
 		// The follower may have a record whose tombstone is in the part to be discarded. If the leader has compacted that
-		// tombstone away, the follower would never get it again, and would keep the record for ever. So a compacted log is
+		// tombstone away, the follower would never get it again, and would keep the record forever. So a compacted log is
 		// discarded as a whole.
 		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {
-		// Have the leader verify its own copy of the records. With a nil callback, it does not send them. Its log may be
-		// shorter, which is no error: records beyond the leader's log were never committed.
+		// Have the leader verify its own copy of the records. The last argument of readReplica is nil, so the leader does not
+		// send them. Its log may be shorter, which is no error: records beyond the leader's log were never committed.
 		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil {
 			return 0, fmt.Errorf("broker %d: %w", leader, err)
 		}
@@ -92,8 +94,8 @@ func (p *Partition) giveUpEligibility(ctx context.Context) error {
 	return p.node.opts.ReportFaults(ctx, []election.ReplicaFault{{Partition: p.ID(), Damaged: true, Repairable: true}})
 }
 
-// whileStatus returns a context that ends when the replica's role or leader epoch differs from s, or the node is closed.
-func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) {
+// contextWhileStatus returns a context that ends when the replica's role or leader epoch differs from s, or the node is closed.
+func (p *Partition) contextWhileStatus(s status) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(p.node.repairs.ctx)
 	changed := make(signal, 1)
 	p.Watch(changed)

@@ -11,7 +11,9 @@
 //   - A leader is suspended while it cannot prove that it still leads. It refuses clients, but serves its followers.
 //   - A log is corrupt if a range of its records cannot be read. It still knows where it ends.
 //   - A log is damaged if recovery has found that it may have lost records.
-//   - The ELR (KIP-966) are the replicas outside the ISR that are still eligible to lead.
+//   - The ELR (eligible leader replicas, KIP-966) are the replicas outside the ISR that may still be elected.
+//   - A stream is the pair of connections over which one follower copies its partitions from one leader.
+//   - The scrubber rereads segments in the background to find corruption.
 //
 // # Events
 //
@@ -27,9 +29,9 @@
 //	the node's timers             a time that the replica asked for has come
 //
 // The goroutine that brings the event locks the partition, calls the replica and carries out the actions (event.go).
-// An append, the check of the role before it and the start of its wait are one such step, so no change of the role
-// can come between them. Actions that wait for the disk run without the lock: a follower's append on the transport's
-// goroutine, and a truncation on the node's workers. Their end is another event.
+// For an append, it holds the lock while it checks the role, appends and queues the acknowledgement, so the role cannot
+// change in between. Actions that wait for the disk run without the lock: a follower's append on the transport's
+// goroutine, and a truncation on the node's workers. The completion of such an action is another event.
 //
 // # Waiting appends
 //
@@ -44,14 +46,14 @@
 //
 // # Repair
 //
-// Corruption is found by a read, or by the scrubber, which rereads segments. A follower that receives a corrupt batch
-// refuses it, and so makes its leader scrub. A corrupt replica is repaired in two steps:
+// Corruption is found by a read or by the scrubber. A follower that receives a corrupt batch refuses it, and so makes its
+// leader scrub. A corrupt replica is repaired in two steps:
 //
 //  1. The broker reports the replica. The controller takes it out of the ISR and the ELR, unless it is the last one in sync.
 //  2. A goroutine (repair.go) reads the range from any other replica (copies.go), and overwrites the bad bytes.
 //
-// Such a patch works in any role and discards nothing. Replicas that are corrupt at different offsets therefore repair each
-// other, and a crash at any point is harmless.
+// The second step is called a patch. It works in any role and discards nothing. Replicas that are corrupt at different
+// offsets therefore repair each other, and a crash at any point is harmless.
 //
 // A patch does not help a follower whose log is damaged, or whose leader's batches do not fit the range. That follower
 // discards the end of its log and copies it from the leader again (discard.go). The follower may have the last good copy of
@@ -99,7 +101,7 @@
 // Event loops may call all other methods. An append or a read that would have to wait returns segment.ErrWouldBlock.
 //
 // A [Trigger] and a [Watcher] both report changes of a partition. The target of a Trigger is called under the partition's
-// lock, and only records the change.
+// lock, so it must do no more than record the change.
 //
 // Watchers, Ackers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, so these
 // callbacks may call the partition. They must not block, because they run on a goroutine that brought an event, such as the
@@ -108,5 +110,5 @@
 //
 // The lock order is logChanges.startMu, logChanges.endMu, Partition.mu, and then the locks of the log, the transport,
 // the timers, the workers and the clock. The first two are held across disk I/O, so event loops never take them.
-// Node.mu is a leaf.
+// No other lock is taken while Node.mu is held.
 package replication

@@ -11,16 +11,22 @@ import (
 	"millrace/segment"
 )
 
-// Every change to a partition's replication state takes the same steps, under p.mu: newEvent, one call of the isr.Replica,
-// which returns actions, and act, which carries them out. Callbacks and log messages must not run under the lock. They are
-// queued in p.waiters, for example by callLater, and p.unlock runs them after it has released p.mu.
+// A partition's replication protocol is the state machine p.replica (an isr.Replica), called "the replica" in this file. It does
+// no I/O itself. Every change to its state takes the same steps, under p.mu:
+//
+//  1. newEvent prepares the arguments.
+//  2. One method of the replica is called, and returns a list of actions.
+//  3. act carries out the actions.
+//
+// Callbacks and log messages must not run under the lock. They are queued in p.waiters, for example by callLater, and
+// p.unlock runs them after it has released p.mu.
 
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
 // partition would be most of the memory of an idle one.
 type event struct {
 	actions []isr.Action // an empty buffer, to which the replica appends its actions
 	now     time.Duration
-	cause   isr.MessageKind // the kind of the message that caused the event, or 0; a truncation logs it
+	cause   isr.MessageKind // the kind of message that caused the event, or 0; for the log line of a truncation
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
@@ -33,9 +39,10 @@ func (p *Partition) newEvent() *event {
 	return e
 }
 
-// act carries out the actions of an event, or starts them, and recycles e. The exception is isr.Append, with which a
-// follower appends the batches that its leader has sent. Only the caller has those, so act reports that the caller must
-// append them. p.mu must be held.
+// act carries out the actions of an event, or starts them, and recycles e. p.mu must be held.
+//
+// act cannot carry out isr.Append, with which a follower appends the batches that its leader has sent, because only the caller
+// has those batches. It returns true instead, and the caller must append them.
 func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	// The loop can grow actions: BeginEpoch finishes at once, and the replica answers its result with further actions.
 	for i := 0; i < len(actions); i++ {
@@ -71,7 +78,7 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.waiters.acknowledge(isr.AcksLeader, a.Offset)
 		// Appends with acks=all go on waiting for the followers. Their StoreObservers learn that the leader has stored them.
 		if !p.replica.LeadsAlone() {
-			p.waiters.committed.reportStored(a.Offset)
+			p.waiters.awaitingCommit.reportStored(a.Offset)
 		}
 	case isr.SetHighWatermark:
 		p.setHighWatermark(a.Offset)
@@ -80,7 +87,7 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 	case isr.AcceptDamage:
 		p.node.workers.submit(p.Log().Dir(), p.acceptDamage)
 	case isr.KeepCommitted:
-		p.logConflict(a)
+		p.reportConflict(a)
 	case isr.Scrub:
 		p.Log().ScrubAt(a.Offset)
 	case isr.Truncate, isr.Restart:
@@ -128,7 +135,8 @@ func (p *Partition) beginEpoch(epoch int32) error {
 }
 
 // refuseToLead takes the partition offline until it is opened again, so that the controller elects another replica.
-// During a Swap it does nothing, and the next attempt to begin the epoch calls it again. p.mu must not be held.
+// While a Swap replaces the partition's log, refuseToLead does nothing, and the next attempt to begin the epoch calls it again.
+// p.mu must not be held.
 func (p *Partition) refuseToLead(err error) {
 	p.mu.Lock()
 	defer p.unlock()

@@ -12,9 +12,9 @@ import (
 // So onDurable, onFailed and onCorrupt check that their log is the current one.
 type partitionLog struct {
 	Log *segment.Log // not embedded: every importer would compile a wrapper for each of its methods
-	// reported is the highest offset that the log has passed to its callback OnDurable. The records below it count as written.
-	// With durability=async, that can be ahead of what is on disk. A truncation lowers it.
-	reported atomic.Int64
+	// reportedOffset is the highest offset that the log has passed to its callback OnDurable. The records below it count as
+	// written. With durability=async, it can be ahead of what is on disk. A truncation lowers it.
+	reportedOffset atomic.Int64
 }
 
 // openLog opens the partition's log in dir, but does not make it the current one.
@@ -60,16 +60,16 @@ func (s *appendState) end() bool { return s.state.Swap(notAppending) == reportDe
 
 // deferReport is called by OnDurable. It reports whether an append is in progress, which will then tell the replica.
 func (s *appendState) deferReport() bool {
-	// The log dir's writer and the appender can both be here at once. CompareAndSwap fails for the second of them,
-	// whose report is deferred too.
+	// The log dir's writer and the appender may both call OnDurable during one append. CompareAndSwap fails for the second
+	// caller, which then finds the state reportDeferred, so that its report is deferred too.
 	return s.state.CompareAndSwap(appending, reportDeferred) || s.state.Load() == reportDeferred
 }
 
-// onDurable raises l.reported to offset, and tells the replica unless an append in progress will do so.
+// onDurable raises l.reportedOffset to offset, and tells the replica unless an append in progress will do so.
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
-	// Calls may be concurrent and out of order, so l.reported becomes the maximum of their offsets.
-	for seen := l.reported.Load(); offset > seen; seen = l.reported.Load() {
-		if l.reported.CompareAndSwap(seen, offset) {
+	// Calls may be concurrent and out of order, so l.reportedOffset becomes the maximum of their offsets.
+	for seen := l.reportedOffset.Load(); offset > seen; seen = l.reportedOffset.Load() {
+		if l.reportedOffset.CompareAndSwap(seen, offset) {
 			break
 		}
 	}
@@ -111,11 +111,12 @@ func (c currentLog) Disk() isr.Disk {
 	return isr.Disk{Slow: log.Dir().Slow(), NearlyFull: log.NeedsHeadroom()}
 }
 
-// DurableStartOffset returns a log start offset that a crash will not lower. It is behind LogStartOffset while a new
-// offset is being written (followLogStart). The replica calls it under p.mu, which guards unsyncedStart.
+// DurableStartOffset returns a log start offset that a crash will not lower. While a new log start offset is being written
+// (followLogStart), that is the previous one, which p.unsyncedStart holds. The replica calls DurableStartOffset under p.mu,
+// which guards unsyncedStart.
 func (c currentLog) DurableStartOffset() int64 {
 	if c.p.unsyncedStart != nil {
-		return min(c.p.unsyncedStart.durable, c.LogStartOffset())
+		return min(c.p.unsyncedStart.durableOffset, c.LogStartOffset())
 	}
 	return c.LogStartOffset()
 }
@@ -124,7 +125,7 @@ func (c currentLog) DurableStartOffset() int64 {
 // offset, because a late call of OnDurable can report records that a truncation has removed.
 func (c currentLog) AsyncOffset() int64 {
 	l := c.p.log.Load()
-	return min(max(l.reported.Load(), l.Log.DurableOffset()), l.Log.LogEndOffset())
+	return min(max(l.reportedOffset.Load(), l.Log.DurableOffset()), l.Log.LogEndOffset())
 }
 
 func (c currentLog) EndOffsetForEpoch(epoch int32) (int32, int64) {

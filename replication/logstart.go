@@ -25,8 +25,8 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 		return -1, cmp.Or(p.CheckLeaderEpoch(anyEpoch), segment.ErrOffsetOutOfRange)
 	}
 	const allHolds = ""
-	held, _ := p.Log().Held(allHolds)
-	offset = min(offset, held)
+	firstHeldOffset, _ := p.Log().Held(allHolds)
+	offset = min(offset, firstHeldOffset)
 	oldStart := p.LogStartOffset()
 	if err := p.AdvanceLogStart(offset, anyEpoch); err != nil {
 		return -1, err
@@ -44,7 +44,7 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 // waits up to a second for their flush, which a full disk can block. If the second passes, it deletes only the flushed
 // records and returns context.DeadlineExceeded.
 func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
-	// An offset above the high watermark ends the wait at once. It is refused further down.
+	// An offset above the high watermark ends the wait at once. advanceLocalStart refuses such an offset.
 	flushedOrOutOfRange := func() bool { return offset <= p.Log().DurableOffset() || offset > p.HighWatermark() }
 	const flushTimeout, pollInterval = time.Second, time.Millisecond
 	if !wait.ForTrue(flushTimeout, pollInterval, flushedOrOutOfRange) {
@@ -53,17 +53,18 @@ func (p *Partition) AdvanceLogStart(offset int64, epoch int32) error {
 		return cmp.Or(err, fmt.Errorf("flush the records of %s before %d: %w", p, offset, context.DeadlineExceeded))
 	}
 	// With tiered storage, the log start offset is in the metadata, and must be raised there first. Without tiered
-	// storage, commitStart does nothing.
-	if err := p.commitStart(offset, epoch); err != nil {
+	// storage, commitTieredLogStart does nothing.
+	if err := p.commitTieredLogStart(offset, epoch); err != nil {
 		return err
 	}
 	if err := p.advanceLocalStart(offset, epoch); err != nil {
 		return err
 	}
-	return p.commitStart(offset, epoch) // tiered storage may have been turned on meanwhile
+	return p.commitTieredLogStart(offset, epoch) // tiered storage may have been turned on meanwhile
 }
 
-// advanceLocalStart durably raises the start offset of the local log, and tells the replica, which informs the followers.
+// advanceLocalStart durably raises the start offset of the local log, and tells the replica's state machine, which
+// informs the followers.
 func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	p.changes.startMu.Lock()
 	defer p.changes.startMu.Unlock()
@@ -80,17 +81,18 @@ func (p *Partition) advanceLocalStart(offset int64, epoch int32) error {
 	return nil
 }
 
-// KeptFrom returns the offset from which a follower that is catching up needs the leader's records, or math.MaxInt64 if
-// there is no such follower. Automatic deletion (by retention, queues and mirrors) must stop there, but a user's request
-// need not. A follower that has lagged for twice replica.lag.time.max.ms no longer counts. KeptFrom takes no lock.
+// KeptFrom returns the lowest offset that the leader keeps for a follower that is catching up, or math.MaxInt64 if there is
+// no such follower. Automatic deletion, for example by retention, must not remove the records at or above that offset. A
+// user's DeleteRecords may remove them. Records are no longer kept for a follower that has lagged for twice
+// replica.lag.time.max.ms. KeptFrom takes no lock.
 func (p *Partition) KeptFrom() int64 { return p.keptFrom.Load() }
 
 // AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
 // and returns it. It returns isr.ErrNotLeader as soon as the replica does not lead, and the context's error if the
 // context ends first.
 func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low int64, err error) {
-	p.addAwaitingFollowers(1)
-	defer p.addAwaitingFollowers(-1)
+	p.addLowWatermarkWaiters(1)
+	defer p.addLowWatermarkWaiters(-1)
 	var followers []isr.FollowerStatus
 	err = p.awaitAsLeader(ctx, p.LeaderEpoch(), func() bool {
 		low = p.Log().LogStartOffset()
@@ -106,24 +108,24 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low in
 	if err != nil {
 		return -1, err
 	}
-	// With tiered storage, the partition can begin below all local logs.
+	// low covers only the local logs. With tiered storage, the partition can begin at a lower offset, in the remote store.
 	return min(low, p.LogStartOffset()), nil
 }
 
-// addAwaitingFollowers counts the calls of AwaitLowWatermark. While there is one, every event wakes the partition's
-// watchers, because a follower's report of its log start offset would not wake them otherwise.
-func (p *Partition) addAwaitingFollowers(n int32) {
+// addLowWatermarkWaiters adds delta to the number of AwaitLowWatermark calls in progress. While that number is positive, every
+// event wakes the goroutines that watch the partition. A follower's report of its log start offset would not wake them otherwise.
+func (p *Partition) addLowWatermarkWaiters(delta int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiters.awaitingFollowers += n
+	p.waiters.awaitingFollowers += delta
 }
 
-// startSyncRetry is the pause after a log start offset could not be written.
-const startSyncRetry = time.Second
+// logStartRetryDelay is the pause after a log start offset could not be written.
+const logStartRetryDelay = time.Second
 
-// startSync is the state of a follower whose log start offset is higher in memory than on disk.
-type startSync struct {
-	durable int64 // the offset that is on disk so far
+// logStartSync is the state of a follower whose log start offset is higher in memory than on disk.
+type logStartSync struct {
+	durableOffset int64 // the log start offset that is on disk so far
 }
 
 // followLogStart raises the log start offset in memory, and writes it in the background. p.mu must be held.
@@ -132,13 +134,13 @@ type startSync struct {
 // have reported the new offset, and no crash may undo that. Until the write has ended, the follower therefore reports the
 // earlier offset, which p.unsyncedStart holds.
 func (p *Partition) followLogStart(offset int64) {
-	before := p.Log().LogStartOffset()
+	oldStart := p.Log().LogStartOffset()
 	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {
 		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to adopt the leader's log start offset", err) })
 		return
 	}
 	if p.unsyncedStart == nil { // otherwise a write is under way, and syncLogStart will notice the higher offset
-		p.unsyncedStart = &startSync{durable: before}
+		p.unsyncedStart = &logStartSync{durableOffset: oldStart}
 		p.queueStartSync()
 	}
 }
@@ -155,14 +157,14 @@ func (p *Partition) syncLogStart() {
 	case p.life != running:
 		p.unsyncedStart = nil
 	case err != nil: // the log dir reports the error itself
-		time.AfterFunc(startSyncRetry, p.queueStartSync)
+		time.AfterFunc(logStartRetryDelay, p.queueStartSync)
 	case durable < p.Log().LogStartOffset():
-		p.unsyncedStart.durable = durable
+		p.unsyncedStart.durableOffset = durable
 		p.queueStartSync()
 	default:
 		p.unsyncedStart = nil
 	}
-	// Let a follower report the offset that is durable now.
+	// Tell the replica's state machine, so that a follower reports the offset that is durable now.
 	e := p.newEvent()
 	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 }

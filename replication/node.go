@@ -29,22 +29,24 @@ type Memory struct {
 type NodeOptions struct {
 	ID int32
 	// Cluster tells the replicas which brokers are registered, and the state of this broker's lease from the controller.
-	// It is called under the lock of a partition. It must therefore not take any lock that is held during calls of a Partition.
+	// It is called under the lock of a partition. It must therefore not take a lock that any goroutine holds while it calls
+	// a method of a Partition.
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
 	// Dial connects to another broker.
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
 	// OnLeadership, if set, is called when a partition has begun or ceased to lead in an epoch. The calls for one
-	// partition come in order. They usually come from within Update, Stop or Close, and must not block.
+	// partition come in order. They usually come from within Partition.Update, Partition.Stop or Node.Close, and must not block.
 	OnLeadership func(p *Partition, epoch int32, leader bool)
-	// Throttle, if set, returns the limits for a follower that is neither in the ISR nor about to join it, or false if
-	// there are none. It is called for each frame that such a follower gets on the catch-up connection.
+	// Throttle, if set, returns the rate limits for a follower that is neither in the ISR nor about to join it, or false if
+	// there are none. It is called for each frame that is sent to such a follower on the connection for catching up.
 	Throttle func(id election.PartitionID, follower int32) (Throttle, bool)
 	// OnFault, if set, is called when Partition.Corrupt has become true, or an elected replica cannot lead. It must not
 	// block.
 	OnFault func()
-	// ReportFaults reports replicas to the controller, and returns when Update has been called with its decision.
+	// ReportFaults reports faulty replicas to the controller. It returns when Partition.Update has been called with the
+	// controller's decision.
 	ReportFaults func(context.Context, []election.ReplicaFault) error
 	// MaxBatchBytes returns the size of the largest batch that every broker can replicate. The restore of a backup from
 	// tiered storage refuses larger batches.
@@ -71,7 +73,7 @@ type Node struct {
 	opts NodeOptions
 	// config.BrokerEpoch is written once, before registered is set. No replica reads it earlier.
 	config     isr.Config
-	registered atomic.Bool
+	registered atomic.Bool // SetBrokerEpoch has been called
 
 	transport *stream.Transport
 	clock     *clock
@@ -84,22 +86,24 @@ type Node struct {
 
 	mu         sync.RWMutex
 	partitions map[election.PartitionID]*Partition // nil after Close
-	// subscriptions is the highest subscription number that a removed partition has used. A follower numbers the
-	// subscriptions that it sends to its leader, and a number must not repeat within a broker epoch. A partition can be
-	// removed and opened again within that epoch, so each opened partition continues above this number.
-	subscriptions uint64
+	// lastSubscription is the highest subscription number that a removed partition has used. A follower subscribes to its
+	// leader to receive records, and numbers its subscriptions. A number must not repeat within a broker epoch. A partition can
+	// be removed and opened again within that epoch, so each opened partition continues above this number.
+	lastSubscription uint64
 }
 
 // NewNode returns a node without partitions. The caller must Close it.
 func NewNode(o NodeOptions) *Node {
 	o.Timeouts = cmp.Or(o.Timeouts, isr.DefaultTimeouts())
 	o.Logger = cmp.Or(o.Logger, slog.Default())
+	// A pause of the leader's process must not make a follower look slow. In package isr, a follower stops counting as keeping
+	// up when its lag reaches half of the slow-follower time-out. The clock therefore counts any pause as at most a quarter of
+	// the time-out, which stays well below that lag.
+	maxCountedPause := o.Timeouts.SlowFollowerTimeout / 4
 	n := &Node{
-		opts:   o,
-		config: isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},
-		// A pause of the leader's process must not make a follower look slow. Package isr no longer counts a follower as
-		// keeping up at a lag of SlowFollower/2, so the clock counts a pause as at most half of that.
-		clock:      newClock(o.Timeouts.SlowFollower / 4),
+		opts:       o,
+		config:     isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},
+		clock:      newClock(maxCountedPause),
 		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
 		repairs:    newRepairs(o.Memory.Repairs),
 		partitions: map[election.PartitionID]*Partition{},
@@ -141,8 +145,8 @@ func (n *Node) Accept(c *peer.Conn) {
 
 // Open creates or recovers the log of a partition in dir, which may involve scanning the end of the log. The partition
 // is inactive until Update. If the node has a partition with the same ID, Open stops that one.
-func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cfg segment.LogConfig) (*Partition, error) {
-	p := &Partition{Topic: topic, TopicID: id, Index: index, node: n}
+func (n *Node) Open(dir *segment.Dir, topic string, topicID [16]byte, index int32, cfg segment.LogConfig) (*Partition, error) {
+	p := &Partition{Topic: topic, TopicID: topicID, Index: index, node: n}
 	l, err := p.openLog(dir, cfg)
 	if err != nil {
 		return nil, err
@@ -150,11 +154,11 @@ func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cf
 	if earlier := n.lookup(p.ID()); earlier != nil {
 		earlier.Stop()
 	}
-	// n.subscriptions must be read after Stop, which raises it to the earlier partition's highest number.
+	// n.lastSubscription must be read after Stop, which raises it to the earlier partition's highest number.
 	n.mu.RLock()
-	subscriptions := n.subscriptions
+	lastSubscription := n.lastSubscription
 	n.mu.RUnlock()
-	p.start(l, subscriptions)
+	p.start(l, lastSubscription)
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -177,12 +181,12 @@ func (n *Node) allPartitions() []*Partition {
 	return slices.AppendSeq(make([]*Partition, 0, len(n.partitions)), maps.Values(n.partitions))
 }
 
-// remove forgets a partition that has stopped, and raises n.subscriptions to the number of its newest subscription.
-func (n *Node) remove(p *Partition, subscriptions uint64) {
+// remove forgets a partition that has stopped, and raises n.lastSubscription to the number of the partition's newest subscription.
+func (n *Node) remove(p *Partition, newestSubscription uint64) {
 	n.timers.cancel(p)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.subscriptions = max(n.subscriptions, subscriptions)
+	n.lastSubscription = max(n.lastSubscription, newestSubscription)
 	if n.partitions[p.ID()] == p { // otherwise a newer partition has the ID, or p is already removed
 		delete(n.partitions, p.ID())
 	}

@@ -18,10 +18,10 @@ func (p *Partition) Offsets() Offsets {
 
 	// Clamp the offsets, so that they are in order even after a truncation. Only committed records are deleted, so both
 	// start offsets are lower bounds for the high watermark and the last stable offset.
-	lowest := min(max(start, localStart), end)
+	lowerBound := min(max(start, localStart), end)
 	start = min(start, end)
-	highWatermark = min(max(highWatermark, lowest), end)
-	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), lowest)
+	highWatermark = min(max(highWatermark, lowerBound), end)
+	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), lowerBound)
 	return Offsets{LogStart: start, LastStable: lastStable, HighWatermark: highWatermark, LogEnd: end}
 }
 
@@ -34,21 +34,22 @@ func (p *Partition) LastStableOffset() int64 { return p.Offsets().LastStable }
 
 // HighWatermark returns the offset after the last record that a consumer may see.
 func (p *Partition) HighWatermark() int64 {
-	// The stored value can be behind the log start offset for a moment, as when a follower has just restarted its log.
+	// The stored value can be behind the log start offset for a moment, as when a follower has just discarded its log
+	// to continue at a higher offset.
 	return max(p.Log().LogStartOffset(), p.highWatermark.Load())
 }
 
 // LogEndOffset returns the offset after the last appended record.
 func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
 
-// LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeaderEpoch. known is the leader epoch that
-// the client knows, or negative. LatestOffset returns isr.ErrOffsetNotAvailable as long as an earlier leader may have
+// LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeaderEpoch. clientEpoch is the leader epoch
+// that the client knows, or negative. LatestOffset returns isr.ErrOffsetNotAvailable as long as an earlier leader may have
 // announced a higher high watermark (KIP-207).
-func (p *Partition) LatestOffset(known int32) (int64, error) {
+func (p *Partition) LatestOffset(clientEpoch int32) (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, err := p.replica.LatestOffset(leaderEpoch(known)); err != nil {
-		return -1, p.refusal(err)
+	if _, err := p.replica.LatestOffset(leaderEpoch(clientEpoch)); err != nil {
+		return -1, p.errorForClient(err)
 	}
 	return p.HighWatermark(), nil
 }

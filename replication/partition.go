@@ -13,7 +13,8 @@ import (
 )
 
 // Partition is this broker's replica of one partition. It joins a log to an isr.Replica, the state machine of the
-// replication protocol. An event is one call of that state machine. A Swap replaces the log with a copy in another log dir.
+// replication protocol. An event is one call of that state machine. A Swap (swap.go) replaces the log with a copy in
+// another log dir.
 type Partition struct {
 	Topic   string
 	TopicID [16]byte
@@ -24,17 +25,17 @@ type Partition struct {
 
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap
-	offlineErr    atomic.Pointer[error]        // the reason, set when the field life becomes offline
+	offlineErr    atomic.Pointer[error]        // why the partition is in the lifecycle state offline, or nil
 	status        atomic.Uint64                // the role and the leader epoch; see type status
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the log is corrupt, and the goroutine of repair.go is running
 
-	tier     atomic.Pointer[isr.Tier] // what the remote store has; nil without tiered storage
-	lostFrom atomic.Pointer[int64]    // where records may have been lost, or nil; see LostFrom
-	purged   atomic.Int64             // the offset below which a queue was purged; see NotePurge
-	keptFrom atomic.Int64             // the first offset that a lagging follower needs; see KeptFrom
+	tier        atomic.Pointer[isr.Tier] // what the remote store has; nil without tiered storage
+	lostFrom    atomic.Pointer[int64]    // where records may have been lost, or nil; see LostFrom
+	purgeOffset atomic.Int64             // the offset below which a queue's records were deleted on request; see NotePurge
+	keptFrom    atomic.Int64             // the first offset that a lagging follower needs; see KeptFrom
 
-	// appending tells the log's OnDurable callback that an append holds mu.
+	// appending tells the log's OnDurable callback that an append holds mu, so that the callback does not wait for mu.
 	appending appendState
 
 	// changes has the locks for the changes to the log that wait for the disk.
@@ -51,8 +52,8 @@ type Partition struct {
 	// servedAsFollower is whether consumers could read from this replica as a follower at the end of the last event.
 	servedAsFollower bool
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
-	unsyncedStart *startSync
-	followerReads bool // this leader has referred a consumer to a follower; see ExpectFollowerReads
+	unsyncedStart        *logStartSync
+	expectsFollowerReads bool // this leader has referred a consumer to a follower; see ExpectFollowerReads
 
 	// For tiered storage. These two need no lock.
 	storeIntact    atomic.Bool           // the remote store is known to have all uploads; see SetStoreIntact
@@ -64,7 +65,7 @@ type lifecycle uint8
 
 const (
 	running   lifecycle = iota
-	logFailed           // a Swap may still replace the log
+	logFailed           // the log has failed; a Swap may still replace the log
 	offline             // a Swap has failed, or the replica was elected in an epoch older than its log's
 	closed              // Stop was called
 )
@@ -151,7 +152,7 @@ func Delete(ps []*Partition) []error {
 func (p *Partition) Stop() {
 	p.mu.Lock()
 	p.stop(closed, isr.ErrNotLeader)
-	subscriptions := p.replica.Subscriptions()
+	subscriptions := p.replica.LastSubscriptionNumber()
 	p.unlock()
 	p.node.remove(p, subscriptions)
 }

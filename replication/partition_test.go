@@ -269,7 +269,7 @@ func TestAnAckerMayAppend(t *testing.T) {
 func TestAFollowerThatNeverSubscribesIsProposedForRemoval(t *testing.T) {
 	proposals := make(chan election.Proposal, 100)
 	timeouts := isr.DefaultTimeouts()
-	timeouts.SlowFollower, timeouts.MaxLag = 8*time.Millisecond, 40*time.Millisecond
+	timeouts.SlowFollowerTimeout, timeouts.MaxLag = 8*time.Millisecond, 40*time.Millisecond
 	dir := openDir(t, segment.DirOptions{})
 	n := loneNode(t, NodeOptions{Timeouts: timeouts, Propose: func(p election.Proposal) { proposals <- p }})
 	p := openIn(t, n, dir, ledBy(1, 0, 1, 2))
@@ -375,7 +375,7 @@ func TestIdlePartitionsNeedNoGoroutineAndNoTimer(t *testing.T) {
 		must(t, err)
 		p.Update(ledBy(1, 0, 1))
 	}
-	_, wait := n.timers.next()
+	_, wait := n.timers.popDue()
 	if added := runtime.NumGoroutine() - before; added > count/10 || wait != 0 || n.Stats().Leaders != count {
 		t.Errorf("%d more goroutines, next timer in %v, stats %+v", added, wait, n.Stats())
 	}

@@ -2,8 +2,8 @@ package replication
 
 import "millrace/replication/isr"
 
-// The types of package isr that the methods of a Partition take and return. A caller that only reads and appends need not
-// know the state machine.
+// The types of package isr that the methods of a Partition take and return. With these aliases, a caller that only reads and
+// appends need not import isr, the replication state machine.
 type (
 	Acks           = isr.Acks
 	Role           = isr.Role
@@ -16,7 +16,7 @@ const (
 	AcksAll    = isr.AcksAll
 )
 
-// The roles of a working replica that neither leads nor is about to.
+// The values of Role for a replica that is not the leader, is not becoming the leader, and has not been stopped.
 const (
 	Follower = isr.Follower
 	Inactive = isr.Inactive

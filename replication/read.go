@@ -29,13 +29,15 @@ func (p *Partition) readBound(iso Isolation) int64 {
 	return p.HighWatermark()
 }
 
-// ReadFor reads for a consumer, like segment.Log.Read: it appends the locations of batches to dst. It overwrites o.Committed
-// and o.UpTo according to iso; o.UpTo becomes the high watermark or the last stable offset. o.Mode defaults to ForConsumer.
-// An offset between o.UpTo and the log end offset yields no ranges and no error. The caller must release the returned
-// ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
+// ReadFor reads for a consumer, like segment.Log.Read: it appends the locations of batches to dst. The caller must release
+// the returned ranges, even after an error. ReadFor does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
 //
-// With tiered storage, records from the remote store count against user u's share of the cache. ReadFor does not wait for
-// the remote store, even with o.Block: see ErrTierBusy.
+// ReadFor overwrites o.Committed and o.UpTo according to the isolation level, so that the read ends at the high watermark or
+// at the last stable offset. An offset between that bound and the log end offset yields no ranges and no error. o.Mode
+// defaults to ForConsumer.
+//
+// With tiered storage, records from the remote store are loaded into a cache, and count against the user's share of it.
+// ReadFor does not wait for the remote store, even with o.Block: see ErrTierBusy.
 func (p *Partition) ReadFor(u fair.User, dst []segment.Range, iso Isolation, o segment.ReadOptions) ([]segment.Range, []segment.AbortedTxn, error) {
 	o.UpTo = p.readBound(iso)
 	o.Committed = iso == ReadCommitted
@@ -98,11 +100,11 @@ func (p *Partition) Batches(o segment.BatchOptions, f func(batch.Batch) error) e
 func (p *Partition) Aborted(from, upTo int64) ([]segment.AbortedTxn, error) {
 	const waitForDisk = true
 	found, err := p.Log().Aborted(nil, from, upTo, waitForDisk)
-	local := p.Log().LogStartOffset()
+	localStart := p.Log().LogStartOffset()
 	t := p.Tier()
-	beginsInStore := from < local && t != nil && t.Serves // without Serves, the store is only a backup
+	beginsInStore := from < localStart && t != nil && t.Serves // without Serves, the store is only a backup
 	if err == nil && beginsInStore {
-		tiered, err := p.tierAborted(t, max(from, t.Start), min(upTo, local))
+		tiered, err := p.abortedInTier(t, max(from, t.Start), min(upTo, localStart))
 		return append(tiered, found...), err
 	}
 	return found, err

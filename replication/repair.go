@@ -19,9 +19,12 @@ import (
 )
 
 // A corrupt log is repaired by patches: a goroutine fetches the batches of each unreadable range from another replica, and
-// overwrites the range with them. After each attempt it tells the replica one of three states. isr.Intact ends the repair.
-// isr.Patching means that it will try again. isr.Unpatchable means that no patch can succeed, and makes a follower discard
-// its records and copy them from the leader again (discard.go).
+// overwrites the range with them. After each attempt it reports one of three states to the replica's state machine:
+//
+//   - isr.Intact: the repair is over.
+//   - isr.Patching: the goroutine will try again.
+//   - isr.Unpatchable: no patch can succeed. A follower then discards its records and copies them from the leader again
+//     (discard.go).
 
 const (
 	// maxPatchBytes and maxPatches bound the memory that a node uses for patches: the size of one, and how many run at a
@@ -33,26 +36,26 @@ const (
 // repairBackoff is the growing pause between two attempts to repair a log.
 var repairBackoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// repairs holds the limits and the context that all repairs of a node share. Two other kinds of background fetch use it too:
-// restores from tiered storage, and requests for producer state.
+// repairs holds the limits and the context that all repairs of a node share. It also limits two other kinds of
+// background work: restores from tiered storage, and a follower's requests for the leader's producer state.
 type repairs struct {
 	ctx    context.Context // ends when the node is closed
 	cancel context.CancelFunc
 
-	patchSlots       *semaphore.Weighted // admits maxPatches patches at a time
-	restores         *semaphore.Weighted // admits maxRestores restores at a time
-	producerRequests *semaphore.Weighted // admits maxProducerRequests requests at a time
-	patchBytes       int64               // the largest patch: maxPatchBytes, or less under a memory limit
+	patchSlots           *semaphore.Weighted // admits maxPatches patches at a time
+	restoreSlots         *semaphore.Weighted // admits maxRestores restores at a time
+	producerRequestSlots *semaphore.Weighted // admits maxProducerRequests requests at a time
+	patchLimitBytes      int64               // the largest patch: maxPatchBytes, or less under a memory limit
 
-	patched, discarded atomic.Int64 // for Stats
+	patchedRanges, discardedLogs atomic.Int64 // for Stats
 }
 
-// newRepairs returns repairs whose patches take at most memory bytes together. If memory is 0, only maxPatchBytes limits
+// newRepairs returns repairs whose patches take at most memoryBytes together. If memoryBytes is 0, only maxPatchBytes limits
 // them.
-func newRepairs(memory int64) *repairs {
-	r := &repairs{patchSlots: semaphore.NewWeighted(maxPatches), restores: semaphore.NewWeighted(maxRestores)}
-	r.producerRequests = semaphore.NewWeighted(maxProducerRequests)
-	r.patchBytes = min(cmp.Or(memory/maxPatches, maxPatchBytes), maxPatchBytes)
+func newRepairs(memoryBytes int64) *repairs {
+	r := &repairs{patchSlots: semaphore.NewWeighted(maxPatches), restoreSlots: semaphore.NewWeighted(maxRestores)}
+	r.producerRequestSlots = semaphore.NewWeighted(maxProducerRequests)
+	r.patchLimitBytes = min(cmp.Or(memoryBytes/maxPatches, maxPatchBytes), maxPatchBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -60,7 +63,8 @@ func newRepairs(memory int64) *repairs {
 // Corrupt reports whether a repair is under way, because the log has records that it cannot read. It takes no lock.
 func (p *Partition) Corrupt() bool { return p.corrupt.Load() }
 
-// onCorrupt is called by a log that has become corrupt. It ignores a log that is not the current one, as during a Swap.
+// onCorrupt is called by a log that has become corrupt. It ignores a log that is not the partition's current one, which
+// can happen while a Swap replaces the log.
 func (p *Partition) onCorrupt(l *partitionLog) {
 	p.mu.Lock()
 	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
@@ -92,14 +96,14 @@ func (p *Partition) setCorruption(c isr.Corruption) {
 // repair runs until the log is intact, or the replica is closed. It polls, because many things can end the corruption
 // or make a patch possible: a scrub, a truncation, retention, or a broker that returns.
 func (p *Partition) repair() {
-	logged := "" // the last error that was logged
+	lastLogged := "" // the text of the last error that was logged
 	for attempt := 0; ; attempt++ {
 		pause := repairBackoff.Delay(attempt)
 		state, err := p.patchAll()
 		// Log an error only when the pauses have reached their maximum, and not twice in a row.
 		keepsFailing := err != nil && state == isr.Patching && pause == repairBackoff.Max
-		if keepsFailing && err.Error() != logged {
-			logged = err.Error()
+		if keepsFailing && err.Error() != lastLogged {
+			lastLogged = err.Error()
 			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
 		}
 		if over := p.endAttempt(state); over {
@@ -131,8 +135,8 @@ func (p *Partition) patchAll() (state isr.Corruption, firstErr error) {
 	if len(s.Replicas) < 2 { // there is no other replica to read from
 		return state, nil
 	}
-	follows := s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID
-	if log.Damaged() && follows {
+	isFollower := s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID
+	if log.Damaged() && isFollower {
 		// A damaged log was already corrupt when it was opened. Recovery has derived the log's state without the
 		// corrupt batches, and a patch would not correct that state.
 		return isr.Unpatchable, nil
@@ -157,7 +161,8 @@ func (p *Partition) patchAll() (state isr.Corruption, firstErr error) {
 }
 
 // patchFromAny tries to patch r from each of the sources, until one succeeds. If all fail, it reports whether r is
-// unpatchable, and returns their errors. The leader's error decides, because a follower would copy the records from the leader.
+// unpatchable, and returns their errors. Only the leader's error can make r unpatchable, because a follower that discards its
+// records copies them from the leader.
 func (p *Partition) patchFromAny(log *segment.Log, r segment.CorruptRange, sources []int32, leader int32) (bool, error) {
 	var failures []error
 	unpatchable := false
@@ -185,7 +190,7 @@ func cannotPatch(err error) bool {
 func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32) error {
 	repairs := p.node.repairs
 	size := r.To - r.From // in bytes; From and To are file positions
-	if size > repairs.patchBytes {
+	if size > repairs.patchLimitBytes {
 		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
 	}
 	if err := repairs.patchSlots.Acquire(repairs.ctx, 1); err != nil {
@@ -193,7 +198,7 @@ func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32
 	}
 	defer repairs.patchSlots.Release(1)
 	var batches []byte
-	reached, err := p.readReplica(repairs.ctx, source, r.FromOffset, r.ToOffset, func(more []byte) error {
+	reachedOffset, err := p.readReplica(repairs.ctx, source, r.FromOffset, r.ToOffset, func(more []byte) error {
 		batches = append(batches, more...)
 		if int64(len(batches)) > size {
 			return fmt.Errorf("%w: more than %d bytes", segment.ErrPatchMismatch, size)
@@ -203,13 +208,13 @@ func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32
 	if err != nil {
 		return err
 	}
-	if reached < r.ToOffset {
-		return fmt.Errorf("its log ends at offset %d", reached)
+	if reachedOffset < r.ToOffset {
+		return fmt.Errorf("its log ends at offset %d", reachedOffset)
 	}
 	if err := log.Patch(r, batches); err != nil {
 		return err
 	}
-	repairs.patched.Add(1)
+	repairs.patchedRanges.Add(1)
 	p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelInfo, "repaired a corrupt range from another replica",
 		"partition", p.String(), "from_offset", r.FromOffset, "to_offset", r.ToOffset, "bytes", size, "source", source)
 	return nil

@@ -23,7 +23,7 @@ import (
 // A restore has three steps. It restarts the log at t.LocalFrom, the first offset that must be local. It downloads the
 // records from there to t.End, the end of the store. It then ends the transactions that are still open.
 
-// maxRestores bounds the logs of a node that are being filled from the remote store at the same time.
+// maxRestores bounds the number of a node's logs that are being filled from the remote store at the same time.
 const maxRestores = 16
 
 // startRestore starts a restore on a goroutine of its own, and reports the result to the replica, which asks again after
@@ -31,13 +31,13 @@ const maxRestores = 16
 func (p *Partition) startRestore() {
 	s := p.replica.State()
 	go func() {
-		ctx, cancel := p.whileStatus(newStatus(isr.BecomingLeader, s.LeaderEpoch))
+		ctx, cancel := p.contextWhileStatus(newStatus(isr.BecomingLeader, s.LeaderEpoch))
 		defer cancel()
-		err := p.node.repairs.restores.Acquire(ctx, 1)
+		err := p.node.repairs.restoreSlots.Acquire(ctx, 1)
 		if err == nil {
 			err = p.restore(ctx, s.Tier, int32(s.LeaderEpoch))
 			p.restoreFailure.Store(&err) // also after a success, which clears an earlier failure
-			p.node.repairs.restores.Release(1)
+			p.node.repairs.restoreSlots.Release(1)
 		}
 		if err != nil && ctx.Err() == nil {
 			p.logFailure(slog.LevelWarn, "failed to fill the log from remote storage; the partition has no leader until that succeeds", err)
@@ -54,10 +54,10 @@ func (p *Partition) restore(ctx context.Context, t *isr.Tier, epoch int32) error
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelWarn, "the elected replica lacks tiered records; its log continues after them",
 			"partition", p.String(), "old_log_start_offset", start, "old_log_end_offset", end, "tiered_end_offset", t.End)
 	}
-	// Discard the local records, unless they are what an earlier attempt has restored of the backup.
+	// Discard the local records, unless an earlier attempt has downloaded them from the same backup.
 	resumesBackup := t.Restoring && end >= t.LocalFrom
 	if !resumesBackup {
-		if err := p.cutLog(cut{kind: isr.Restart, offset: t.LocalFrom, restores: true}); err != nil {
+		if err := p.cutLog(cut{kind: isr.Restart, offset: t.LocalFrom, forRestore: true}); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	for offset := p.LogEndOffset(); offset < t.End; {
 		// Read the next batches into buffer. The callback only checks and measures them. next is the offset after them.
 		size := 0
-		next, err := p.tierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
+		next, err := p.readTierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
 			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
 				return fmt.Errorf("a batch has %d bytes, more than the memory or log.slab.bytes of a broker allows; raise that", len(b))
 			}
@@ -118,31 +118,33 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	return nil
 }
 
-// restoredBatches collects the batches that a restore makes itself, such as transaction markers, and gives them
-// offsets.
-type restoredBatches struct {
-	data  []byte
-	next  int64 // the base offset of the next batch
-	epoch int32 // the leader epoch of all batches
+// syntheticBatches collects the batches that a restore makes itself, such as transaction markers, and gives them offsets.
+type syntheticBatches struct {
+	data       []byte
+	nextOffset int64 // the base offset of the next batch
+	epoch      int32 // the leader epoch of all batches
 }
 
-func (r *restoredBatches) add(b batch.Batch) {
-	b.SetBaseOffset(r.next)
+func (r *syntheticBatches) add(b batch.Batch) {
+	b.SetBaseOffset(r.nextOffset)
 	b.SetLeaderEpoch(r.epoch)
 	r.data = append(r.data, b...)
-	r.next = b.NextOffset()
+	r.nextOffset = b.NextOffset()
 }
 
-// endTransaction adds a commit or abort marker for the open transaction of producer x.
-func (r *restoredBatches) endTransaction(x segment.ProducerInfo, commit bool) {
-	m := batch.Marker{ProducerID: x.ProducerID, ProducerEpoch: int16(x.ProducerEpoch), CoordinatorEpoch: max(x.CoordinatorEpoch, 0), Commit: commit}
+// endTransaction adds a commit or abort marker for the open transaction of a producer.
+func (r *syntheticBatches) endTransaction(info segment.ProducerInfo, commit bool) {
+	m := batch.Marker{
+		ProducerID: info.ProducerID, ProducerEpoch: int16(info.ProducerEpoch),
+		CoordinatorEpoch: max(info.CoordinatorEpoch, 0), Commit: commit,
+	}
 	r.add(m.Batch(time.Now().UnixMilli()))
 }
 
 // fillUpTo adds a batch without records at the single offset end-1, so that the log end offset becomes end.
-func (r *restoredBatches) fillUpTo(end int64) {
-	r.next = end - 1
-	r.add(batch.Filler(nil, r.next, r.next, r.epoch))
+func (r *syntheticBatches) fillUpTo(end int64) {
+	r.nextOffset = end - 1
+	r.add(batch.Filler(nil, r.nextOffset, r.nextOffset, r.epoch))
 }
 
 // skipLost makes the log end at next, the offset after a lost object, so that the other records can still be served.
@@ -151,19 +153,18 @@ func (r *restoredBatches) fillUpTo(end int64) {
 // decide that transaction too, and could commit aborted records. So skipLost aborts the open transactions.
 func (p *Partition) skipLost(ctx context.Context, t *isr.Tier, next int64, cause error) error {
 	from := p.LogEndOffset()
-	r := restoredBatches{next: from, epoch: max(p.Log().EpochForOffset(from-1), 0)}
+	r := syntheticBatches{nextOffset: from, epoch: max(p.Log().EpochForOffset(from-1), 0)}
 	if next == t.End {
 		// The log must end in the store's last epoch, or the next leader would conclude that it has diverged from the store.
 		r.epoch = max(r.epoch, int32(t.LastEpoch))
 	}
-	const commit = false
-	for _, x := range p.Log().Producers() {
-		inTransaction := x.CurrentTxnStartOffset >= 0
-		if inTransaction && r.next < next { // each marker takes one of the lost offsets, as long as any is left
-			r.endTransaction(x, commit)
+	for _, info := range p.Log().Producers() {
+		inTransaction := info.CurrentTxnStartOffset >= 0
+		if inTransaction && r.nextOffset < next { // each marker takes one of the lost offsets, as long as any is left
+			r.endTransaction(info, false /* commit */)
 		}
 	}
-	if r.next < next {
+	if r.nextOffset < next {
 		r.fillUpTo(next)
 	}
 	if err := p.appendRestored(ctx, r.data); err != nil {
@@ -190,23 +191,23 @@ func (p *Partition) RestoreFailure() error {
 // In any other restore, the remote store knows whether each transaction was committed or aborted.
 func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) error {
 	end := max(t.End, t.TailEnd)
-	r := restoredBatches{next: max(p.LogEndOffset(), end), epoch: epoch}
-	for _, x := range p.Log().Producers() {
-		first := x.CurrentTxnStartOffset
+	r := syntheticBatches{nextOffset: max(p.LogEndOffset(), end), epoch: epoch}
+	for _, info := range p.Log().Producers() {
+		first := info.CurrentTxnStartOffset
 		if first < 0 || first >= end {
-			continue // x has no open transaction in the restored records
+			continue // the producer has no open transaction in the restored records
 		}
 		commit := false
 		if !t.Restoring {
 			// Ask the store which aborted transactions include this transaction's first record.
-			aborted, err := p.tierAborted(t, first, first+1)
+			aborted, err := p.abortedInTier(t, first, first+1)
 			if err != nil {
 				return err
 			}
-			wasAborted := slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == x.ProducerID })
+			wasAborted := slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.ProducerID == info.ProducerID })
 			commit = !wasAborted
 		}
-		r.endTransaction(x, commit)
+		r.endTransaction(info, commit)
 	}
 	// The reset marker is needed only if some producer's last batch is among the restored records.
 	isRestoredProducer := func(last segment.LastRecord) bool { return 0 <= last.LastOffset && last.LastOffset < end }
@@ -214,7 +215,7 @@ func (p *Partition) endRestore(ctx context.Context, t *isr.Tier, epoch int32) er
 		r.add(batch.ResetMarker(time.Now().UnixMilli()))
 	}
 	// The log must reach the end of the store, or new records would take offsets that the store has used. A marker
-	// achieves that, because r.next is at least end. Without a marker, an empty batch does.
+	// achieves that, because its offset is at least end. Without a marker, an empty batch does.
 	if len(r.data) == 0 && p.LogEndOffset() < end {
 		r.fillUpTo(end)
 	}

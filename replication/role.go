@@ -19,11 +19,11 @@ func (s status) epoch() int32   { return int32(uint32(s)) }
 
 // checkEpoch compares the leader epoch that a client knows with the current one (KIP-320). A negative epoch means that the
 // client sent none, and passes.
-func (s status) checkEpoch(known int32) error {
+func (s status) checkEpoch(clientEpoch int32) error {
 	switch {
-	case known < 0 || known == s.epoch():
+	case clientEpoch < 0 || clientEpoch == s.epoch():
 		return nil
-	case known < s.epoch():
+	case clientEpoch < s.epoch():
 		return isr.ErrFencedLeaderEpoch
 	default:
 		return isr.ErrUnknownLeaderEpoch
@@ -33,38 +33,41 @@ func (s status) checkEpoch(known int32) error {
 func (p *Partition) loadStatus() status { return status(p.status.Load()) }
 
 // publishStatus makes a change of the role or the leader epoch visible: it stores the new status, wakes the watchers and
-// queues the calls of OnLeadership. It runs after each input to the replica's state machine (see act). p.mu must be held.
+// queues the calls of OnLeadership. It runs after each input to the replica's state machine, p.replica (see act). p.mu must
+// be held.
+//
+// A watcher is a caller of Partition.Watch, such as a fetch that waits for records.
 func (p *Partition) publishStatus() {
-	// A follower can become unfit for consumers without a change of its status, for example by leaving the ISR.
+	// A follower can stop serving consumers (KIP-392) without a change of its status, for example by leaving the ISR.
 	serves := p.replica.ServesAsFollower()
 	if p.servedAsFollower && !serves {
 		p.waiters.wakeWatchers() // waiting fetches go back to the leader
 	}
 	p.servedAsFollower = serves
 	role := p.replica.Role()
-	if p.replica.Suspended() {
+	if p.replica.Suspended() { // a leader that cannot prove that it still leads must refuse clients
 		role = isr.Inactive
 	}
-	was, is := p.loadStatus(), newStatus(role, p.replica.LeaderEpoch())
-	if was == is {
+	before, after := p.loadStatus(), newStatus(role, p.replica.LeaderEpoch())
+	if before == after {
 		return
 	}
-	p.status.Store(uint64(is))
+	p.status.Store(uint64(after))
 	p.waiters.wakeWatchers()
 	// Report the end of the old leadership (false), and then the start of the new one (true). A replica that remains the
 	// leader in a new epoch causes both calls.
 	notify := p.node.opts.OnLeadership
-	if notify != nil && was.role() == isr.Leader {
-		p.waiters.callLater(func() { notify(p, was.epoch(), false) })
+	if notify != nil && before.role() == isr.Leader {
+		p.waiters.callLater(func() { notify(p, before.epoch(), false) })
 	}
-	if notify != nil && is.role() == isr.Leader {
-		p.waiters.callLater(func() { notify(p, is.epoch(), true) })
+	if notify != nil && after.role() == isr.Leader {
+		p.waiters.callLater(func() { notify(p, after.epoch(), true) })
 	}
 }
 
 // Update tells the partition its committed metadata. Call it when the partition or its topic's config has changed, and
 // when a broker that holds a replica has registered or was unfenced. During the call, NodeOptions.Cluster must answer
-// from the image that s came from.
+// from the metadata image that s came from.
 //
 // Update does no I/O and does not block. An elected replica leads when Update returns, unless it is still appending or
 // truncating as a follower.
@@ -74,24 +77,24 @@ func (p *Partition) Update(s isr.PartitionState) {
 	}
 	p.mu.Lock()
 	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
-	was := p.loadStatus()
-	old := p.replica.State()
-	// A replicated log verifies what it reads. It must know that before the new role lets anyone read.
+	before := p.loadStatus()
+	oldISR := p.replica.State().ISR
+	// A log that has other replicas verifies what it reads from disk. Tell the log before the new role lets anyone read.
 	p.Log().SetReplicated(len(s.Replicas) > 1)
 	p.setTier(s.Tier)
 	// Pass s to the state machine, and carry out the actions that it returns.
 	e := p.newEvent()
 	p.act(e, p.replica.Update(e.actions, e.now, s))
 	// Count the changes of the ISR, but only within one leadership.
-	sameLeadership := was.role() == isr.Leader && was == p.loadStatus()
+	sameLeadership := before.role() == isr.Leader && before == p.loadStatus()
 	if !sameLeadership {
 		return
 	}
-	members := p.replica.State().ISR
-	if !containsAll(members, old.ISR) {
+	newISR := p.replica.State().ISR
+	if !containsAll(newISR, oldISR) {
 		p.node.isrShrinks.Add(1)
 	}
-	if !containsAll(old.ISR, members) {
+	if !containsAll(oldISR, newISR) {
 		p.node.isrExpands.Add(1)
 	}
 }
@@ -118,21 +121,22 @@ func (p *Partition) State() isr.PartitionState {
 	return p.replica.State()
 }
 
-// CheckLeaderEpoch returns nil if the replica may serve a client as the leader. known is the leader epoch that the
-// client knows, or negative if it sent none (KIP-320). The errors are those of isr.Replica.CheckLeader, and that of Err
-// if the log has failed.
+// CheckLeaderEpoch returns nil if the replica may serve a client as the leader. clientEpoch is the leader epoch that the
+// client knows, or negative if it sent none (KIP-320). It returns the errors of isr.Replica.CheckLeader, or p.Err() if the
+// log has failed.
 //
-// CheckLeaderEpoch checks the broker's lease at the time of the call. It can therefore refuse a client before Role and
-// OnLeadership show that the leader is suspended.
-func (p *Partition) CheckLeaderEpoch(known int32) error {
+// A broker has a lease (the standing isr.Current) while the controller has recently confirmed its metadata. Without a lease,
+// a leader may have to suspend itself. CheckLeaderEpoch checks the lease at the time of the call. It can therefore refuse a
+// client before Role and OnLeadership show that the leader is suspended.
+func (p *Partition) CheckLeaderEpoch(clientEpoch int32) error {
 	s := p.loadStatus()
 	// The common case needs no lock: the replica leads in the client's epoch, and the broker's lease is valid.
-	if s.role() == isr.Leader && s.checkEpoch(known) == nil && p.node.opts.Cluster.Standing() == isr.Current {
+	if s.role() == isr.Leader && s.checkEpoch(clientEpoch) == nil && p.node.opts.Cluster.Standing() == isr.Current {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refusal(p.replica.CheckLeader(leaderEpoch(known)))
+	return p.errorForClient(p.replica.CheckLeader(leaderEpoch(clientEpoch)))
 }
 
 // CheckLogEnd returns nil if the replica is certain that it still leads. Call it before telling a client that an offset or
@@ -144,16 +148,16 @@ func (p *Partition) CheckLeaderEpoch(known int32) error {
 func (p *Partition) CheckLogEnd() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refusal(p.replica.CheckLogEnd())
+	return p.errorForClient(p.replica.CheckLogEnd())
 }
 
 // CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392). A follower passes
 // only if it can expect new records; see isr.Replica.ServesAsFollower.
-func (p *Partition) CheckFollowerRead(known int32) error {
+func (p *Partition) CheckFollowerRead(clientEpoch int32) error {
 	if s := p.loadStatus(); s.role() == isr.Follower && p.servesAsFollower() {
-		return s.checkEpoch(known)
+		return s.checkEpoch(clientEpoch)
 	}
-	return p.CheckLeaderEpoch(known)
+	return p.CheckLeaderEpoch(clientEpoch)
 }
 
 func (p *Partition) servesAsFollower() bool {
@@ -163,20 +167,22 @@ func (p *Partition) servesAsFollower() bool {
 }
 
 // CheckInspection is CheckLeaderEpoch for a tool that compares replicas, and so may read from any follower.
-func (p *Partition) CheckInspection(known int32) error {
+func (p *Partition) CheckInspection(clientEpoch int32) error {
 	if s := p.loadStatus(); s.role() == isr.Follower {
-		return s.checkEpoch(known)
+		return s.checkEpoch(clientEpoch)
 	}
-	return p.CheckLeaderEpoch(known)
+	return p.CheckLeaderEpoch(clientEpoch)
 }
 
 // leaderEpoch converts an epoch from a request, in which any negative value means none.
-func leaderEpoch(known int32) isr.LeaderEpoch { return max(isr.LeaderEpoch(known), isr.NoLeaderEpoch) }
+func leaderEpoch(clientEpoch int32) isr.LeaderEpoch {
+	return max(isr.LeaderEpoch(clientEpoch), isr.NoLeaderEpoch)
+}
 
-// refusal returns the error for a client's request, given the result err of a check. If a storage error has stopped the
+// errorForClient returns the error for a client's request, given the result err of a check. If a storage error has stopped the
 // replica, it returns that error, which tells the client more. Otherwise it returns err, which may be nil. p.mu must be
 // held.
-func (p *Partition) refusal(err error) error {
+func (p *Partition) errorForClient(err error) error {
 	if p.life == logFailed || p.life == offline {
 		return p.Err()
 	}
@@ -198,8 +204,8 @@ func (p *Partition) Followers(dst []isr.FollowerStatus) []isr.FollowerStatus {
 	return p.replica.Followers(dst, p.node.clock.now())
 }
 
-// awaitRole waits while the replica is becoming the leader.
-func (p *Partition) awaitRole() {
+// waitWhileBecomingLeader blocks while the replica has been elected, but its new epoch is not in the log yet.
+func (p *Partition) waitWhileBecomingLeader() {
 	if p.Role() != isr.BecomingLeader {
 		return
 	}

@@ -9,15 +9,17 @@ import (
 
 // Stats describes the replicas of a node. The numbers about the ISR cover the partitions that the node leads.
 type Stats struct {
-	Leaders, Followers int
-	UnderReplicated    int // the ISR is smaller than the replication factor, which excludes replicas that are being added
-	UnderMinISR        int // the ISR is smaller than min.insync.replicas
-	AtMinISR           int // the ISR has exactly min.insync.replicas members
+	Leaders, Followers int // the node's replicas in each role
 
-	ISRShrinks, ISRExpands int64 // since the start
+	// The number of partitions in which:
+	UnderReplicated int // the ISR is smaller than the replication factor, which excludes replicas that are being added
+	UnderMinISR     int // the ISR is smaller than min.insync.replicas
+	AtMinISR        int // the ISR has exactly min.insync.replicas members
+
+	ISRShrinks, ISRExpands int64 // since the node started
 
 	Corrupt int // corrupt replicas that are not repaired yet
-	// PatchedRanges and DiscardedLogs count the two kinds of repair since the start: overwriting a corrupt range with
+	// PatchedRanges and DiscardedLogs count the two kinds of repair since the node started: overwriting a corrupt range with
 	// another replica's batches, and discarding records to copy them again.
 	PatchedRanges, DiscardedLogs int64
 
@@ -28,20 +30,21 @@ type Stats struct {
 
 	// MaxLastStableLag is the most offsets by which a leader's last stable offset is below its high watermark.
 	MaxLastStableLag int64
-	// IdleTxnSinceMs has one entry for each leader with an open transaction. The entry is the time of the last append to
-	// that leader's longest idle transaction.
+	// IdleTxnSinceMs has one entry for each led partition with an open transaction. The entry is the time of the last append
+	// to the transaction that has been idle the longest in that partition.
 	IdleTxnSinceMs []int64
-	// Conflicting names the followers that keep committed records which their leaders lack.
+	// Conflicting names the partitions in which this node refuses to follow, because the leader lacks committed records that
+	// this node has.
 	Conflicting []string
 
-	Stream stream.Stats
+	Stream stream.Stats // the replication traffic between this node and others
 }
 
 // Stats returns the node's statistics. It visits every partition, and does not wait for the disk.
 func (n *Node) Stats() Stats {
 	s := Stats{ISRShrinks: n.isrShrinks.Load(), ISRExpands: n.isrExpands.Load(), Stream: n.transport.Stats()}
-	s.PatchedRanges = n.repairs.patched.Load()
-	s.DiscardedLogs = n.repairs.discarded.Load()
+	s.PatchedRanges = n.repairs.patchedRanges.Load()
+	s.DiscardedLogs = n.repairs.discardedLogs.Load()
 	var followers []isr.FollowerStatus
 	for _, p := range n.allPartitions() {
 		if p.Corrupt() {
@@ -62,6 +65,7 @@ func (n *Node) Stats() Stats {
 	return s
 }
 
+// addLeader adds the ISR and the follower lag of a partition that the node leads.
 func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStatus, logEnd int64) {
 	s.Leaders++
 	if len(state.ISR) < state.ReplicationFactor() {
@@ -82,6 +86,7 @@ func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStat
 	}
 }
 
+// addTransactions adds the last stable offset lag and the open transactions of a partition that the node leads.
 func (s *Stats) addTransactions(p *Partition) {
 	o := p.Offsets()
 	s.MaxLastStableLag = max(s.MaxLastStableLag, o.HighWatermark-o.LastStable)
@@ -90,7 +95,7 @@ func (s *Stats) addTransactions(p *Partition) {
 	}
 }
 
-// PartitionsWithTxnIdleSince counts the leaders with an open transaction whose last append was before timeMs.
+// PartitionsWithTxnIdleSince counts the led partitions with an open transaction whose last append was before timeMs.
 func (s *Stats) PartitionsWithTxnIdleSince(timeMs int64) (n int64) {
 	for _, since := range s.IdleTxnSinceMs {
 		if since < timeMs {

@@ -10,13 +10,13 @@ import (
 	"millrace/segment"
 )
 
-// ErrLogTruncated means that a copy of a log is useless, because the log has been truncated or restarted.
+// ErrLogTruncated means that a copy of a log is useless, because the log has been truncated or restarted (emptied).
 var ErrLogTruncated = errors.New("the log was truncated while it was being copied")
 
 // logChanges coordinates the changes to a partition's log that wait for the disk. Event loops never take its locks.
 type logChanges struct {
-	// startMu is held while a leader raises its log start offset, and endMu while a follower or a restore appends. A
-	// truncation holds both, and so does a Swap, which replaces the log.
+	// startMu is held while a leader raises its log start offset, and endMu while a follower or the restore of a backup
+	// appends. A truncation holds both, and so does a Swap, which replaces the log.
 	startMu, endMu sync.Mutex
 	// truncations is incremented under both locks, at the end of each truncation or restart. A restart discards all records
 	// and makes the log begin at a given offset.
@@ -77,7 +77,7 @@ func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
 	var err error
 	switch {
 	case p.life == closed || p.life == offline: // but not logFailed: a Swap may replace a log that has failed
-		err = p.refusal(isr.ErrNotLeader)
+		err = p.errorForClient(isr.ErrNotLeader)
 	case truncations != p.Truncations():
 		err = ErrLogTruncated
 	default:
@@ -128,13 +128,14 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		s.Fail(err)
 		return nil, err
 	}
-	// Make the new log current, and give it the state that the old one had only in memory or has gained since the copy.
+	// Make the new log current. Give it the state that the copy lacks: what the old log had only in memory, and what has
+	// changed since the copy was sealed.
 	p.mu.Lock()
 	defer s.end() // releases p.mu too
 
 	next.Log.SetHighWatermark(p.highWatermark.Load()) // before readers see it, so that the last stable offset does not go back
 	p.log.Store(next)
-	p.limitRetention()
+	p.limitRetention() // keeps the records that tiered storage and lagging followers still need
 	next.Log.SetReplicated(len(p.replica.State().Replicas) > 1)
 	if start := old.LogStartOffset(); start > next.Log.LogStartOffset() {
 		p.followLogStart(start) // the old log's start offset has risen since the copy was sealed
@@ -143,7 +144,8 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.
 		_ = p.beginEpoch(p.LeaderEpoch())
 	}
-	// Tell the replica of the new log. If the old one had failed, the replica can now work again.
+	// Tell the state machine, p.replica, about the new log, and carry out the actions that it returns. If the old log had
+	// failed, the replica can now work again.
 	e := p.newEvent()
 	if p.life == logFailed {
 		lifecycleTransitions.Move(&p.life, running)

@@ -48,7 +48,8 @@ func (e *LostRangeError) Unwrap() error { return ErrTierUnreadable }
 //   - After ErrTierBusy, the call comes when the load has succeeded or failed, or when there may be room to start it.
 //   - After ErrTierFailed and ErrTierUnreadable, the call comes by the time the failed load may be tried again.
 type TierReader interface {
-	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch from o.Offset on.
+	// Read is like segment.Log.Read, but returns only whole batches. found is false if the store has no batch at or above
+	// o.Offset.
 	Read(p *Partition, u fair.User, t *isr.Tier, dst []segment.Range, o segment.ReadOptions) (
 		_ []segment.Range, _ []segment.AbortedTxn, found bool, _ error)
 	// FindTime returns the offsets [from, upTo) of the first chunk that has a timestamp of at least the given one. The
@@ -57,7 +58,7 @@ type TierReader interface {
 	FindTime(p *Partition, u fair.User, t *isr.Tier, offset, timestamp int64) (from, upTo int64, _ error)
 	// EndOfEpoch returns the largest leader epoch in the store that is at most epoch, and the offset at which it ends. It
 	// is epoch.Cache.EndOffsetFor, for a log that ends at t.End.
-	EndOfEpoch(p *Partition, t *isr.Tier, epoch int32) (found int32, end int64, _ error)
+	EndOfEpoch(p *Partition, t *isr.Tier, epoch int32) (foundEpoch int32, end int64, _ error)
 }
 
 // Tier returns what the remote store has of the partition, or nil. It takes no lock.
@@ -75,8 +76,8 @@ func (p *Partition) setTier(t *isr.Tier) {
 	p.limitRetention()
 }
 
-// limitRetention tells the log the offset from which retention must keep records, for tiered storage and for followers
-// that are catching up. p.mu must be held.
+// limitRetention tells the log the offset at or above which retention must keep all records, for tiered storage and for
+// followers that are catching up. p.mu must be held.
 func (p *Partition) limitRetention() {
 	var limit int64
 	switch t := p.Tier(); {
@@ -118,7 +119,7 @@ func (p *Partition) logStart(localStart int64) int64 {
 	}
 }
 
-// Wake notifies the watchers. It does not block.
+// Wake notifies the partition's watchers, such as waiting fetches (see Watch). It does not block.
 func (p *Partition) Wake() {
 	p.mu.Lock()
 	defer p.unlock()
@@ -128,7 +129,7 @@ func (p *Partition) Wake() {
 // readTier reads from the remote store, at an offset below localStart, the start of the local log. It returns dst with
 // the records appended, their aborted transactions, continueAt and an error. continueAt tells two outcomes apart:
 //   - If it is -1, the other three results are the answer to the read.
-//   - Otherwise the replica leads, and the store has nothing from o.Offset on. The caller must read the local log at
+//   - Otherwise the replica leads, and the store has nothing at or above o.Offset. The caller must read the local log at
 //     continueAt.
 func (p *Partition) readTier(
 	u fair.User, dst []segment.Range, o segment.ReadOptions, localStart int64,
@@ -201,9 +202,10 @@ func userOf(slot batch.Slot) fair.User {
 	return fair.Node
 }
 
-// tierBatches reads once from the remote store, 1 MiB unless o.MaxBytes is set, and passes each batch to f. It returns the
-// offset after the last batch, or o.Offset if there is none. The batches are copied into o.Buffer, which must not be nil.
-func (p *Partition) tierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
+// readTierBatches makes one read from the remote store, and passes each batch to f. The size of the read is o.MaxBytes, or
+// 1 MiB if that is 0. It returns the offset after the last batch, or o.Offset if there is none. The batches are copied into
+// o.Buffer, which must not be nil.
+func (p *Partition) readTierBatches(t *isr.Tier, o segment.BatchOptions, f func(batch.Batch) error) (next int64, err error) {
 	var ranges []segment.Range
 	read := segment.ReadOptions{Offset: o.Offset, UpTo: o.UpTo, MaxBytes: cmp.Or(o.MaxBytes, 1<<20), MinOne: true}
 	err = p.awaitTier(o.Slot, func() (err error) {
@@ -260,7 +262,7 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 		if t == nil || o.Offset < p.logStart(localStart) {
 			return segment.ErrOffsetOutOfRange
 		}
-		next, err := p.tierBatches(t, o, f)
+		next, err := p.readTierBatches(t, o, f)
 		foundBatches := next > o.Offset
 		sizeLimitUsed := foundBatches && o.MaxBytes != 0
 		switch {
@@ -278,8 +280,8 @@ func (p *Partition) batchesAcrossTier(o segment.BatchOptions, f func(batch.Batch
 	}
 }
 
-// tierAborted returns the aborted transactions of the records in [from, upTo) that the store has.
-func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.AbortedTxn, err error) {
+// abortedInTier returns the aborted transactions of the records in [from, upTo) that the store has.
+func (p *Partition) abortedInTier(t *isr.Tier, from, upTo int64) (all []segment.AbortedTxn, err error) {
 	for err == nil && from < min(upTo, t.End) {
 		var ranges []segment.Range
 		var aborted []segment.AbortedTxn
@@ -305,39 +307,39 @@ func (p *Partition) tierAborted(t *isr.Tier, from, upTo int64) (all []segment.Ab
 // EndOffsetForEpoch is segment.Log.EndOffsetForEpoch, but also knows the epochs whose records are only in the remote
 // store. It may wait for the store. If the store fails, such an epoch is reported to end at the start of the local log.
 // That offset may be too high but never too low, so no client truncates too much.
-func (p *Partition) EndOffsetForEpoch(epoch int32) (found int32, end int64) {
-	found, end, _ = p.findEpochEnd(epoch) // found and end are usable despite an error
-	return found, end
+func (p *Partition) EndOffsetForEpoch(epoch int32) (foundEpoch int32, end int64) {
+	foundEpoch, end, _ = p.findEpochEnd(epoch) // the results are usable despite an error
+	return foundEpoch, end
 }
 
-// findEpochEnd is EndOffsetForEpoch with the error of the store.
-func (p *Partition) findEpochEnd(epoch int32) (found int32, end int64, err error) {
-	found, end = p.Log().EndOffsetForEpoch(epoch)
+// findEpochEnd is like EndOffsetForEpoch, but also returns the error of the store.
+func (p *Partition) findEpochEnd(epoch int32) (foundEpoch int32, end int64, err error) {
+	foundEpoch, end = p.Log().EndOffsetForEpoch(epoch)
 	t := p.Tier()
 	storeHasRecords := t != nil && t.Serves && t.Start < t.End
-	// The local answer stands if the log knows no epoch at all (found < 0), or if the epoch ends within the local log.
-	if !storeHasRecords || found < 0 || end > p.Log().LogStartOffset() {
-		return found, end, nil
+	// The local answer stands if the log knows no epoch at all (foundEpoch < 0), or if the epoch ends within the local log.
+	if !storeHasRecords || foundEpoch < 0 || end > p.Log().LogStartOffset() {
+		return foundEpoch, end, nil
 	}
 	err = p.awaitTier(nil, func() error {
-		tiered, tieredEnd, err := p.node.opts.Tier.EndOfEpoch(p, t, epoch)
+		tieredEpoch, tieredEnd, err := p.node.opts.Tier.EndOfEpoch(p, t, epoch)
 		// The store's answer replaces the local one if the store knows an epoch, and that epoch ends within the store.
-		if err == nil && tiered >= 0 && tieredEnd <= t.End {
-			found, end = tiered, tieredEnd
+		if err == nil && tieredEpoch >= 0 && tieredEnd <= t.End {
+			foundEpoch, end = tieredEpoch, tieredEnd
 		}
 		return err
 	})
-	return found, end, err
+	return foundEpoch, end, err
 }
 
-// commitStart raises the log start offset of a tiered partition in the metadata. That must happen before any local
-// deletion, because the remote store may have the records too, and would go on serving them (KAFKA-15352).
-func (p *Partition) commitStart(offset int64, epoch int32) error {
+// commitTieredLogStart raises the log start offset of a tiered partition in the metadata. That must happen before
+// any local deletion, because the remote store may have the records too, and would go on serving them (KAFKA-15352).
+func (p *Partition) commitTieredLogStart(offset int64, epoch int32) error {
 	t := p.Tier()
 	if t == nil || offset <= t.Start {
 		return nil
 	}
-	// The caller's epoch may be -1, which accepts any epoch. CommitStart needs a definite one, which is read before
+	// The caller's epoch may be -1, which accepts any epoch. opts.CommitStart needs a definite one, which is read before
 	// the check. An epoch read after the check could be a newer one, in which this replica does not lead.
 	currentEpoch := p.LeaderEpoch()
 	if err := p.CheckLeaderEpoch(epoch); err != nil {
@@ -376,7 +378,7 @@ func (p *Partition) DropTiered(offset int64) {
 	}
 	offset = min(offset, t.End, t.KeepFrom, p.highWatermark.Load(), p.Log().DurableOffset())
 	const allHolds = ""
-	if held, _ := p.Log().Held(allHolds); offset > held {
+	if firstHeld, _ := p.Log().Held(allHolds); offset > firstHeld {
 		// LimitToHolds also records offset in the log. The owners of the holds read it with Log.Held, and so learn how far
 		// to raise their holds.
 		upToHold := p.Log().LimitToHolds(offset)

@@ -31,7 +31,7 @@ func TestASearchTakesItsUsersShareOfTheCacheAndNeedNotWait(t *testing.T) {
 	store, alice := new(busyStore), fair.User{Name: "alice"}
 	p := &Partition{node: &Node{opts: NodeOptions{Tier: store}}}
 	search := p.TimeSearch(NonBlocking{userSlot{user: alice}})
-	_, err := search.findTiered(segment.TimeSearch{}, &isr.Tier{End: 1}, 1, 0, true)
+	_, err := search.findInStore(segment.TimeSearch{}, &isr.Tier{End: 1}, 1, 0, true)
 	if err != ErrTierBusy || len(store.users) != 1 || store.users[0] != alice {
 		t.Errorf("the search gives %v, and has asked for %v", err, store.users)
 	}

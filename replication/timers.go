@@ -8,12 +8,12 @@ import (
 )
 
 // timers runs the timers of all partitions on one goroutine, which sleeps while no timer is set. A partition has at most
-// one timer. Times are the running time of the clock, which leaves out the pauses of the process.
+// one timer. All times are running time: the clock's count of the time for which the process has run, without its pauses.
 type timers struct {
 	clock *clock
-	wake  chan struct{} // the earliest timer has changed
-	stop  chan struct{}
-	done  chan struct{}
+	wake  chan struct{} // tells run that the earliest timer has changed
+	stop  chan struct{} // closed to end run
+	done  chan struct{} // closed when run has returned
 
 	mu   sync.Mutex
 	heap wait.Heap[Partition]
@@ -52,13 +52,13 @@ func (t *timers) run() {
 	sleep := time.NewTimer(0)
 	defer sleep.Stop()
 	for {
-		switch p, left := t.next(); {
+		switch p, left := t.popDue(); {
 		case p != nil:
 			p.tick()
 			continue
 		case left > 0:
-			// The clock counts a long gap between two readings as a pause of the process. So wake up at least once in
-			// each of its intervals, and let next read it.
+			// The clock counts a long gap between two readings as a pause of the process. So wake up at least once
+			// per clock interval, even if no timer is due. popDue then reads the clock.
 			sleep.Reset(min(left, wait.UntilTick(t.clock.interval())))
 		default: // no timer is set
 			sleep.Stop()
@@ -72,9 +72,9 @@ func (t *timers) run() {
 	}
 }
 
-// next removes and returns a partition whose timer is due. If there is none, it returns the time until the earliest
+// popDue removes and returns a partition whose timer is due. If there is none, it returns the time until the earliest
 // timer, or 0 if no timer is set.
-func (t *timers) next() (due *Partition, left time.Duration) {
+func (t *timers) popDue() (due *Partition, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.heap.PopDue(t.clock.now)

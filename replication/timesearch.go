@@ -12,8 +12,8 @@ import (
 // records in tiered storage. It waits for the disk and for the remote store. A result with the offset -1 means that no
 // record was found.
 //
-// An isr.Tier describes the store: it has the offsets [Start, End), and none of their timestamps exceeds MaxTimestamp. The
-// store is searched only if Serves is set, because otherwise it is only a backup.
+// An isr.Tier describes the remote store: it has the offsets [Start, End), and none of their timestamps exceeds its
+// MaxTimestamp. The store is searched only if Tier.Serves is set, because otherwise it is only a backup.
 type TimeSearch struct {
 	p    *Partition
 	slot batch.Slot
@@ -24,8 +24,8 @@ func (p *Partition) TimeSearch(slot batch.Slot) TimeSearch { return TimeSearch{p
 
 // OffsetForTimestamp finds the first record whose timestamp is at least the given one.
 func (s TimeSearch) OffsetForTimestamp(timestamp int64) (segment.TimestampOffset, error) {
-	return s.combine(func(l segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
-		found, err := l.OffsetForTimestamp(timestamp)
+	return s.searchLogThenStore(func(local segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
+		found, err := local.OffsetForTimestamp(timestamp)
 		return found, timestamp, err
 	})
 }
@@ -33,15 +33,15 @@ func (s TimeSearch) OffsetForTimestamp(timestamp int64) (segment.TimestampOffset
 // MaxTimestamp finds the first record with the largest timestamp.
 func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 	// storeTimestamp is the largest timestamp of the log and the store together.
-	return s.combine(func(l segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
-		found, err := l.MaxTimestamp()
-		t := s.p.Tier()
+	return s.searchLogThenStore(func(local segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
+		found, err := local.MaxTimestamp()
+		tier := s.p.Tier()
 		localMax := max(found.Timestamp, 0) // found.Timestamp is -1 if no local record has a timestamp
-		storeMayHaveLarger := t != nil && t.Serves && t.MaxTimestamp > found.Timestamp
+		storeMayHaveLarger := tier != nil && tier.Serves && tier.MaxTimestamp > found.Timestamp
 		if err != nil || !storeMayHaveLarger {
 			return found, localMax, err
 		}
-		timestamp, err := s.maxTiered(l, t, localMax)
+		timestamp, err := s.maxTimestampInStore(local, tier, localMax)
 		if errors.Is(err, segment.ErrOffsetOutOfRange) { // the tiered records were deleted during the search
 			err = ErrTierBusy // makes the caller try again
 		}
@@ -49,15 +49,15 @@ func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
 	})
 }
 
-// maxTiered returns the largest timestamp in the remote store, but at least atLeast. That is usually t.MaxTimestamp, so
-// the first probe finds it. If the record with that timestamp has been deleted, a binary search finds the largest
-// remaining one.
-func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) (int64, error) {
-	atMost := t.MaxTimestamp
+// maxTimestampInStore returns the largest timestamp in the remote store, or atLeast if that is larger. The largest is usually
+// tier.MaxTimestamp, so the first probe tries that. If the record with that timestamp has been deleted, a binary search finds
+// the largest remaining one.
+func (s TimeSearch) maxTimestampInStore(local segment.TimeSearch, tier *isr.Tier, atLeast int64) (int64, error) {
+	atMost := tier.MaxTimestamp
 	// The result is between atLeast and atMost. The middle is rounded up, so that each probe narrows the range.
 	for probe := atMost; atLeast < atMost; probe = atMost - (atMost-atLeast)/2 {
 		const exact = false // it matters only whether a record exists
-		found, err := s.findTiered(l, t, t.End, probe, exact)
+		found, err := s.findInStore(local, tier, tier.End, probe, exact)
 		switch {
 		case err != nil:
 			return 0, err
@@ -70,44 +70,49 @@ func (s TimeSearch) maxTiered(l segment.TimeSearch, t *isr.Tier, atLeast int64) 
 	return atLeast, nil
 }
 
-// combine searches the local log and then the remote store. Records move from the log to the store meanwhile, so the
-// opposite order could miss a record in both places.
+// searchLogFunc searches the local log. It returns its result, and the timestamp to look for in the remote store.
+type searchLogFunc func(local segment.TimeSearch) (found segment.TimestampOffset, storeTimestamp int64, err error)
+
+// searchLogThenStore searches the local log and then the remote store. Records move from the log to the store meanwhile, so
+// the opposite order could miss a record in both places.
 //
-// The function local searches the log. It returns its result, and storeTimestamp, the timestamp to look for in the store. If
-// the store has a record with at least that timestamp below the local log, that record comes first and replaces the result.
-func (s TimeSearch) combine(local func(segment.TimeSearch) (segment.TimestampOffset, int64, error)) (segment.TimestampOffset, error) {
-	search := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
-	found, storeTimestamp, err := local(search)
-	localStart := search.LogStartOffset()
-	t := s.p.Tier()
-	storeMayHaveIt := t != nil && t.Serves && t.MaxTimestamp >= storeTimestamp
+// If the store has a record below the local log whose timestamp is at least the storeTimestamp that searchLog returns, that
+// record comes first and replaces the result of searchLog.
+func (s TimeSearch) searchLogThenStore(searchLog searchLogFunc) (segment.TimestampOffset, error) {
+	local := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
+	found, storeTimestamp, err := searchLog(local)
+	localStart := local.LogStartOffset()
+	tier := s.p.Tier()
+	storeMayHaveIt := tier != nil && tier.Serves && tier.MaxTimestamp >= storeTimestamp
 	if err != nil || !storeMayHaveIt {
 		return found, err
 	}
 	// Search the store only below the local log, because the first search has covered the rest.
 	const exact = true
-	earlier, err := s.findTiered(search, t, min(t.End, localStart), storeTimestamp, exact)
+	earlier, err := s.findInStore(local, tier, min(tier.End, localStart), storeTimestamp, exact)
 	switch {
-	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > t.Start:
-		return s.combine(local) // records were deleted during the search, so start again
+	case errors.Is(err, segment.ErrOffsetOutOfRange) && s.p.LogStartOffset() > tier.Start:
+		return s.searchLogThenStore(searchLog) // records were deleted during the search, so start again
 	case err != nil || earlier.Offset < 0:
 		return found, err
 	}
 	return earlier, nil
 }
 
-// findTiered returns the first record in the remote store with at least the given timestamp. The offset is -1 if there is
-// none. l is used only to search within a batch.
+// findInStore returns the first record in the remote store with at least the given timestamp. The offset is -1 if there is
+// none. local is used only to search within a batch.
 //
 // The store indexes its batches in runs, called chunks. Only the chunks that begin below end are searched. If exact is false,
 // the caller only asks whether such a record exists. The offset may then be that of the chunk, which saves reading the chunk.
-func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp int64, exact bool) (segment.TimestampOffset, error) {
+func (s TimeSearch) findInStore(
+	local segment.TimeSearch, tier *isr.Tier, end, timestamp int64, exact bool,
+) (segment.TimestampOffset, error) {
 	found := segment.TimestampOffset{Offset: -1}
-	for offset := t.Start; offset < end; {
+	for offset := tier.Start; offset < end; {
 		// Ask the store's index for the next chunk, [from, upTo), that has such a timestamp.
 		var from, upTo int64
 		err := s.p.awaitTier(s.slot, func() (err error) {
-			from, upTo, err = s.p.node.opts.Tier.FindTime(s.p, userOf(s.slot), t, offset, timestamp)
+			from, upTo, err = s.p.node.opts.Tier.FindTime(s.p, userOf(s.slot), tier, offset, timestamp)
 			return err
 		})
 		if err != nil {
@@ -116,13 +121,13 @@ func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp
 		if from >= min(upTo, end) {
 			return found, nil // there is no such chunk below end
 		}
-		if !exact && from >= t.Start { // no record of the chunk is deleted
+		if !exact && from >= tier.Start { // no record of the chunk is deleted
 			return segment.TimestampOffset{Offset: from}, nil
 		}
-		// Find the record in the chunk. Records below t.Start are deleted and do not count, so the chunk may turn out to
+		// Find the record in the chunk. Records below tier.Start are deleted and do not count, so the chunk may turn out to
 		// have none.
 		err = s.p.Batches(segment.BatchOptions{Offset: max(from, offset), UpTo: upTo, Slot: s.slot}, func(b batch.Batch) (err error) {
-			found, err = l.FindInBatch(b, t.Start, timestamp)
+			found, err = local.FindInBatch(b, tier.Start, timestamp)
 			if err == nil && found.Offset >= 0 {
 				return errFound
 			}
@@ -139,5 +144,5 @@ func (s TimeSearch) findTiered(l segment.TimeSearch, t *isr.Tier, end, timestamp
 	return found, nil
 }
 
-// errFound ends the iteration over the batches in findTiered.
+// errFound ends the iteration over the batches in findInStore.
 var errFound = errors.New("found")

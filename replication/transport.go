@@ -34,12 +34,12 @@ func (b streamBroker) Replica(id election.PartitionID) stream.Replica {
 	return nil
 }
 
-func (b streamBroker) LeaderLost(leader isr.BrokerID)     { b.lost(leader, isr.Follower) }
-func (b streamBroker) FollowerLost(follower isr.BrokerID) { b.lost(follower, isr.Leader) }
+func (b streamBroker) LeaderLost(leader isr.BrokerID)     { b.reportStreamLost(leader, isr.Follower) }
+func (b streamBroker) FollowerLost(follower isr.BrokerID) { b.reportStreamLost(follower, isr.Leader) }
 
-// lost reports the end of a stream with the broker peer to the replicas that have the given role. The stream in the
-// opposite direction, which the replicas in the other role use, is still intact.
-func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
+// reportStreamLost tells the replicas that have the given role that their stream with the broker peer has ended. The stream in
+// the opposite direction, which the replicas in the other role use, is still intact.
+func (b streamBroker) reportStreamLost(peer isr.BrokerID, role isr.Role) {
 	for _, p := range b.n.allPartitions() {
 		p.mu.Lock()
 		if p.replica.Role() == role {
@@ -80,7 +80,7 @@ func (r streamReplica) TryStep(m isr.Message, batches []byte) (finish func([]byt
 	return func(b []byte) { p.logOperationDone(rest(b)) }
 }
 
-// Read returns the batches from offset on for a follower, and the offset after them.
+// Read returns the batches from offset on for a follower, and the offset after them. block allows it to wait for the disk.
 func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
 	for {
 		log := r.p.Log()
@@ -117,10 +117,11 @@ func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 // appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest
 // and must be called with the same bytes. After an error the replica subscribes again from its log end offset.
 //
-// It locks p.changes.endMu, and endFollowerAppend unlocks it, possibly within the returned function.
+// appendAsFollower locks p.changes.endMu, which keeps out a truncation and a Swap of the log. endFollowerAppend unlocks it,
+// possibly within the returned function.
 func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func([]byte) error, _ error) {
-	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
-	// the records of a later leader, which need not continue this log (KAFKA-18723).
+	// The leader reads the batches from its file only while it sends them. If the leader is deposed and truncates meanwhile,
+	// the frame can hold the records of a later leader, which need not continue this log (KAFKA-18723).
 	lastEpoch, hasGap := scanHeaders(batches, frame.Offset)
 	if lastEpoch > int32(frame.Subscription.LeaderEpoch) {
 		return nil, errStaleFrame
@@ -133,17 +134,17 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest f
 	end := frame.EndOffset
 	if hasGap && lastEpoch > p.Log().LeaderEpoch() {
 		// The frame begins a new leader epoch, and compaction may have removed the first records of that epoch. Only the
-		// leader knows where the epoch begins, and asking it has to wait.
+		// leader knows where the epoch begins, and asking it blocks, so that is left to the returned function.
 		leader, epoch := frame.From, frame.Subscription.LeaderEpoch
 		return func(b []byte) error {
 			return p.endFollowerAppend(end, p.appendWithLeaderEpochs(leader, epoch, b))
 		}, nil
 	}
-	left, err := p.Log().TryAppendAsFollower(batches)
+	remaining, err := p.Log().TryAppendAsFollower(batches)
 	if errors.Is(err, segment.ErrWouldBlock) {
-		// left is the suffix of batches that is not appended yet. b may be a copy, so only the length of left is used.
+		// remaining is the suffix of batches that is not appended yet. b may be a copy, so only the length of remaining is used.
 		return func(b []byte) error {
-			suffix := b[len(b)-len(left):]
+			suffix := b[len(b)-len(remaining):]
 			return p.endFollowerAppend(end, p.Log().AppendAsFollower(suffix))
 		}, nil
 	}
@@ -195,13 +196,13 @@ func scanHeaders(batches []byte, expectedOffset int64) (epoch int32, hasGap bool
 //  3. This replica becomes the leader. A follower subscribes that has uncommitted records of epoch 4 up to offset 105.
 //  4. The follower's log would seem to match, and the follower would keep those records.
 func (p *Partition) appendWithLeaderEpochs(leader int32, epoch isr.LeaderEpoch, batches []byte) error {
-	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
+	ctx, cancel := p.contextWhileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
 	defer cancel()
 	encodedEpochs, err := p.askLeader(ctx, leader, p.LogEndOffset(), wantEpochs)
 	if err != nil {
 		return err
 	}
-	if len(encodedEpochs) == 0 { // a leader of version 1.0 does not send its epochs
+	if len(encodedEpochs) == 0 { // a leader that runs Millrace 1.0 does not send its epochs
 		return p.Log().AppendAsFollower(batches)
 	}
 	epochs, err := epochcache.Parse(encodedEpochs)
@@ -226,7 +227,7 @@ type sender struct {
 func (p *Partition) ExpectFollowerReads() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.followerReads = true
+	p.expectsFollowerReads = true
 	p.notifySenders()
 }
 
@@ -261,6 +262,6 @@ func (p *Partition) streamOffsets() stream.Offsets {
 	log := p.Log()
 	return stream.Offsets{
 		LogStartOffset: log.LogStartOffset(), HighWatermark: p.replica.HighWatermark(), LogEndOffset: log.LogEndOffset(),
-		FollowerReads: p.followerReads,
+		FollowerReads: p.expectsFollowerReads,
 	}
 }

@@ -3,8 +3,8 @@ package replication
 import "sync/atomic"
 
 // A Trigger reports the next change of a partition, such as a new high watermark, role, leader epoch or log start offset.
-// A Watcher is called at every such change, but a Trigger fires once and must then be armed again. A reader that has gone
-// away therefore costs later appends nothing.
+// A Watcher is called at every such change, but a Trigger fires once and must then be armed again. So if a consumer stops
+// fetching, later appends spend no time on notifying it.
 //
 // The zero value is disarmed. Only one goroutine at a time may call its methods.
 type Trigger struct {
@@ -27,16 +27,17 @@ type triggers struct {
 	logStart int64         // the log start offset at the end of the last event
 }
 
-// Changes counts the changes that fire triggers. Call it before reading the partition, and pass the result to Trigger.Arm.
+// Changes returns a counter that rises with each change that fires triggers. Call it before reading the partition, and pass
+// the result to Trigger.Arm, so that a change in between is not missed.
 func (p *Partition) Changes() uint64 { return p.waiters.triggers.changes.Load() }
 
-// Arm makes the trigger fire at the next change of p. If p has already changed since Changes returned seen, it returns
-// false instead.
-func (t *Trigger) Arm(p *Partition, seen uint64, target TriggerTarget) bool {
+// Arm makes the trigger fire at the next change of p, and reports true. seenChanges is an earlier result of p.Changes. If p
+// has changed since then, Arm leaves the trigger disarmed and reports false.
+func (t *Trigger) Arm(p *Partition, seenChanges uint64, target TriggerTarget) bool {
 	t.Disarm()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.Changes() != seen {
+	if p.Changes() != seenChanges {
 		return false
 	}
 	all := &p.waiters.triggers
@@ -73,9 +74,9 @@ func (w *waiters) fireTriggers() {
 	all := &w.triggers
 	all.changes.Add(1)
 	for _, t := range all.armed {
-		if x := t.target.Triggered(); x != nil {
-			n := w.due() // the notifications that Partition.unlock delivers
-			n.watchers = append(n.watchers, x)
+		if watcher := t.target.Triggered(); watcher != nil {
+			due := w.due() // the notifications that Partition.unlock delivers
+			due.watchers = append(due.watchers, watcher)
 		}
 		t.partition.Store(nil) // last, because the owner may then reuse the trigger and its target
 	}

@@ -19,25 +19,25 @@ const maxProducerRequests = 16
 // cut is a truncation or a restart of a log whose replica does not lead. A truncation removes the records from offset on.
 // A restart discards all records, and makes the log begin at offset.
 type cut struct {
-	kind   isr.ActionKind // Truncate, Restart, DiscardDamaged, DiscardCorrupt or DiscardCopy
-	offset int64
-	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any; only for the log message
-	leader int32           // the broker that leads
-	lost   int64           // the number of committed offsets that an unclean election has given up
-	// ordered is set if an operator has given up the end of the log, committed or not, in the failback of a mirror; see
-	// isr.PartitionState.CutTo.
-	ordered bool
+	kind        isr.ActionKind // Truncate, Restart, DiscardDamaged, DiscardCorrupt or DiscardCopy
+	offset      int64
+	cause       isr.MessageKind // the leader's answer that made the cut necessary, if any; only for the log message
+	leader      int32           // the broker that leads
+	lostOffsets int64           // the number of committed offsets that an unclean election has given up
+	// forFailback is set during a failback, in which a topic goes back to mirroring a topic of another cluster. An operator
+	// has then given up the end of the log, committed or not; see isr.PartitionState.CutTo.
+	forFailback bool
 
 	// Only for a Restart.
-	producers []byte // the leader's producer state; see segment.Log.RestartWith
-	restores  bool   // the restart is part of a restore from tiered storage, which writes its own log message
+	producers  []byte // the leader's producer state; see segment.Log.RestartWith
+	forRestore bool   // the restart is part of a restore from tiered storage, which writes its own log message
 }
 
 // startCut starts a truncation or restart in the background. Its end is reported to the replica with logOperationDone, and
 // after an error the replica asks again. p.mu must be held.
 func (p *Partition) startCut(a *isr.Action, e *event) {
 	s := p.replica.State()
-	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lost: a.Lost, ordered: s.CutTo != nil}
+	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: s.Leader, lostOffsets: a.Lost, forFailback: s.CutTo != nil}
 	// A log that restarts above offset 0 needs the producer state of the records before it.
 	if a.Kind == isr.Restart && a.Offset > 0 {
 		go p.restartAsFollower(c, s.LeaderEpoch)
@@ -50,12 +50,12 @@ func (p *Partition) startCut(a *isr.Action, e *event) {
 // offset, without which the replica could not recognize the retries of those producers. It runs on its own
 // goroutine, so that none of the node's workers waits for the answer.
 func (p *Partition) restartAsFollower(c cut, epoch isr.LeaderEpoch) {
-	ctx, cancel := p.whileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
+	ctx, cancel := p.contextWhileStatus(newStatus(isr.Follower, epoch)) // ends when the role or the leader epoch changes
 	defer cancel()
-	err := p.node.repairs.producerRequests.Acquire(ctx, 1)
+	err := p.node.repairs.producerRequestSlots.Acquire(ctx, 1)
 	if err == nil {
 		c.producers, err = p.askLeader(ctx, c.leader, c.offset, wantProducers)
-		p.node.repairs.producerRequests.Release(1)
+		p.node.repairs.producerRequestSlots.Release(1)
 	}
 	if err != nil {
 		if ctx.Err() == nil { // a change of the role or a shutdown is not worth a warning
@@ -103,7 +103,7 @@ func (p *Partition) cutLog(c cut) (err error) {
 	current := p.log.Load()
 	log := current.Log
 	start, end := log.LogStartOffset(), log.LogEndOffset()
-	removesCommitted := c.lost > 0 || c.ordered
+	removesCommitted := c.lostOffsets > 0 || c.forFailback
 	if c.kind == isr.Truncate && removesCommitted && log.MayBeCompactedFrom(c.offset) {
 		// Compaction may have removed a key's older record in favor of one that is truncated now. The remaining log would
 		// lack that key, so all of it is discarded.
@@ -114,24 +114,24 @@ func (p *Partition) cutLog(c cut) (err error) {
 	case isr.Restart:
 		err = log.RestartWith(c.offset, c.producers)
 	case isr.DiscardDamaged, isr.DiscardCorrupt:
-		log.MarkDamaged(c.offset) // tells the next call where to cut, which is at the first damaged offset
+		log.MarkDamaged(c.offset) // DiscardDamaged cuts at the first damaged offset
 		err = log.DiscardDamaged()
 	default: // Truncate and DiscardCopy
 		err = log.Truncate(c.offset)
 	}
-	// Correct the state that refers to the removed records, even after an error, which may have left a partial cut. The
-	// first is current.reported, the offset up to which the log has reported records as written.
-	if newEnd := log.LogEndOffset(); current.reported.Load() > newEnd {
-		current.reported.Store(newEnd)
+	// Correct the state that refers to the removed records. Do so even after an error, which may have left a partial cut.
+	// The log has reported the records below current.reportedOffset as written, so that offset must not exceed the new end.
+	if newEnd := log.LogEndOffset(); current.reportedOffset.Load() > newEnd {
+		current.reportedOffset.Store(newEnd)
 	}
 	if c.kind == isr.Truncate && c.offset >= end && err == nil {
 		return nil // no record was removed
 	}
 	p.changes.truncations.Add(1) // invalidates the copies of the log that are being made
-	// The records below p.purged count as purged from a queue. New records will reuse the removed offsets, and must not
-	// count as purged.
-	if newEnd := log.LogEndOffset(); p.purged.Load() > newEnd {
-		p.purged.Store(newEnd)
+	// If the topic is a queue, its records below p.purgeOffset count as purged. New records will reuse the removed offsets, and
+	// must not count as purged.
+	if newEnd := log.LogEndOffset(); p.purgeOffset.Load() > newEnd {
+		p.purgeOffset.Store(newEnd)
 	}
 	if err != nil {
 		if p.Role() != isr.Stopped {
@@ -139,17 +139,18 @@ func (p *Partition) cutLog(c cut) (err error) {
 		}
 		return err
 	}
-	// Log the cut, unless it has only moved an empty log forward, or a restore logs it.
-	onlyAdvancesEmptyLog := c.kind == isr.Restart && start >= end && c.offset >= start
-	if !onlyAdvancesEmptyLog && !c.restores {
-		p.logCut(c, start, end)
+	// Log the cut, unless it has only moved an empty log forward, or is part of a restore, which has its own message.
+	wasEmpty := start >= end
+	onlyAdvancesEmptyLog := c.kind == isr.Restart && wasEmpty && c.offset >= start
+	if !onlyAdvancesEmptyLog && !c.forRestore {
+		p.reportCut(c, start, end)
 	}
 	return nil
 }
 
-// logCut writes the log message for a cut. start and end are the log's offsets before the cut. The message is an error if
+// reportCut writes the log message for a cut. start and end are the log's offsets before the cut. The message is an error if
 // an unclean election has cost committed records.
-func (p *Partition) logCut(c cut, start, end int64) {
+func (p *Partition) reportCut(c cut, start, end int64) {
 	level := slog.LevelInfo
 	msg := "truncated the log"
 	reason := "the log has diverged from the leader's"
@@ -157,7 +158,7 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		msg = "discarded the log to continue at the leader's log start offset"
 	}
 	switch {
-	case c.ordered:
+	case c.forFailback:
 		reason = "an operator has given up the end of the log"
 	case c.kind == isr.DiscardDamaged || c.kind == isr.DiscardCorrupt:
 		reason = "the log is damaged"
@@ -171,16 +172,16 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		"partition", p.String(), "offset", offset, "old_log_start_offset", start, "old_log_end_offset", end,
 		"leader", c.leader, "reason", reason,
 	}
-	if c.lost > 0 && !c.ordered {
+	if c.lostOffsets > 0 && !c.forFailback {
 		level = slog.LevelError
-		args = append(args, "committed_offsets_removed", c.lost)
+		args = append(args, "committed_offsets_removed", c.lostOffsets)
 	}
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)
 }
 
-// logConflict carries out isr.KeepCommitted: it logs that the leader lacks committed records, which this follower keeps
+// reportConflict carries out isr.KeepCommitted: it logs that the leader lacks committed records, which this follower keeps
 // because no unclean election has given them up. p.mu must be held.
-func (p *Partition) logConflict(a *isr.Action) {
+func (p *Partition) reportConflict(a *isr.Action) {
 	args := []any{"partition", p.String(), "leader", p.replica.State().Leader, "offset", a.Offset, "committed_offsets", a.Lost}
 	p.waiters.callLater(func() {
 		p.node.conflictLog.log(p.node.opts.Logger, slog.LevelError,
@@ -203,15 +204,17 @@ func (p *Partition) UncleanEpoch() int32 {
 	return int32(p.replica.State().UncleanEpoch)
 }
 
-// ReusedFrom returns the first offset that an unclean election may have given to another record since earlierEpoch. Queues
-// use it to rewind a group's progress. For example, if epoch 5 ends at offset 100 in this log, then what a group consumed
-// from offset 100 on in epoch 5 is not what the log holds there now.
+// ReusedFrom returns the first offset that an unclean election may have given to another record since earlierEpoch. For
+// example, if epoch 5 ends at offset 100 in this log, then what a group consumed from offset 100 on in epoch 5 is not what
+// the log holds there now. A queue, which deletes the records that its group has consumed, moves the group back to that offset.
 //
 // The result is at least the log start offset. ReusedFrom may wait for the remote store, and fails unless the replica
 // leads in currentEpoch.
 func (p *Partition) ReusedFrom(earlierEpoch, currentEpoch int32) (int64, error) {
 	_, end, err := p.findEpochEnd(earlierEpoch)
-	return max(end, p.LogStartOffset()), cmp.Or(err, p.CheckLeaderEpoch(currentEpoch))
+	offset := max(end, p.LogStartOffset())
+	leaderErr := p.CheckLeaderEpoch(currentEpoch)
+	return offset, cmp.Or(err, leaderErr)
 }
 
 // acceptDamage runs on a worker when a replica leads although its log is marked as damaged, which means that it may lack

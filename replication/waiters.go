@@ -12,8 +12,9 @@ import (
 )
 
 // This file notifies those who wait for a partition: Ackers, which wait for the outcome of one append, and Watchers,
-// which wait for any change. Both may call the partition again, so they must not be called under Partition.mu. An event
-// (event.go) therefore only collects the calls that are due. Partition.unlock makes them once it has released the lock.
+// which wait for any change. Both may call the partition again, so they must not be called under Partition.mu. The code
+// that handles an event of the partition (event.go) therefore only collects the calls that are due. Partition.unlock makes
+// them once it has released the lock.
 
 // ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
 var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
@@ -43,10 +44,10 @@ type Watcher interface {
 // waiters holds everything that waits for a partition. Guarded by Partition.mu. Its methods only collect notifications;
 // Partition.unlock delivers them.
 type waiters struct {
-	local     ackQueue // the appends that wait for the leader's own log
-	committed ackQueue // the appends with acks=all, which wait for the high watermark
-	watchers  []Watcher
-	triggers  triggers // like watchers, but each fires only once; see trigger.go
+	awaitingLocalLog ackQueue // the appends that wait for the leader's own log
+	awaitingCommit   ackQueue // the appends with acks=all, which wait for the high watermark
+	watchers         []Watcher
+	triggers         triggers // like watchers, but each fires only once; see trigger.go
 	// awaitingFollowers counts the calls of AwaitLowWatermark in progress. They wait for the reports of followers, so
 	// the watchers must be notified after every event while there is one.
 	awaitingFollowers int32
@@ -59,10 +60,10 @@ type waiters struct {
 
 // notifications are the calls that are due outside the partition's lock.
 type notifications struct {
-	outcomes []outcome
-	calls    []func()
-	watchers []Watcher // the watchers to notify; at first only those of fired triggers
-	wake     bool      // unlock must add all of waiters.watchers to watchers
+	outcomes        []outcome
+	calls           []func()
+	watchers        []Watcher // the watchers to notify; until unlock, only those whose triggers have fired
+	wakeAllWatchers bool      // unlock must also notify every watcher in waiters.watchers
 }
 
 // outcome holds the receiver and the arguments of one call to Acker.Appended.
@@ -82,11 +83,12 @@ func (w *waiters) due() *notifications {
 	return w.pending
 }
 
+// queue returns the queue in which appends with the given acks wait.
 func (w *waiters) queue(acks isr.Acks) *ackQueue {
 	if acks == isr.AcksAll {
-		return &w.committed
+		return &w.awaitingCommit
 	}
-	return &w.local
+	return &w.awaitingLocalLog
 }
 
 // acknowledge ends the wait of the appends with the given acks that end at or below offset.
@@ -108,7 +110,7 @@ func (w *waiters) finish(q *ackQueue, offset int64, err error) {
 func (w *waiters) wakeWatchers() {
 	w.fireTriggers()
 	if len(w.watchers) > 0 {
-		w.due().wake = true
+		w.due().wakeAllWatchers = true
 	}
 }
 
@@ -126,7 +128,7 @@ func (p *Partition) unlock() {
 		n := w.pending
 		w.pending = nil
 		w.delivering = true
-		if n.wake {
+		if n.wakeAllWatchers {
 			n.watchers = append(n.watchers, w.watchers...)
 		}
 		p.mu.Unlock()
@@ -162,7 +164,7 @@ func (n *notifications) deliver(p *Partition) {
 // is recognized as a duplicate.
 func (p *Partition) TimeOutAck(ack Acker, token int) {
 	p.mu.Lock()
-	removed := p.waiters.committed.remove(ack, token) || p.waiters.local.remove(ack, token)
+	removed := p.waiters.awaitingCommit.remove(ack, token) || p.waiters.awaitingLocalLog.remove(ack, token)
 	p.mu.Unlock()
 	if removed {
 		ack.Appended(token, ErrAckTimeout)

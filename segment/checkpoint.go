@@ -9,9 +9,10 @@ import (
 )
 
 // A checkpoint flushes the segment files of all logs of a log dir. That has two purposes. Each log's recovery point
-// advances, which shortens recovery after a crash. And the journal's files can be recycled, because they no longer hold
-// the only durable copy of any data. Dir.runCheckpoint has the steps, and checkpoint_loop.go has the goroutine that calls
-// it.
+// advances, which shortens recovery after a crash. And the files of the journal, the log dir's write-ahead log, can be recycled,
+// because they no longer hold the only durable copy of any data. Bytes that were committed to the journal must first be
+// written from memory to their segment files, which is called write-back. Dir.runCheckpoint has the steps, and
+// checkpoint_loop.go has the goroutine that calls it.
 //
 // Appends continue during a checkpoint, and a log may be truncated, closed or deleted between any two steps. The steps
 // therefore check the state of the log again whenever they take Log.mu.
@@ -21,7 +22,7 @@ type checkpointState struct {
 	recoveryPoint        int64       // everything below this offset is on disk in the segment files
 	pending              *checkpoint // the checkpoint in progress, or nil
 	bytesSinceCheckpoint int64       // appended since the last checkpoint began
-	bytesSinceSnapshot   int64       // appended since the last producer snapshot; recovery scans these for producers
+	bytesSinceSnapshot   int64       // appended since the last producer snapshot; recovery scans these to rebuild the producer state
 	snapshotPath         string      // of the newest producer snapshot that a checkpoint wrote
 	writingSnapshot      bool        // a checkpoint is writing its producer snapshot
 }
@@ -45,48 +46,48 @@ func (s *checkpointState) waitsFor(offset int64) bool {
 // Crash recovery reads everything appended since the last checkpoint, so that amount is bounded per log and per log
 // dir. Data appended during a checkpoint comes on top.
 const (
-	defaultCheckpointBytes = 64 << 20 // of DirOptions.CheckpointBytes
-	// snapshotBytes is how much is appended to a log between producer snapshots. Recovery scans that much for
-	// producers. A smaller value would make 10,000 logs write a file each in every checkpoint.
-	snapshotBytes = 1 << 20
-	// At least snapshotShare times the size of a snapshot is appended between two snapshots. A log with 100,000 producers
-	// would otherwise write several MiB of snapshot for each MiB of records.
-	snapshotShare = 16
+	defaultCheckpointBytes = 64 << 20 // the default of DirOptions.CheckpointBytes
+	// snapshotIntervalBytes is the least that is appended to a log between producer snapshots. Recovery scans that much to
+	// rebuild the producer state. A smaller value would make 10,000 logs write a file each in every checkpoint.
+	snapshotIntervalBytes = 1 << 20
+	// At least snapshotSizeFactor times the size of a snapshot is appended between two snapshots. A log with 100,000
+	// producers would otherwise write several MiB of snapshot for each MiB of records.
+	snapshotSizeFactor = 16
 )
 
 // A checkpoint costs a write and a flush per log. It is therefore not due until the open logs have received
-// 1/checkpointShare of CheckpointBytes on average.
-const checkpointShare = 128
+// 1/perLogCheckpointDivisor of CheckpointBytes on average.
+const perLogCheckpointDivisor = 128
 
-// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint. It does when the count has
-// reached both of these:
+// countTowardsCheckpoint counts n appended bytes and reports whether the log dir needs a checkpoint. It does when the count
+// has reached both of these:
 //
 //   - twice CheckpointBytes
-//   - CheckpointBytes/checkpointShare for each open log
+//   - CheckpointBytes/perLogCheckpointDivisor for each open log
 //
 // The count then starts again from zero, and only one of several concurrent callers gets true.
-func (d *Dir) checkpointDue(n int) bool {
-	sum := d.uncheckpointed.Add(int64(n))
-	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
+func (d *Dir) countTowardsCheckpoint(n int) bool {
+	sum := d.uncheckpointedBytes.Add(int64(n))
+	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/perLogCheckpointDivisor) {
 		return false
 	}
-	return d.uncheckpointed.CompareAndSwap(sum, 0)
+	return d.uncheckpointedBytes.CompareAndSwap(sum, 0)
 }
 
 // checkpoint is one log's part of a checkpoint in progress. offset becomes the recovery point once the records below it
 // are on disk in their segment files, and the producer snapshot, if any, is written.
 type checkpoint struct {
-	log      *Log
-	offset   int64
-	snapshot []byte // producer snapshot, until it is written
-	path     string // of the snapshot; empty if there is none
-	obsolete string // path of the previous snapshot, to be removed
-	epochs   int    // version of the leader epoch file to flush; 0 for none
+	log              *Log
+	offset           int64
+	snapshot         []byte // producer snapshot, until it is written
+	snapshotPath     string // of the snapshot; empty if there is none
+	obsoleteSnapshot string // path of the previous snapshot, to be removed
+	epochFileVersion int    // version of the leader epoch file to flush; 0 for none
 }
 
 // runCheckpoint takes one checkpoint of all logs. It reports true if the checkpoint has succeeded and has recycled every
 // journal file that was full at its start. With rotate, the current file counts as full however little it holds.
-func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
+func (d *Dir) runCheckpoint(rotate bool) (recycledAll bool) {
 	// The checkpoint makes room in the journal only at its end, so the writer paces its commit groups until then.
 	d.writer.CheckpointStarted()
 	defer d.writer.CheckpointEnded()
@@ -95,42 +96,42 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	recyclable := true // cleared if some log still needs the journal after this checkpoint
 
 	// Choose each log's new recovery point, start its write-back, and write its producer snapshot.
-	var points []*checkpoint
+	var checkpoints []*checkpoint
 	for _, l := range d.Logs() {
 		c, releasesJournal := l.beginCheckpoint()
 		recyclable = recyclable && releasesJournal
 		if c != nil {
 			defer c.abandon() // does nothing if c.end has completed c
-			c.writeSnapshot() // one at a time: all snapshots together may not fit in memory
-			points = append(points, c)
+			c.writeSnapshot() // at once, because the snapshots of all logs together may not fit in memory
+			checkpoints = append(checkpoints, c)
 		}
 	}
 
 	// Wait for the write-back. A log that will not complete it drops out of the checkpoint.
-	written := points[:0]
-	for _, c := range points {
+	written := checkpoints[:0]
+	for _, c := range checkpoints {
 		if c.awaitWritten() {
 			written = append(written, c)
 		} else if c.log.write.needsJournal() {
 			recyclable = false
 		}
 	}
-	points = written
+	checkpoints = written
 	d.fileWorker.Drain() // a recovery point must not pass a rolled segment that is not sealed
 	if d.offline() != nil {
 		return false // the kernel reports a failed flush only once, so a successful flush below would prove nothing
 	}
 
 	// Flush the files. Running out of file descriptors is temporary. Any other error takes the log dir offline.
-	logs := make([]*Log, len(points))
-	for i, c := range points {
+	logs := make([]*Log, len(checkpoints))
+	for i, c := range checkpoints {
 		logs[i] = c.log
 	}
 	d.replaceStaleEpochFiles(logs)
-	err := d.flushWritten(points)
+	err := d.flushWritten(checkpoints)
 	if vfs.IsOutOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
-		d.housekeeping.wake() // it closes idle logs if too many are open
+		d.housekeeping.wake() // housekeeping closes idle logs if too many are open
 		return false
 	}
 	if err != nil {
@@ -144,7 +145,7 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	// Advance the recovery points, first in memory and then on disk. Recovery derives leader epochs and aborted
 	// transactions only from the batches above the recovery point, so syncDerivedState must make those durable first.
 	// A failure in this step does not keep the journal from being recycled, because the records are on disk by now.
-	for _, c := range points {
+	for _, c := range checkpoints {
 		if c.log.syncDerivedState() {
 			c.end()
 		}
@@ -161,9 +162,9 @@ func (d *Dir) runCheckpoint(rotate bool) (freed bool) {
 	}
 
 	// Remove what the checkpoint has made unnecessary: the previous snapshots, and the full journal files.
-	for _, c := range points {
-		if c.obsolete != "" {
-			_ = d.disk.Remove(c.obsolete) // a leftover snapshot only takes up space
+	for _, c := range checkpoints {
+		if c.obsoleteSnapshot != "" {
+			_ = d.disk.Remove(c.obsoleteSnapshot) // a leftover snapshot only takes up space
 		}
 	}
 	d.stats.Checkpoints.Add(1)
@@ -201,17 +202,17 @@ func (l *Log) beginCheckpoint() (c *checkpoint, releasesJournal bool) {
 		return nil, true // nothing is new since the last checkpoint
 	}
 	c = &checkpoint{log: l, offset: end}
-	if unnamed := l.segments.first(func(s *segment) bool { return !s.named }); unnamed != nil {
-		// Nothing in this segment is committed until its file has its final name, which can take long on a full disk.
-		// The checkpoint therefore ends where the segment begins. It gets no snapshot, because the producer state is that
-		// at the log end offset.
+	if unnamed := l.segments.oldestUnsealed(func(s *segment) bool { return !s.hasFinalName }); unnamed != nil {
+		// The file of a new segment has a temporary name at first. Nothing in the segment is committed until the file has its
+		// final name, which can take long on a full disk. The checkpoint therefore ends where the segment begins. It gets no
+		// snapshot, because the producer state in memory is for the log end offset, not for that earlier offset.
 		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
 			return nil, true // the recovery point cannot advance until the file has its name
 		}
 		c.offset = unnamed.baseOffset
 	} else if l.checkpoint.snapshotDue(l.producers) {
 		c.snapshot = l.producers.AppendSnapshot(nil)
-		c.path = l.files.snapshotPath(end)
+		c.snapshotPath = l.files.snapshotPath(end)
 		l.checkpoint.bytesSinceSnapshot = 0
 	}
 	l.checkpoint.pending = c
@@ -222,11 +223,11 @@ func (l *Log) beginCheckpoint() (c *checkpoint, releasesJournal bool) {
 
 // snapshotDue reports whether enough was appended for a new snapshot of the producers.
 func (s *checkpointState) snapshotDue(producers *producer.State) bool {
-	return s.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(producers.SnapshotBytes()))
+	return s.bytesSinceSnapshot >= max(snapshotIntervalBytes, snapshotSizeFactor*int64(producers.SnapshotBytes()))
 }
 
 // writeSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated since the
-// checkpoint began. Afterwards c.path is set only if the file was written.
+// checkpoint began. Afterwards c.snapshotPath is set only if the file was written.
 //
 // Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may use the
 // same path.
@@ -238,8 +239,8 @@ func (c *checkpoint) writeSnapshot() {
 	if c.snapshot == nil {
 		return
 	}
-	snapshot, path := c.snapshot, c.path
-	c.snapshot, c.path = nil, "" // c.path is set again once the file is written
+	snapshot, path := c.snapshot, c.snapshotPath
+	c.snapshot, c.snapshotPath = nil, "" // c.snapshotPath is set again once the file is written
 	l.mu.Lock()
 	if !l.canModify() || l.checkpoint.pending != c {
 		l.mu.Unlock()
@@ -248,7 +249,7 @@ func (c *checkpoint) writeSnapshot() {
 	l.checkpoint.writingSnapshot = true
 	l.mu.Unlock()
 	if err := l.files.replaceSnapshot(path, snapshot); err == nil { // a failure only slows down recovery
-		c.path = path
+		c.snapshotPath = path
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -277,8 +278,8 @@ func (c *checkpoint) awaitWritten() bool {
 	}
 }
 
-// unflushed is a segment file with written bytes that may not be on disk.
-type unflushed struct {
+// unflushedFile is a segment file with written bytes that may not be on disk.
+type unflushedFile struct {
 	log *Log
 	seg *segment
 	out *file // holds a reference, which flushWritten releases
@@ -286,54 +287,54 @@ type unflushed struct {
 }
 
 // flushWritten flushes the segment files, time indexes, producer snapshots and leader epoch files of a checkpoint.
-func (d *Dir) flushWritten(points []*checkpoint) error {
+func (d *Dir) flushWritten(checkpoints []*checkpoint) error {
 	// Collect the files of all logs.
-	var files []unflushed
-	var times []unsyncedTimeIndex
+	var files []unflushedFile
+	var timeIndexes []unsyncedTimeIndex
 	var paths []string // flushed together with their directories
-	for _, c := range points {
+	for _, c := range checkpoints {
 		files = c.log.unflushedFiles(files)
 		unsynced := c.log.unsyncedTimeIndexes()
 		if err := c.log.flushIndexes(); err != nil { // writes buffered entries to the index files, without a sync
 			d.log.Warn("failed to write an index; recovery after a crash will read more of the log", "err", err)
 		} else {
-			times = append(times, unsynced...)
+			timeIndexes = append(timeIndexes, unsynced...)
 		}
-		if c.path != "" {
-			paths = append(paths, c.path)
+		if c.snapshotPath != "" {
+			paths = append(paths, c.snapshotPath)
 		}
-		c.epochs = c.log.epochFile.beginFlush() // 0 if the file needs no flush
-		if c.epochs != 0 {
+		c.epochFileVersion = c.log.epochFile.beginFlush() // 0 if the file needs no flush
+		if c.epochFileVersion != 0 {
 			paths = append(paths, c.log.files.epochPath())
 		}
 	}
-	for _, t := range times {
+	for _, t := range timeIndexes {
 		paths = append(paths, t.seg.path+timeSuffix)
 	}
-	// Flush them together. flushAll either calls the function for each file, or syncs the whole file system if there are
-	// many.
+	// Flush them together. flushAll either calls the function for each file or, if there are many files, syncs the whole
+	// file system.
 	err := d.flushAll(len(files)+len(paths), func(i int) error {
 		if i < len(files) {
 			return files[i].out.flush(files[i].log, files[i].seg.path)
 		}
-		return flushIfThere(d.disk, paths[i-len(files)])
+		return flushIfExists(d.disk, paths[i-len(files)])
 	})
 	// Release the references, and record the flush if all of it has succeeded.
 	for _, f := range files {
 		f.out.Release()
 		if err == nil {
-			f.flushed()
+			f.markFlushed()
 		}
 	}
 	if err != nil {
 		return err
 	}
-	for _, t := range times {
-		t.flushed()
+	for _, t := range timeIndexes {
+		t.markFlushed()
 	}
-	for _, c := range points {
-		if c.epochs != 0 {
-			c.log.epochFile.endFlush(c.epochs)
+	for _, c := range checkpoints {
+		if c.epochFileVersion != 0 {
+			c.log.epochFile.endFlush(c.epochFileVersion)
 		}
 	}
 	return nil
@@ -349,11 +350,11 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 //     time index before it advances the recovery point.
 const timestampScanBytes = 1 << 20
 
-// unsyncedTimeIndex is a time index that must be flushed. at is the position of the batch with the largest timestamp.
+// unsyncedTimeIndex is a time index that must be flushed. batchPos is the position of the batch with the largest timestamp.
 type unsyncedTimeIndex struct {
-	log *Log
-	seg *segment
-	at  int64
+	log      *Log
+	seg      *segment
+	batchPos int64
 }
 
 // unsyncedTimeIndexes returns the log's time indexes that must be flushed.
@@ -362,9 +363,9 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
-		// timesAt is the position of the batch with the largest timestamp, or -1 if its index entry is already on disk. A
+		// maxTimestampPos is the position of the batch with the largest timestamp, or -1 if its index entry is already on disk. A
 		// batch near the end needs no flush, because recovery finds it by scanning.
-		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
+		if s.maxTimestampPos < 0 || s.size-s.maxTimestampPos <= timestampScanBytes/2 {
 			continue
 		}
 		// A flush is of use only if the index file has an entry for the largest timestamp:
@@ -377,23 +378,23 @@ func (l *Log) unsyncedTimeIndexes() (times []unsyncedTimeIndex) {
 			hasEntry = ok && ts == s.maxTimestamp && !x.times.InMemory()
 		}
 		if hasEntry {
-			times = append(times, unsyncedTimeIndex{log: l, seg: s, at: s.timesAt})
+			times = append(times, unsyncedTimeIndex{log: l, seg: s, batchPos: s.maxTimestampPos})
 		}
 	}
 	return times
 }
 
-// flushed records that the time index is on disk, unless a batch with a larger timestamp was appended meanwhile.
-func (t *unsyncedTimeIndex) flushed() {
+// markFlushed records that the time index is on disk, unless a batch with a larger timestamp was appended meanwhile.
+func (t *unsyncedTimeIndex) markFlushed() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
-	if t.seg.timesAt == t.at {
-		t.seg.timesAt = -1 // no entry is waiting for a flush
+	if t.seg.maxTimestampPos == t.batchPos {
+		t.seg.maxTimestampPos = -1 // no entry is waiting for a flush
 	}
 }
 
-// flushIfThere flushes a file and its directory. A missing file is not an error: its log may have been deleted.
-func flushIfThere(disk Disk, path string) error {
+// flushIfExists flushes a file and its directory. A missing file is not an error: its log may have been deleted.
+func flushIfExists(disk Disk, path string) error {
 	err := vfs.SyncFile(disk, path)
 	if err == nil {
 		err = vfs.SyncDir(disk, filepath.Dir(path))
@@ -402,7 +403,7 @@ func flushIfThere(disk Disk, path string) error {
 }
 
 // unflushedFiles appends the log's segment files that must be flushed to files, and takes a reference to each.
-func (l *Log) unflushedFiles(files []unflushed) []unflushed {
+func (l *Log) unflushedFiles(files []unflushedFile) []unflushedFile {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
@@ -411,14 +412,14 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 			continue
 		}
 		if out := s.retainOut(); out != nil {
-			files = append(files, unflushed{log: l, seg: s, out: out, pos: s.written})
+			files = append(files, unflushedFile{log: l, seg: s, out: out, pos: s.written})
 		}
 	}
 	return files
 }
 
-// flushed records that the file is on disk up to f.pos.
-func (f *unflushed) flushed() {
+// markFlushed records that the file is on disk up to f.pos.
+func (f *unflushedFile) markFlushed() {
 	l := f.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -439,21 +440,21 @@ func (c *checkpoint) end() {
 	}
 	l.checkpoint.pending = nil
 	l.advanceRecoveryPoint(c.offset)
-	if c.path == "" {
+	if c.snapshotPath == "" {
 		return
 	}
 	// The new snapshot makes the previous one obsolete, unless both are the same file. A snapshot at the base offset of a
 	// segment also stays; queueSnapshot says why it is needed.
-	c.obsolete = l.checkpoint.snapshotPath
-	l.checkpoint.snapshotPath = c.path
-	beginsSegment := slices.ContainsFunc(l.segments, func(s *segment) bool { return c.obsolete == s.path+snapshotSuffix })
-	if beginsSegment || c.obsolete == c.path {
-		c.obsolete = ""
+	previous := l.checkpoint.snapshotPath
+	l.checkpoint.snapshotPath = c.snapshotPath
+	beginsSegment := slices.ContainsFunc(l.segments, func(s *segment) bool { return previous == s.path+snapshotSuffix })
+	if !beginsSegment && previous != c.snapshotPath {
+		c.obsoleteSnapshot = previous
 	}
 }
 
-// abandon clears the log's pending checkpoint, unless c.end has done so. A log with a pending checkpoint cannot become
-// idle, and on a full disk retention needs the log to become idle.
+// abandon clears the log's pending checkpoint, unless c.end has done so. Otherwise the log could not become idle (close
+// its files; see log_idle.go), which retention needs on a full disk.
 func (c *checkpoint) abandon() {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()

@@ -13,22 +13,23 @@ import (
 
 // This file records how far each log is compacted, in checkpoint files of the log dir.
 //
-// The same files tell recovery whether a gap between two segments is legal. Millrace's compaction leaves no such gaps, so
-// a gap normally means that a file was lost. Kafka's compaction does leave them. A log that Kafka may have compacted is
-// therefore allowed gaps until Millrace has compacted that part of it again.
+// The same files tell recovery whether a gap in the offsets between two segments is legal. Millrace's compaction leaves no
+// such gaps, so a gap normally means that a file was lost. But Millrace can run on a log dir that Apache Kafka has written,
+// and Kafka's compaction does leave gaps. The part of a log that Kafka may have compacted is therefore allowed gaps until
+// Millrace has compacted that part again.
 
 // Compaction is the part of a log through which package compact works. A pass, which is one compaction of the log, calls
 // Cleanable and Begin, then NewCleaned for each group of adjacent segments, and finally End. Each group is replaced by one
 // segment that covers the same offsets. Only sealed segments below the recovery point are replaced.
 type Compaction struct {
-	log *Log // its mu guards the other fields
+	log *Log // log.mu guards the other fields
 	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
 	// It is 0 if there may be none.
 	gapsBelow int64
-	// validBelow is the lowest offset to which the log was truncated since Begin, or MaxInt64. The pass in progress
-	// knows nothing about the records from there on.
+	// validBelow is the lowest offset to which the log was truncated since Begin, or MaxInt64. What the pass in progress has
+	// read is valid only below this offset, because the records at or above it may have been replaced.
 	validBelow int64
-	pauses     int            // calls of PauseCompaction without a matching ResumeCompaction
+	pauseCount int            // calls of PauseCompaction without a matching ResumeCompaction
 	queue      *iosched.Queue // nil until the first pass
 }
 
@@ -52,12 +53,14 @@ const (
 )
 
 // NoHorizon is the delete horizon of a log in which no tombstone or marker is waiting to be removed. A delete horizon is the
-// time from which a tombstone or transaction marker may be removed.
+// time at or after which a tombstone or transaction marker may be removed.
 const NoHorizon = math.MaxInt64
 
 // compactionState records how far the logs of a log dir are compacted.
 //
-// firstDirty holds the first offset that has never been compacted. A log's entry is durable before its first segment is
+// Each of the two checkpoint files has at most one entry for each log.
+//
+// firstDirty holds the first offset that has never been compacted. A log's entry is durable before any of its segments is
 // replaced, so a log without an entry has lost no records to its own compaction.
 //
 // horizons holds the earliest delete horizon that the last pass left in a log. The presence of an entry also says that the
@@ -141,10 +144,10 @@ func (d *Dir) removeCheckpointEntries(topic string, partition int32) {
 	}
 }
 
-// copyEntries is called when a log moves to the log dir of c. It copies the entries of the original log to its copy l, in
-// memory only. from is the compaction state of the original's log dir. If the original was never compacted, l gets no
-// entries.
-func (c *compactionState) copyEntries(l *Log, from *compactionState, original *Log) {
+// copyEntries is called on the destination when a log moves between log dirs. It gives logCopy the entries of the original
+// log, in memory only. from is the compaction state of the original's log dir. If the original was never compacted, logCopy
+// gets no entries.
+func (c *compactionState) copyEntries(logCopy *Log, from *compactionState, original *Log) {
 	dirty, ok := from.firstDirty.Get(original.topic, original.partition)
 	if !ok {
 		return
@@ -153,17 +156,19 @@ func (c *compactionState) copyEntries(l *Log, from *compactionState, original *L
 	if !ok {
 		horizon = NoHorizon // Millrace wrote the copy, which has no gaps between segments even if the original has
 	}
-	c.firstDirty.Set(l.topic, l.partition, dirty)
-	c.horizons.Set(l.topic, l.partition, horizon)
+	c.firstDirty.Set(logCopy.topic, logCopy.partition, dirty)
+	c.horizons.Set(logCopy.topic, logCopy.partition, horizon)
 }
 
-// PauseCompaction prevents the log's segments from being replaced until a matching ResumeCompaction. While a log is
-// being copied, a tombstone must not disappear after the record that it deletes has been copied. PauseCompaction waits
-// for a replacement that is in progress.
+// PauseCompaction prevents the log's segments from being replaced until a matching ResumeCompaction. It waits for a
+// replacement that is in progress.
+//
+// The pause protects a copy that is being made of the log. If compaction removed a tombstone after the record that it deletes
+// had been copied, the copy would keep that record.
 func (l *Log) PauseCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.compaction.pauses++
+	l.compaction.pauseCount++
 	for l.swapping {
 		l.changed.Wait()
 	}
@@ -173,7 +178,7 @@ func (l *Log) PauseCompaction() {
 func (l *Log) ResumeCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.compaction.pauses--
+	l.compaction.pauseCount--
 }
 
 // forget durably removes the entries of l.
@@ -205,7 +210,7 @@ func (p *Compaction) Begin(firstDirty int64) error {
 	l := p.log
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.lifecycle.closed() { // the entries may belong to a re-created partition
+	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
 		l.mu.Unlock()
 		return ErrClosed
 	}
@@ -248,7 +253,7 @@ func (p *Compaction) End(firstDirty, horizonMs int64) error {
 	l := p.log
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.lifecycle.closed() { // the entries may belong to a re-created partition
+	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
 		l.mu.Unlock()
 		return ErrClosed
 	}

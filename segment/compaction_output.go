@@ -24,13 +24,13 @@ const (
 )
 
 const (
-	// cleanedStep is how many bytes of a compacted segment are preallocated at a time.
-	cleanedStep = 16 << 20
+	// cleanedAllocateBytes is how many bytes of a compacted segment are preallocated at a time.
+	cleanedAllocateBytes = 16 << 20
 	// cleanedPieceBytes is the size of the largest write to a compacted segment.
 	cleanedPieceBytes = 1 << 20
-	// cleanedSyncBytes is how many bytes of a compacted segment are flushed at a time. A commit's flush also flushes what
-	// compaction has written to the disk's cache. With buffered I/O it may wait for compaction's dirty pages too. Small steps
-	// therefore keep commits fast.
+	// cleanedSyncBytes is how many bytes of a compacted segment are written between two fsyncs. It is small to keep commits
+	// fast, which make newly appended records durable. A commit also flushes what compaction has left in the disk's cache,
+	// and with buffered I/O it may wait for compaction's dirty pages too.
 	cleanedSyncBytes = 8 << 20
 )
 
@@ -41,17 +41,17 @@ type Cleaned struct {
 	swap // provides log, group (the segments to replace) and seg (the new segment)
 	cfg  LogConfig
 
-	fd         int    // of the .log.cleaned file; -1 while it is not open
-	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
-	fill       int    // bytes in buf
-	written    int64  // bytes written to the file
-	synced     int64  // the value of written at the last fsync
-	allocated  int64  // bytes preallocated
-	groupBytes int64  // total size of the group
+	fd             int    // of the .log.cleaned file; -1 while it is not open
+	buf            []byte // aligned for direct I/O; holds the part of the file that begins at writtenBytes
+	bufferedBytes  int    // bytes in buf
+	writtenBytes   int64  // bytes written to the file
+	syncedBytes    int64  // the value of writtenBytes at the last fsync
+	allocatedBytes int64  // bytes preallocated
+	groupBytes     int64  // total size of the group
 
-	x     *indexes   // the offset and time indexes of the new segment
-	txns  index.Txns // its aborted transactions; kept in memory until finish
-	epoch int32      // the leader epoch of the last batch that compaction has read, or -1; see Passed
+	indexes   *indexes   // the offset and time indexes of the new segment
+	txns      index.Txns // its aborted transactions; kept in memory until finish
+	lastEpoch int32      // the leader epoch of the last batch that compaction has read, or -1; see NoteEpoch
 }
 
 // NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
@@ -61,7 +61,7 @@ func (p *Compaction) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, erro
 	if len(group) == 0 {
 		return nil, fmt.Errorf("compact %s: no segments", l.path)
 	}
-	c := &Cleaned{swap: swap{log: l, group: group, seg: newSegment(l.path, group[0].BaseOffset)}, cfg: l.Config(), fd: -1, epoch: -1}
+	c := &Cleaned{swap: swap{log: l, group: group, seg: newSegment(l.path, group[0].BaseOffset)}, cfg: l.Config(), fd: -1, lastEpoch: -1}
 	if err := c.open(bufferBytes); err != nil {
 		c.Discard()
 		return nil, c.wrapError(err)
@@ -76,8 +76,8 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	if c.buf, err = unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE); err != nil {
 		return fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
-	// If the log was deleted, the path may belong to a re-created partition by now. Deletion marks each segment under its
-	// openMu, so the result of checkPathValid holds while the files are created.
+	// If the log was deleted, the path may belong to a re-created partition by now. checkPathValid detects that. Deletion
+	// marks each segment under the segment's openMu, so holding openMu keeps the result true while the files are created.
 	first := c.group[0].seg
 	first.openMu.Lock()
 	defer first.openMu.Unlock()
@@ -95,10 +95,10 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	const entryBytes = 8
 	entries := c.groupBytes/c.cfg.IndexStride() + 2
 	indexBytes := int(min(entries*entryBytes, int64(max(c.cfg.SegmentIndexBytes, entryBytes))))
-	if c.x, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {
+	if c.indexes, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {
 		return err
 	}
-	c.seg.indexes.Store(c.x)
+	c.seg.indexes.Store(c.indexes)
 	// Remove a transaction index that an earlier attempt has left. finish overwrites it only if there are aborted
 	// transactions.
 	return removeFiles(l.dir.disk, path, txnSuffix+cleanedSuffix, txnChecksumSuffix+cleanedSuffix)
@@ -114,9 +114,9 @@ func (c *Cleaned) wrapError(err error) error {
 	return fmt.Errorf("write %s: %w", c.seg.path+logSuffix+cleanedSuffix, c.group[0].wrapIfGone(err))
 }
 
-// Passed records the leader epoch of a batch that was read, whether or not any of the batch is kept. If finish has to pad
+// NoteEpoch records the leader epoch of a batch that was read, whether or not any of the batch is kept. If finish has to pad
 // the segment with an empty batch, that batch gets the last such epoch.
-func (c *Cleaned) Passed(epoch int32) { c.epoch = epoch }
+func (c *Cleaned) NoteEpoch(epoch int32) { c.lastEpoch = epoch }
 
 // Append adds a batch unchanged. Offsets must increase.
 func (c *Cleaned) Append(b batch.Batch) error {
@@ -155,11 +155,11 @@ func (c *Cleaned) AppendAborted(t AbortedTxn) error {
 // write copies b to the buffer, and writes the buffer to the file whenever it is full.
 func (c *Cleaned) write(b []byte) error {
 	for len(b) > 0 {
-		n := copy(c.buf[c.fill:], b)
-		c.fill += n
+		n := copy(c.buf[c.bufferedBytes:], b)
+		c.bufferedBytes += n
 		b = b[n:]
-		if c.fill == len(c.buf) {
-			if err := c.flush(c.fill); err != nil {
+		if c.bufferedBytes == len(c.buf) {
+			if err := c.writeBuffer(c.bufferedBytes); err != nil {
 				return err
 			}
 		}
@@ -167,50 +167,51 @@ func (c *Cleaned) write(b []byte) error {
 	return nil
 }
 
-// flush writes the first n bytes of the buffer, which are whole blocks, and empties the buffer. Each piece waits its turn
+// writeBuffer writes the first n bytes of the buffer, which are whole blocks, and empties the buffer. Each piece waits its turn
 // among the background work of the disk.
-func (c *Cleaned) flush(n int) error {
-	if err := c.allocate(c.written + int64(n)); err != nil {
-		return fmt.Errorf("allocate at %d: %w", c.allocated, err)
+func (c *Cleaned) writeBuffer(n int) error {
+	if err := c.allocate(c.writtenBytes + int64(n)); err != nil {
+		return fmt.Errorf("allocate at %d: %w", c.allocatedBytes, err)
 	}
 	for piece := range slices.Chunk(c.buf[:n], cleanedPieceBytes) {
 		var err error
 		c.log.compaction.diskQueue().Do(func() { err = c.writePiece(piece) })
 		if err != nil {
-			return fmt.Errorf("at %d: %w", c.written, err)
+			return fmt.Errorf("at %d: %w", c.writtenBytes, err)
 		}
 	}
-	c.fill = 0
+	c.bufferedBytes = 0
 	return nil
 }
 
 // writePiece appends piece to the file, and syncs the file after every cleanedSyncBytes.
 func (c *Cleaned) writePiece(piece []byte) error {
 	disk := c.log.dir.disk
-	if err := disk.WriteAt(c.fd, piece, c.written); err != nil {
+	if err := disk.WriteAt(c.fd, piece, c.writtenBytes); err != nil {
 		return err
 	}
-	c.written += int64(len(piece))
-	if c.written-c.synced < cleanedSyncBytes {
+	c.writtenBytes += int64(len(piece))
+	if c.writtenBytes-c.syncedBytes < cleanedSyncBytes {
 		return nil
 	}
-	c.synced = c.written
+	c.syncedBytes = c.writtenBytes
 	return disk.Fsync(c.fd)
 }
 
-// allocate makes sure that the first need bytes of the file are preallocated. It allocates cleanedStep at a time, but
+// allocate makes sure that the file is preallocated up to the position end. It allocates cleanedAllocateBytes at a time, but
 // does not allocate ahead beyond the size of the group. It never uses the log dir's disk space reserve, and fails on a
 // full disk.
-func (c *Cleaned) allocate(need int64) error {
-	if need <= c.allocated {
+func (c *Cleaned) allocate(end int64) error {
+	if end <= c.allocatedBytes {
 		return nil
 	}
-	to := max(need, min(c.allocated+cleanedStep, alignUp(c.groupBytes, blockSize)))
+	to := max(end, min(c.allocatedBytes+cleanedAllocateBytes, alignUp(c.groupBytes, blockSize)))
 	d := c.log.dir
-	if err := d.space.Admit(space.Data, func() error { return d.disk.Fallocate(c.fd, c.allocated, to-c.allocated) }); err != nil {
+	extend := func() error { return d.disk.Fallocate(c.fd, c.allocatedBytes, to-c.allocatedBytes) }
+	if err := d.space.Admit(space.Data, extend); err != nil {
 		return err
 	}
-	c.allocated = to
+	c.allocatedBytes = to
 	return nil
 }
 
@@ -222,16 +223,16 @@ func (c *Cleaned) finish() error {
 		// The padding is a batch without records, which can span at most 2^31 offsets. If more are missing, the rest
 		// remains as a gap inside the segment, where gaps are allowed.
 		first := max(seg.nextOffset, end-1-math.MaxInt32)
-		if err := c.Append(batch.Filler(nil, first, end-1, c.epoch)); err != nil {
+		if err := c.Append(batch.Filler(nil, first, end-1, c.lastEpoch)); err != nil {
 			return err
 		}
 	}
 	// Direct I/O writes whole blocks, so fill the last block with zeros. Truncate then removes the zeros and the unused
 	// preallocated space.
-	if c.fill > 0 {
-		n := int(alignUp(int64(c.fill), blockSize))
-		clear(c.buf[c.fill:n])
-		if err := c.flush(n); err != nil {
+	if c.bufferedBytes > 0 {
+		n := int(alignUp(int64(c.bufferedBytes), blockSize))
+		clear(c.buf[c.bufferedBytes:n])
+		if err := c.writeBuffer(n); err != nil {
 			return err
 		}
 	}
@@ -239,8 +240,8 @@ func (c *Cleaned) finish() error {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
 	// Complete the indexes, and sync all files.
-	_ = c.x.addLargestTimestamp(seg) // never lacks room: the time index keeps a slot free for this entry
-	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
+	_ = c.indexes.addLargestTimestamp(seg) // never lacks room: the time index keeps a slot free for this entry
+	if err := errors.Join(c.indexes.offsets.Seal(), c.indexes.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
 	}
 	if len(c.txns) > 0 {
@@ -279,9 +280,9 @@ func (c *Cleaned) close() {
 		_ = unix.Munmap(c.buf)
 		c.buf = nil
 	}
-	if c.x != nil {
+	if c.indexes != nil {
 		c.seg.forgetIndexes() // they are either sealed or discarded
-		c.x = nil
+		c.indexes = nil
 	}
 }
 
@@ -296,7 +297,7 @@ func (c *Cleaned) shrink() {
 		return // the blocks are needed at once, so let Discard free them all
 	}
 	var err error
-	for size := c.written - deleter.StepBytes; size > 0 && err == nil; size -= deleter.StepBytes {
+	for size := c.writtenBytes - deleter.StepBytes; size > 0 && err == nil; size -= deleter.StepBytes {
 		c.log.compaction.diskQueue().Do(func() { err = d.disk.Truncate(c.fd, size) })
 	}
 }
@@ -306,8 +307,8 @@ func (c *Cleaned) Discard() {
 	c.shrink()
 	c.close()
 	l := c.log
-	// Once a swap is irreversible, recovery needs all remaining files to tell how far it got. The path of a closed log
-	// may belong to a re-created partition, so its files are left for the next start to remove.
+	// The files stay in two cases. If Replace has failed after it became irreversible, recovery needs them to tell how far
+	// Replace got. If the log is closed, its path may belong to a re-created partition, so the next start removes them.
 	if c.irreversible || l.isClosed() {
 		return
 	}

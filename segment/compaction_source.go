@@ -15,8 +15,8 @@ import (
 // This file is the view of a log that package compact reads. Cleanable lists the segments that may be compacted, and a Sealed
 // reads one of them. Nothing keeps a listed segment in the log: retention or a truncation may remove it at any time.
 
-// Sealed describes a sealed segment. Its fields do not change. Its methods return ErrSegmentGone if the segment has
-// been deleted, truncated or replaced.
+// Sealed describes a sealed segment: one that takes no more appends, and is durable together with its indexes. The fields
+// do not change. The methods return ErrSegmentGone if the segment has been deleted, truncated or replaced.
 type Sealed struct {
 	BaseOffset, NextOffset int64
 	Size                   int64 // bytes
@@ -30,7 +30,7 @@ type Sealed struct {
 type Cleanable struct {
 	Config     LogConfig
 	FirstDirty int64 // first offset that has never been compacted
-	HorizonMs  int64 // earliest delete horizon that the last pass left, or NoHorizon
+	HorizonMs  int64 // when the first tombstone or marker that the last pass has kept may be removed, or NoHorizon
 	// End is one past the last offset that every consumer can read.
 	End int64
 	// Segments are the segments that may be compacted, in order, beginning with the one that contains the log start
@@ -59,7 +59,7 @@ func (p *Compaction) Cleanable(bound int64) Cleanable {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := Cleanable{Config: l.cfg, HorizonMs: NoHorizon}
-	if !l.cfg.Compact || p.pauses > 0 || !l.canMaintain() {
+	if !l.cfg.Compact || p.pauseCount > 0 || !l.canMaintain() {
 		return c
 	}
 	// Continue where the last pass has ended. A recorded offset beyond the end of the log is ignored.
@@ -148,15 +148,15 @@ func (s Sealed) Scan(startOffset int64, f func(batch.Batch) error) error {
 
 func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 	l, seg := s.log, s.seg
-	if _, bad := seg.badAt(0); bad { // a known corrupt range anywhere in the segment
+	if _, bad := seg.badAt(0); bad { // finds the first known corrupt range at or after position 0
 		return fmt.Errorf("%w: the segment has a corrupt range", ErrCorrupt)
 	}
 	// The index is needed only to start in the middle of the segment.
-	var x *indexes
+	var segIndexes *indexes
 	if startOffset > s.BaseOffset {
 		const mayBlock = true
 		var err error
-		if x, err = l.indexesOf(seg, mayBlock); err != nil {
+		if segIndexes, err = l.indexesOf(seg, mayBlock); err != nil {
 			return err
 		}
 	}
@@ -167,7 +167,7 @@ func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 	defer scan.Close()
 	scheduleReads(scan, l.compaction.diskQueue())
 	// pos is the position of the next batch, and minOffset is the lowest base offset that this batch may have.
-	pos, minOffset := seg.seek(scan, x, startOffset)
+	pos, minOffset := seg.seek(scan, segIndexes, startOffset)
 	const anyLeaderEpoch, withCRC = math.MinInt32, true
 	for pos < s.Size {
 		b, err := scan.BatchAt(pos, minOffset, anyLeaderEpoch, withCRC)
@@ -175,7 +175,7 @@ func (s Sealed) scan(startOffset int64, f func(batch.Batch) error) error {
 			return err
 		}
 		if b == nil || b.LastOffset() >= s.NextOffset {
-			l.dir.scrubber.suspect(l, seg) // the scrubber logs the corrupt range and marks it for readers
+			l.dir.scrubber.requestScrub(l, seg) // the background check of segments logs the corrupt range and marks it for readers
 			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, minOffset)
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()

@@ -34,11 +34,11 @@ import (
 // commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
 var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffix, logSuffix}
 
-// swap is the replacement of one group of segments. One goroutine uses it.
+// swap is the replacement of one group of segments. Cleaned, which writes the new segment, embeds it. One goroutine uses it.
 type swap struct {
 	log   *Log
-	group []Sealed
-	seg   *segment // takes the place of the group
+	group []Sealed // the old segments, which are adjacent in the log
+	seg   *segment // the new segment, which takes the place of the group
 	// irreversible is set once the swap is committed, or could not be undone. Only the swap itself or recovery may then
 	// touch the files of seg.
 	irreversible bool
@@ -58,8 +58,9 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	c.close()
 	l := c.log
-	// After a crash, recovery must not write old data of the group over the new segment. So wait until the journal holds
-	// none of that data. Then write the recovery point, which so far may be above the group only in memory.
+	// After a crash, recovery must not write old data of the group over the new segment. So wait until the journal, the
+	// log dir's write-ahead log, holds none of that data. Then write the recovery point to disk, because the one stored there
+	// may not be above the group yet.
 	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
@@ -74,9 +75,9 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	if err == nil {
 		err = c.install(ctx)
-		if err == nil {
-			return nil
-		}
+	}
+	if err == nil {
+		return nil
 	}
 
 	// The swap can be neither finished nor undone.
@@ -84,7 +85,7 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 		return ErrClosed // the log was deleted while the swap waited for space, so the unfinished swap does not matter
 	}
 	// A shutdown that interrupts the wait for space comes here too, because the log is then closing but not closed yet.
-	// Taking the log dir offline keeps that shutdown from being clean.
+	// Taking the log dir offline keeps that shutdown from being clean, so the next start recovers the log and the swap.
 	err = fmt.Errorf("replace %s: %w", c.seg.path, err)
 	l.dir.failSoon(err)
 	return err
@@ -101,12 +102,12 @@ func (w *swap) awaitUnjournaled() {
 }
 
 // isJournaled reports whether a journal file that is not recycled yet holds data of the group. Journal files are numbered
-// by generation: Live is the oldest such file, and segment.journaled is the last file with data of a segment.
+// by generation: OldestLiveGeneration is the oldest such file, and segment.journalGeneration is the last with data of a segment.
 func (w *swap) isJournaled() bool {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
-	live := w.log.dir.journal.Live()
-	return slices.ContainsFunc(w.group, func(s Sealed) bool { return s.seg.journaled >= live })
+	oldestLive := w.log.dir.journal.OldestLiveGeneration()
+	return slices.ContainsFunc(w.group, func(s Sealed) bool { return s.seg.journalGeneration >= oldestLive })
 }
 
 // begin gives the caller the exclusive right to replace segments, until endSwap. It returns false if the group is
@@ -118,7 +119,7 @@ func (w *swap) begin() bool {
 	for l.swapping { // retention is removing segments, probably other ones
 		l.changed.Wait()
 	}
-	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || w.position() < 0 {
+	if !l.canMaintain() || l.compaction.pauseCount > 0 || !l.cfg.Compact || w.groupIndex() < 0 {
 		return false
 	}
 	if group[0].truncations != l.truncations.Load() {
@@ -133,9 +134,9 @@ func (w *swap) begin() bool {
 	return true
 }
 
-// position returns the index in Log.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must
+// groupIndex returns the index in Log.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must
 // be held.
-func (w *swap) position() int {
+func (w *swap) groupIndex() int {
 	l := w.log
 	i := l.segments.index(w.group[0].BaseOffset)
 	if i+len(w.group) > len(l.segments) {
@@ -182,17 +183,17 @@ func (w *swap) commit(ctx context.Context) error {
 func (w *swap) install(ctx context.Context) error {
 	l, seg := w.log, w.seg
 	// Open the new file under its .swap name, so that it can be read before it has its final name.
-	var read *filecache.File
+	var readFile *filecache.File
 	err := l.dir.retryOnEMFILE(func() (err error) {
-		read, err = l.dir.files.Open(seg.path + logSuffix + swapSuffix)
+		readFile, err = l.dir.files.Open(seg.path + logSuffix + swapSuffix)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	l.dir.files.Put(&seg.handle, read)
-	seg.timesKnown = true     // Cleaned.Append has tracked the timestamps
-	seg.markRecoveredSealed() // as for a segment that recovery finds: all of it is on disk
+	l.dir.files.Put(&seg.handle, readFile)
+	seg.timestampsKnown = true // Cleaned.Append has tracked the timestamps
+	seg.markRecoveredSealed()  // as for a segment that recovery finds: all of it is on disk
 
 	// Exchange the segments in memory. The new segment's openMu is held until its files have their final names. The old
 	// segments' are held until they are marked as replaced, after which their files are never opened by name again.
@@ -202,9 +203,9 @@ func (w *swap) install(ctx context.Context) error {
 		s.seg.openMu.Lock()
 	}
 	l.mu.Lock()
-	i := w.position() // the group is still there, because begin has given this swap the exclusive right
+	i := w.groupIndex() // the group is still there, because begin has given this swap the exclusive right
 	l.segments = slices.Concat(l.segments[:i], segmentList{seg}, l.segments[i+len(w.group):])
-	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset)) // fetches must look for empty batches below plainFrom
+	l.plainFrom.Store(max(l.plainFrom.Load(), seg.nextOffset)) // a fetch looks for empty batches only below plainFrom
 	l.aborts.replacements.Add(1)                               // a read that is collecting aborted transactions starts over
 	for _, s := range w.group {
 		s.seg.replaced.Store(true) // its path may name the new segment's files from now on
@@ -222,38 +223,38 @@ func (w *swap) install(ctx context.Context) error {
 		s.seg.indexes.Swap(nil).release()
 		s.seg.handle.Close()
 	}
-	first, rest, err := w.renameFiles(ctx, newestSnapshot)
-	l.dir.deleter.Schedule(0, first...) // without delay; renameFiles says why
-	l.dir.deleter.Schedule(delay, rest...)
+	firstFiles, otherFiles, err := w.renameFiles(ctx, newestSnapshot)
+	l.dir.deleter.Schedule(0, firstFiles...) // without delay; renameFiles says why
+	l.dir.deleter.Schedule(delay, otherFiles...)
 	return err
 }
 
-// renameFiles performs steps 2 and 3, and returns the files to delete. first are those of the first old segment. They
-// must be deleted without delay, because the next compaction needs the same .deleted names. rest are those of the other
-// segments. keepSnapshot is the path of a producer snapshot that must not be removed.
-func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, rest []string, err error) {
+// renameFiles performs steps 2 and 3, and returns the files to delete. firstFiles are those of the first old segment.
+// They must be deleted without delay, because the next compaction needs the same .deleted names. otherFiles are those of the
+// other segments. keepSnapshot is the path of a producer snapshot that must not be removed.
+func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (firstFiles, otherFiles []string, err error) {
 	l, disk, path := w.log, w.log.dir.disk, w.seg.path
 	try := func(f func() error) error { return w.retryUntilSpace(ctx, f) }
 	for _, s := range w.group[1:] {
 		renamed, err := l.dir.renameDeleted(s.seg.path, try)
-		rest = append(rest, renamed...)
+		otherFiles = append(otherFiles, renamed...)
 		if err != nil {
-			return nil, rest, err
+			return nil, otherFiles, err
 		}
 	}
 	w.removeSnapshots(keepSnapshot)
-	if first, err = l.dir.renameDeleted(path, try); err != nil {
-		return first, rest, err
+	if firstFiles, err = l.dir.renameDeleted(path, try); err != nil {
+		return firstFiles, otherFiles, err
 	}
 	// renameDeleted returns no error if it fails to rename the transaction index. The new segment would inherit the old
 	// index, so make sure that it is gone.
 	if err := try(func() error { return removeFiles(disk, path, txnSuffix, txnChecksumSuffix) }); err != nil {
-		return first, rest, err
+		return firstFiles, otherFiles, err
 	}
 	if err := try(func() error { return vfs.SyncDir(disk, l.path) }); err != nil {
-		return first, rest, err
+		return firstFiles, otherFiles, err
 	}
-	return first, rest, renameSwapped(disk, path, try)
+	return firstFiles, otherFiles, renameSwapped(disk, path, try)
 }
 
 // removeSnapshots removes the producer snapshots below the end of the new segment. Such a snapshot may show a transaction as
@@ -261,20 +262,20 @@ func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, res
 //
 // These snapshots are exempt:
 //
-//   - The file at the path keep.
+//   - The file at keepPath.
 //   - The oldest snapshot, if it is at or below the new segment's base offset and shows no open transaction. It may be the
 //     only record of the producers of deleted segments.
 //
 // Errors are ignored, because the next swap tries again.
-func (w *swap) removeSnapshots(keep string) {
+func (w *swap) removeSnapshots(keepPath string) {
 	offsets, _ := w.log.files.snapshotOffsets() // newest first
-	for i, at := range offsets {
-		path := w.log.files.snapshotPath(at)
-		if at >= w.seg.nextOffset || path == keep {
+	for i, offset := range offsets {
+		path := w.log.files.snapshotPath(offset)
+		if offset >= w.seg.nextOffset || path == keepPath {
 			continue
 		}
 		isOldest := i == len(offsets)-1
-		if isOldest && at <= w.seg.baseOffset {
+		if isOldest && offset <= w.seg.baseOffset {
 			state := producer.New(0) // only for reading the snapshot, so the expiration time does not matter
 			hasOpenTxn := state.ReadSnapshot(path) == nil && state.OpenTxns() > 0
 			if !hasOpenTxn {
@@ -317,7 +318,7 @@ func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 // recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
 // itself be interrupted safely.
 func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
-	have := namesIn(entries)
+	exists := namesIn(entries)
 	disk := r.dir.disk
 	changed := false
 	for _, e := range entries {
@@ -333,8 +334,8 @@ func (r *logRecovery) recoverSwaps(entries []os.DirEntry) error {
 			if err := r.redoSwap(path, base, entries); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
-		case have[stem+logSuffix+swapSuffix]: // redoSwap renames this index together with the .log.swap file
-		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]: // the swap was not committed, or the segment is gone
+		case exists[stem+logSuffix+swapSuffix]: // redoSwap renames this index together with the .log.swap file
+		case exists[stem+logSuffix+cleanedSuffix] || !exists[stem+logSuffix]: // the swap was not committed, or the segment is gone
 			if err := disk.Remove(filepath.Join(r.path, name)); err != nil {
 				return err
 			}
@@ -363,9 +364,9 @@ func (r *logRecovery) redoSwap(path string, base int64, entries []os.DirEntry) e
 	disk := r.dir.disk
 	// Step 2: the group consisted of the segments whose offsets the new file covers. The old .log file of the first one
 	// needs no removal, because step 3 renames the new file over it.
-	for _, at := range offsetsIn(entries, logSuffix) {
-		if at > base && at < next {
-			if err := removeSegmentFiles(disk, filepath.Join(r.path, baseName(at))); err != nil {
+	for _, otherBase := range offsetsIn(entries, logSuffix) {
+		if otherBase > base && otherBase < next {
+			if err := removeSegmentFiles(disk, filepath.Join(r.path, baseName(otherBase))); err != nil {
 				return err
 			}
 		}

@@ -14,13 +14,14 @@ import (
 // cannot hold up another.
 type Device struct {
 	scheduler iosched.Scheduler
-	// These two queues load records into the page cache: reads for consumers and the uploads of tiering, and replicaReads for
-	// followers and moves between log dirs.
-	reads, replicaReads *iosched.Queue
-	scrubs, deletions   *iosched.Queue
 
-	space space.FileSystem
-	dirs  int64 // number of log dirs on the file system; set by Devices
+	reads        *iosched.Queue // loads records into the page cache for consumers, and for uploads to tiered storage
+	replicaReads *iosched.Queue // loads records into the page cache for followers, and for moves between log dirs
+	scrubs       *iosched.Queue // reads segments to find corruption
+	deletions    *iosched.Queue // truncates and removes deleted files
+
+	space   space.FileSystem
+	numDirs int64 // number of log dirs on the file system; set by Devices
 }
 
 func newDevice() *Device {
@@ -33,8 +34,8 @@ func newDevice() *Device {
 // NewQueue returns a queue for further background work on the device.
 func (d *Device) NewQueue() *iosched.Queue { return d.scheduler.NewQueue() }
 
-// Devices returns the value of DirOptions.Device for each of the absolute paths of a node's log dirs. A log dir that does not exist yet
-// is on the file system of its nearest parent that does.
+// Devices takes the absolute paths of a node's log dirs, and returns the Device of each, for use as DirOptions.Device. Paths on
+// the same file system get the same Device. A log dir that does not exist yet is on the file system of its nearest parent that does.
 func Devices(paths []string) []*Device {
 	devices := make([]*Device, len(paths))
 	byNumber := map[uint64]*Device{} // by the device number of the file system
@@ -48,7 +49,7 @@ func Devices(paths []string) []*Device {
 			byNumber[st.Dev] = newDevice()
 		}
 		devices[i] = byNumber[st.Dev]
-		devices[i].dirs++
+		devices[i].numDirs++
 	}
 	return devices
 }

@@ -32,9 +32,9 @@ const blockSize = slab.Align
 func alignUp(n, to int64) int64 { return (n + to - 1) / to * to }
 
 const (
-	defaultSlabBytes      = 256 << 20
-	defaultRetentionCheck = 5 * time.Minute
-	defaultOpenFiles      = 4096
+	defaultSlabBytes              = 256 << 20
+	defaultRetentionCheckInterval = 5 * time.Minute
+	defaultOpenFiles              = 4096
 	// maxConcurrentOpens is how many logs are opened at once. Opening mostly waits for the disk.
 	maxConcurrentOpens = 16
 )
@@ -51,14 +51,14 @@ type Dir struct {
 	opts        DirOptions
 	log         *slog.Logger
 	disk        Disk
-	lock        *os.File        // holds the flock
+	lockFile    *os.File        // holds the flock
 	root        *os.File        // the directory itself, to notice its removal
 	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
 	directFlag  int             // O_DIRECT or 0
 	align       int64           // alignment of writes: blockSize, or 1 with buffered I/O
 	engineName  string          // see Engine
 	ioName      string          // see IO
-	clean       bool            // the last process shut down cleanly
+	wasClean    bool            // the last process shut down cleanly
 
 	// From meta.properties.
 	id          string // directory.id
@@ -66,31 +66,31 @@ type Dir struct {
 	metadataDir string // the log dir that holds the metadata log, if it is another one
 
 	// The write path.
-	pool           *slab.Pool
-	memoryWaiters  memoryWaiters
-	writer         *commit.Pipeline
-	journal        *journal.Journal
-	preallocator   *journalPreallocator
-	checkpointer   *checkpointer
-	uncheckpointed atomic.Int64 // bytes appended to all logs since the last checkpoint
+	pool                *slab.Pool // the memory for appended batches
+	memoryWaiters       memoryWaiters
+	writer              *commit.Pipeline
+	journal             *journal.Journal
+	preallocator        *journalPreallocator
+	checkpointer        *checkpointer
+	uncheckpointedBytes atomic.Int64 // bytes appended to all logs since the last checkpoint
 
 	// Files and disk space.
-	space          *space.Manager
-	files          *filecache.Cache
-	openLogs       openLogs // the logs whose active segment has open files
-	segmentCreator segmentCreator
-	deleter        *deleter.Deleter
-	temporaryFiles atomic.Int64 // numbers the segment files that have no final name yet
-	segmentCount   segmentCount
+	space              *space.Manager
+	files              *filecache.Cache // the files that are open for reading
+	openLogs           openLogs         // the logs whose active segment has open files
+	segmentCreator     segmentCreator
+	deleter            *deleter.Deleter
+	lastTempFileNumber atomic.Int64 // makes the names of new segment files unique until they get their final ones
+	segmentCount       segmentCount
 	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
 	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot. Truncations and
 	// checkpoints wait for the worker, so a job must never wait for either of them. A job must not read a log either,
 	// because a read may wait for a truncation.
 	fileWorker *workQueue
-	// locator runs appendLimiter.locateStart for queues with queue.max.bytes. That job reads a log, so it cannot run on
-	// fileWorker.
-	locator *workQueue
-	syncing sync.Mutex // held by syncAll
+	// locator finds the file position of the log start offset, for logs whose size is limited by queue.max.bytes
+	// (appendLimiter.locateStart). That job reads a log, so it cannot run on fileWorker.
+	locator   *workQueue
+	syncAllMu sync.Mutex // held by syncAll
 
 	// State for recovery at startup. The checkpoint files hold one offset for each log. A change takes effect in memory,
 	// and reaches the disk with the next call of Write.
@@ -112,16 +112,16 @@ type Dir struct {
 	scrubber     *scrubber
 	stats        DirStats
 
-	// Semaphores.
+	// Semaphores. Each limits the number of the things that its comment names.
 	openSlots       chan struct{} // logs that are being opened
 	recoverySlots   chan struct{} // logs whose recovery has much to read
 	fileOpSlots     chan struct{} // file operations that are in a system call
-	truncationSlots chan struct{} // calls of Truncate and Restart that work on their own files
+	truncationSlots chan struct{} // calls of Truncate and Restart that are doing file I/O
 
 	mu   sync.Mutex
 	logs map[topicPartition]*Log // an entry is nil while its log is being opened
-	// deletedInJournal lists the deleted logs that still have data in the journal. The value is the generation of the last
-	// journal file with such data.
+	// deletedInJournal lists the deleted logs that still have data in the journal. Journal files are numbered by
+	// generation, and the value is the generation of the last file with such data.
 	deletedInJournal map[topicPartition]uint64
 	closed           atomic.Bool // Close has begun, so nothing is opened or appended any more; set under mu
 }
@@ -134,8 +134,8 @@ func OpenDir(o DirOptions) (*Dir, error) {
 	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, deletedInJournal: map[topicPartition]uint64{}}
 	d.space = space.NewManager(d.disk, o.Path, &o.Device.space, d.log)
 	if err := d.open(); err != nil {
-		if d.lock != nil {
-			d.lock.Close()
+		if d.lockFile != nil {
+			d.lockFile.Close()
 		}
 		if d.ends.File != nil {
 			d.ends.Close()
@@ -156,7 +156,7 @@ func (d *Dir) open() (err error) {
 	if d.root, err = os.Open(d.opts.Path); err != nil {
 		return err
 	}
-	if d.lock, err = dirmeta.Lock(d.opts.Path); err != nil {
+	if d.lockFile, err = dirmeta.Lock(d.opts.Path); err != nil {
 		return err
 	}
 	if err := d.checkMeta(); err != nil {
@@ -170,7 +170,7 @@ func (d *Dir) open() (err error) {
 	if err := d.chooseIO(); err != nil {
 		return err
 	}
-	engine, why, err := uring.New(d.opts.Engine, commit.EngineDepth, int(d.lock.Fd()))
+	engine, why, err := uring.New(d.opts.Engine, commit.EngineDepth, int(d.lockFile.Fd()))
 	if err != nil {
 		return err
 	}
@@ -190,9 +190,9 @@ func (d *Dir) open() (err error) {
 	}
 	// Set the limits on memory, open files and concurrent work.
 	d.pool = d.newPool()
-	maxOpen, maxReading := fileLimits(d.opts.Dirs)
-	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.Device().reads, d.Device().replicaReads)
-	d.openLogs = openLogs{limit: maxOpen, highFile: highFile(), logs: map[*Log]struct{}{}}
+	maxOpenLogs, maxReadFiles := fileLimits(d.opts.Dirs)
+	d.files = filecache.New(min(maxReadFiles, defaultOpenFiles), maxReadFiles, d.Device().reads, d.Device().replicaReads)
+	d.openLogs = openLogs{limit: maxOpenLogs, fdThreshold: fdThreshold(), logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.limit = d.opts.MaxOpenLogs
 	}
@@ -249,7 +249,7 @@ func (d *Dir) loadState() (err error) {
 	if err := d.compaction.load(d); err != nil {
 		return err
 	}
-	if d.clean, err = d.consumeCleanShutdown(); err != nil {
+	if d.wasClean, err = d.consumeCleanShutdown(); err != nil {
 		return err
 	}
 	if err := d.ends.load(d); err != nil {
@@ -296,7 +296,8 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
-	// If this log gets dead letters or delayed messages, producers must leave some of the disk free for it.
+	// The broker itself writes to some logs, such as those for dead letters or delayed messages. If this is such a log,
+	// producers must leave some of the disk free for it.
 	d.keepHeadroom(&o.Config)
 	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
 	// Recover the log, without d.mu. On a full disk, recovery starts over after space was released from the reserve.
@@ -350,7 +351,7 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 
 // AwaitName waits until the journal holds no data of a deleted log with this topic and partition. After a crash, such data
 // would be replayed into the next log of that name. The wait takes at most one checkpoint. OpenLog and Promote call
-// AwaitName themselves; call it beforehand if you will hold a lock while they run.
+// AwaitName themselves. A caller that holds a lock while they run should call AwaitName before it takes that lock.
 func (d *Dir) AwaitName(topic string, partition int32) {
 	d.mu.Lock()
 	generation := d.deletedInJournal[topicPartition{topic, partition}]
@@ -358,8 +359,8 @@ func (d *Dir) AwaitName(topic string, partition int32) {
 	if generation == 0 { // the map has no entry
 		return
 	}
-	// Journal files are numbered by generation, and Live is the oldest one whose data is still needed.
-	for generation >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
+	// Journal files are numbered by generation, and OldestLiveGeneration is the oldest one whose data is still needed.
+	for generation >= d.journal.OldestLiveGeneration() && d.offline() == nil && !d.closed.Load() {
 		d.checkpointer.recycle()
 	}
 }
@@ -384,10 +385,10 @@ func (d *Dir) forget(tp topicPartition, l *Log) {
 func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	live := d.journal.Live()
-	maps.DeleteFunc(d.deletedInJournal, func(_ topicPartition, generation uint64) bool { return generation < live })
+	oldestLive := d.journal.OldestLiveGeneration()
+	maps.DeleteFunc(d.deletedInJournal, func(_ topicPartition, generation uint64) bool { return generation < oldestLive })
 	for _, x := range deleted {
-		if l := x.log; l.write.journalGeneration >= live {
+		if l := x.log; l.write.journalGeneration >= oldestLive {
 			d.deletedInJournal[topicPartition{l.topic, l.partition}] = l.write.journalGeneration
 		}
 	}
@@ -426,7 +427,7 @@ func (d *Dir) Path() string { return d.opts.Path }
 func (d *Dir) ID() string { return d.id }
 
 // WasClean reports whether the last process that used the log dir shut down cleanly.
-func (d *Dir) WasClean() bool { return d.clean }
+func (d *Dir) WasClean() bool { return d.wasClean }
 
 // Usage returns the size of the log dir's file system, and how much of it an unprivileged process can still use. Both
 // results are 0 after an error.

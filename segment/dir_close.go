@@ -44,20 +44,20 @@ func (d *Dir) Close() error {
 
 	// Stop the goroutines that serve the writes. Then, while the logs are still open, bring three things up to date: the
 	// list of damaged logs (those that have lost records), the leader epochs and the high watermarks.
-	d.ends.stop()
+	d.ends.stop() // d.ends is the file of end offsets, which records how far each log is on disk
 	d.checkpointer.stop()
 	d.preallocator.stop()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
-		d.saveDamage() // before the recovery points advance, because the old ones are the evidence of the damage
+		d.saveDamage() // must precede the advance of the recovery points, because the old ones are the evidence of the damage
 		d.replaceStaleEpochFiles(logs)
 		for _, l := range logs {
 			l.noteHighWatermark()
 		}
 	}
 	if d.space.Low() {
-		// Give up the disk space reserve to make room for the producer snapshots, which speed up the next start. That start
-		// recreates the reserve.
+		// Give up the disk space reserve, a preallocated file, to make room for the producer snapshots, which speed up the next
+		// start. That start recreates the reserve.
 		d.space.Release()
 	}
 
@@ -97,9 +97,9 @@ func (d *Dir) Close() error {
 	d.startOffsets.Close()
 	d.damage.Close()
 
-	// Remove the journal. If anything has failed, keep it for the next start to replay. The file of end offsets, d.ends,
-	// also lists the journal's files. The next start would report a listed file that is missing as lost, so unlistJournal
-	// first takes them off that list.
+	// Remove the journal (the write-ahead log). If anything has failed, keep it for the next start to replay. The file of end
+	// offsets also lists the journal's files. The next start would report a listed file that is missing as lost, so
+	// unlistJournal first takes them off that list.
 	if !anythingFailed() {
 		errs = append(errs, d.unlistJournal())
 	}
@@ -113,15 +113,17 @@ func (d *Dir) Close() error {
 
 	// Mark the shutdown as clean, unless the log dir is offline. err may be nil if it was offline before Close began.
 	if err == nil && d.Err() == nil {
-		d.replayed.prune(d) // the file .millrace_replayed must no longer list the logs that have been opened
+		// The file .millrace_replayed says how far the journal held records of the logs that are not open yet. Remove the
+		// logs that have been opened from it.
+		d.replayed.prune(d)
 		// Apache Kafka refuses a log dir that has a directory other than a partition, so the journal's directory must go.
 		// After a crash that refusal is useful, because the journal then holds data that Kafka would miss.
-		if d.preallocator.hasDir {
+		if d.preallocator.journalDirDurable {
 			err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		}
-		// If the last process crashed (d.clean is false), write the marker only if every log has been recovered since. The
+		// If the last process crashed (d.wasClean is false), write the marker only if every log has been recovered since. The
 		// marker would make Kafka skip the recovery of the other logs.
-		if d.clean || d.allOpened() {
+		if d.wasClean || d.allOpened() {
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}
 	}
@@ -135,7 +137,7 @@ func (d *Dir) Close() error {
 	d.linkedDisks.Close()
 	d.stalls.stop()
 	d.root.Close()
-	d.lock.Close()
+	d.lockFile.Close()
 	if err != nil {
 		return fmt.Errorf("close log dir %s: %w", d.opts.Path, err)
 	}
@@ -153,7 +155,11 @@ func (d *Dir) allOpened() bool {
 	defer d.mu.Unlock()
 	for _, e := range entries {
 		topic, partition, ok := dirmeta.ParsePartition(e.Name())
-		if tp := (topicPartition{topic, partition}); ok && d.logs[tp] == nil && vfs.IsDir(d.opts.Path, e) {
+		if !ok {
+			continue
+		}
+		isOpen := d.logs[topicPartition{topic, partition}] != nil
+		if !isOpen && vfs.IsDir(d.opts.Path, e) {
 			return false
 		}
 	}

@@ -23,8 +23,10 @@ func IsTransient(err error) bool {
 func (d *Dir) chooseIO() error {
 	// If the disk is too full for a new file, the probe writes to the lock file, which always exists and whose content is
 	// unused.
-	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, d.lock.Name())
-	d.directFlag, d.align, d.ioName = mode.Flag, mode.Align, mode.Name
+	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, d.lockFile.Name())
+	d.directFlag = mode.Flag
+	d.align = mode.Align
+	d.ioName = mode.Name
 	return err
 }
 
@@ -41,8 +43,8 @@ func (d *Dir) flushAll(n int, flushOne func(i int) error) error {
 // although data is lost. A failure therefore takes the log dir offline before the next caller can sync (see also
 // file.flush). ENOSPC is the exception: it is only returned.
 func (d *Dir) syncAll() error {
-	d.syncing.Lock()
-	defer d.syncing.Unlock()
+	d.syncAllMu.Lock()
+	defer d.syncAllMu.Unlock()
 	if err := d.offline(); err != nil {
 		return err
 	}
@@ -55,20 +57,21 @@ func (d *Dir) syncAll() error {
 
 // syncfs syncs the file system of the log dir, and those of partition directories that are symbolic links.
 func (d *Dir) syncfs() error {
-	if err := d.disk.Syncfs(int(d.lock.Fd())); err != nil {
+	if err := d.disk.Syncfs(int(d.lockFile.Fd())); err != nil {
 		return err
 	}
 	return d.linkedDisks.Sync(d.disk)
 }
 
 // RetryWithReserve calls f, which writes a small file in the log dir that the node cannot do without. If the disk is
-// full, it frees space from the reserves and calls f again.
+// full, it releases disk space that the log dir has reserved for such writes, and calls f again.
 func (d *Dir) RetryWithReserve(f func() error) error {
 	firstErr := f()
 	return d.space.Retry(space.Metadata, firstErr, f)
 }
 
-// CanSpare reports whether n bytes may be used for an optional file, such as the key index of a queue.
+// CanSpare reports whether n bytes may be used for a file that the broker can do without, such as an index that it can
+// rebuild.
 func (d *Dir) CanSpare(n int64) bool { return d.space.CanSpare(n) }
 
 // PauseGrowth begins or ends a pause, during which only the metadata log gets further disk space. The other logs are

@@ -11,8 +11,9 @@ import (
 )
 
 // A log that has lost its newest records still looks valid. Its recovery point cannot reveal the loss either, because it lags
-// by several seconds. So the log dir also stores each log's durable offset, a moment after each commit, and recovery
-// compares the log with that offset. Commits do not wait for it to be stored.
+// by several seconds. So the log dir also stores each log's durable offset: the offset up to which the log is on disk.
+// Recovery compares the log with that offset. The offset is stored a moment after each commit (a durable write of appended
+// records), and the commit does not wait for that.
 
 const (
 	// endsFile exists from the first commit until a clean shutdown. See package endfile.
@@ -31,8 +32,8 @@ type durableEnds struct {
 	*worker
 	dir *Dir
 
-	mu      sync.Mutex
-	changed []*Log // logs whose entry must be updated; each has Log.endChanged set
+	mu          sync.Mutex
+	changedLogs []*Log // logs whose entry must be updated; each has Log.endQueued set
 }
 
 // load reads the file. A clean shutdown leaves no such file, so a file that exists after one is stale, and load removes it
@@ -40,7 +41,7 @@ type durableEnds struct {
 func (e *durableEnds) load(d *Dir) (err error) {
 	e.dir = d
 	e.worker = newWorker()
-	if d.clean {
+	if d.wasClean {
 		if err := e.remove(); err != nil {
 			return err
 		}
@@ -55,19 +56,19 @@ func (e *durableEnds) remove() error {
 
 // markChanged queues a log whose durable offset has advanced. It does not block.
 func (e *durableEnds) markChanged(l *Log) {
-	if l.endChanged.Load() { // queued already; this check saves the atomic write below
+	if l.endQueued.Load() { // queued already; this check saves the atomic write below
 		return
 	}
-	if wasQueued := l.endChanged.Swap(true); wasQueued {
+	if wasQueued := l.endQueued.Swap(true); wasQueued {
 		return
 	}
 	e.mu.Lock()
-	e.changed = append(e.changed, l)
+	e.changedLogs = append(e.changedLogs, l)
 	e.mu.Unlock()
 	e.wake()
 }
 
-// run is the goroutine. It writes the durable offsets of the queued logs to the page cache, without a flush. It pauses
+// run is the goroutine's loop. It writes the durable offsets of the queued logs to the page cache, without a flush. It pauses
 // after each update, so that many commits share the next one.
 func (e *durableEnds) run() {
 	defer close(e.done)
@@ -75,7 +76,7 @@ func (e *durableEnds) run() {
 	for e.wait() {
 		begun := time.Now()
 		e.mu.Lock()
-		logs, e.changed = e.changed, logs[:0] // takes the queue, and reuses the previous one's memory
+		logs, e.changedLogs = e.changedLogs, logs[:0] // takes the queue, and reuses the previous one's memory
 		e.mu.Unlock()
 		for _, l := range logs {
 			l.noteDurableEnd()
@@ -91,8 +92,8 @@ func (e *durableEnds) updateFile() {
 	if e.dir.Err() != nil {
 		return
 	}
-	// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged logs
-	// must be on disk before a lower offset replaces the entry.
+	// If recovery found a log shorter than its entry, that entry is the evidence of the loss. So the list of damaged logs,
+	// which records the loss, must be on disk before a lower offset replaces the entry.
 	if err := e.dir.damage.Write(); err != nil {
 		return
 	}
@@ -100,15 +101,16 @@ func (e *durableEnds) updateFile() {
 }
 
 // Write makes all entries durable. It takes the log dir offline if the flush fails.
-func (e *durableEnds) Write() error { return e.check(e.File.Write()) }
+func (e *durableEnds) Write() error { return e.failDirOnFlushError(e.File.Write()) }
 
 // Forget durably removes the entry of a log. It takes the log dir offline if the flush fails.
 func (e *durableEnds) Forget(topic string, partition int32) error {
-	return e.check(e.File.Forget(topic, partition))
+	return e.failDirOnFlushError(e.File.Forget(topic, partition))
 }
 
-// check returns err. If err is a failed flush, after which the file's content is unknown, it takes the log dir offline.
-func (e *durableEnds) check(err error) error {
+// failDirOnFlushError takes the log dir offline if err is a failed flush, after which the file's content is unknown. It
+// returns err.
+func (e *durableEnds) failDirOnFlushError(err error) error {
 	if errors.Is(err, endfile.ErrFlush) {
 		e.dir.failSoon(err)
 	}
@@ -117,7 +119,7 @@ func (e *durableEnds) check(err error) error {
 
 // noteDurableEnd brings the log's entry up to date, in memory.
 func (l *Log) noteDurableEnd() {
-	l.endChanged.Store(false) // first, so that a commit after the read below queues the log again
+	l.endQueued.Store(false) // first, so that a commit after the read below queues the log again
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// The entry is left alone whenever it could come to exceed what is on disk:

@@ -16,6 +16,8 @@ import (
 // A log dir can be unhealthy in three ways. It is offline after an I/O error, or after its files were removed; that
 // lasts until the next start. It is stalled while its disk neither completes nor fails operations, and slow while the
 // disk keeps pausing; both end by themselves. This file detects those states, and also tracks whether the disk is full.
+//
+// The writer is the goroutine that performs a log dir's writes. Housekeeping is the log dir's periodic background work.
 
 // Err returns why the log dir is offline, or nil.
 func (d *Dir) Err() error {
@@ -92,10 +94,10 @@ func (d *Dir) checkFilesExist() {
 		return
 	}
 	err := checkPath(d.opts.Path, int(d.root.Fd()))
-	var unlinked []*Log
+	var unlinked []*Log // the logs whose active file was deleted rather than renamed
 	for _, l := range d.openLogs.list() {
-		if deleted, e := l.checkActiveFile(); e != nil {
-			err = e
+		if deleted, fileErr := l.checkActiveFile(); fileErr != nil {
+			err = fileErr
 			if deleted {
 				unlinked = append(unlinked, l)
 			}
@@ -127,11 +129,11 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 	l.mu.Lock()
 	seg := l.segments.active()
 	end := l.end.Load()
-	appendedSinceCheck := end != l.directory.checkedTo
-	var out *file // stays nil if there is nothing to check
-	if seg != nil && seg.named && appendedSinceCheck {
+	appendedSinceCheck := end != l.directory.endAtLastCheck
+	var out *file // the segment's descriptor for writing; stays nil if there is nothing to check
+	if seg != nil && seg.hasFinalName && appendedSinceCheck {
 		out = seg.retainOut()
-		l.directory.checkedTo = end
+		l.directory.endAtLastCheck = end
 	}
 	l.mu.Unlock()
 	if out == nil {
@@ -193,20 +195,22 @@ func (d *Dir) Full() bool {
 	return at != nil && time.Since(*at) < fullPeriod
 }
 
-// spaceAgainAfter is how much time must pass after the last refusal before the free space of the file system is
+// minTimeSinceRefusal is how much time must pass after the last refusal before the free space of the file system is
 // trusted. Clients and followers repeat a refused write sooner, so a disk that is still full would have refused again.
-const spaceAgainAfter = 5 * time.Second
+const minTimeSinceRefusal = 5 * time.Second
 
-// checkSpaceAgain looks whether a Full log dir has ample space again. If so, it stores the last refusal (the pointer
-// lastNoSpace) in spaceSince, and otherwise nil. The next refusal replaces lastNoSpace, so the two pointers are equal only
-// while nothing was refused since space was seen. Housekeeping calls checkSpaceAgain every second.
+// checkSpaceAgain records whether a Full log dir has ample space again. Housekeeping calls it every second.
+//
+// lastNoSpace points to the time of the last refusal. If there is space, checkSpaceAgain copies that pointer to
+// spaceSeenAfter, and otherwise it stores nil there. The next refusal replaces lastNoSpace, so the two pointers are equal
+// only while nothing has been refused since space was seen.
 func (d *Dir) checkSpaceAgain() {
 	refusal := d.stats.lastNoSpace.Load()
-	hasSpace := d.Full() && refusal != nil && time.Since(*refusal) >= spaceAgainAfter && d.space.Ample()
+	hasSpace := d.Full() && refusal != nil && time.Since(*refusal) >= minTimeSinceRefusal && d.space.Ample()
 	if hasSpace {
-		d.stats.spaceSince.Store(refusal)
+		d.stats.spaceSeenAfter.Store(refusal)
 	} else {
-		d.stats.spaceSince.Store(nil)
+		d.stats.spaceSeenAfter.Store(nil)
 	}
 }
 
@@ -214,7 +218,7 @@ func (d *Dir) checkSpaceAgain() {
 // log dir will count as full. It does not block.
 func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
 	refusal := d.stats.lastNoSpace.Load()
-	sawSpaceSince := refusal != nil && refusal == d.stats.spaceSince.Load()
+	sawSpaceSince := refusal != nil && refusal == d.stats.spaceSeenAfter.Load()
 	if !sawSpaceSince {
 		return 0, false
 	}
@@ -227,54 +231,57 @@ func (d *Dir) noteFull() {
 	d.stats.lastNoSpace.Store(new(time.Now()))
 }
 
-// stallDetector counts the file operations and file worker jobs of a log dir, and watches them and the writer for
-// progress. It has a goroutine of its own because every other goroutine of the log dir may be stuck in a system call.
+// stallDetector counts the file operations of a log dir and the jobs of its background file worker. It watches them and
+// the writer for progress. It has a goroutine of its own because every other goroutine of the log dir may be
+// stuck in a system call.
 type stallDetector struct {
 	*worker
-	begun, ended atomic.Int64
-	stalled      atomic.Bool
-	pauses       pauseMeter
+	begunOps, endedOps atomic.Int64 // totals of the operations and jobs; see track
+	stalled            atomic.Bool
+	pauses             pauseMeter // decides whether the log dir is Slow
 }
 
 // track counts an operation until the returned function is called.
 func (s *stallDetector) track() (end func()) {
-	s.begun.Add(1)
-	return func() { s.ended.Add(1) }
+	s.begunOps.Add(1)
+	return func() { s.endedOps.Add(1) }
 }
 
-// stallSamples is how many times per timeout progress is sampled. Counting samples rather than time means that a pause
-// of the whole process does not count as a stall.
+// stallSamples is how many times progress is sampled per DirOptions.StallTimeout. Counting samples rather than time means
+// that a pause of the whole process does not count as a stall.
 const stallSamples = 10
 
-// run is the goroutine. It marks the log dir as stalled after stallSamples samples in a row without progress, until the
+// run is the detector's goroutine. It marks the log dir as stalled after stallSamples samples in a row without progress, until the
 // next sample with progress. A log dir that has nothing to do counts as making progress.
 func (s *stallDetector) run(d *Dir) {
 	defer close(s.done)
 	interval := d.opts.StallTimeout / stallSamples
 	var lastWrites, lastEnded int64
-	samples := 0 // in a row without progress
+	stuckSamples := 0 // the number of samples in a row without progress
 	for range wait.Ticks(s.quit, interval) {
 		s.reviewPauses(d)
-		ended, writes := s.ended.Load(), d.stats.Writes.Load()
-		running, writing := s.begun.Load()-ended, d.stats.InFlight.Load()
+		ended := s.endedOps.Load()
+		writes := d.stats.Writes.Load()
+		jobsRunning := s.begunOps.Load() - ended
+		writesInFlight := d.stats.InFlight.Load()
 		writeCompleted := writes != lastWrites
-		jobsStuck := running != 0 && ended == lastEnded
+		jobsStuck := jobsRunning != 0 && ended == lastEnded
 		// Not every job needs the disk, so jobs count as progress only while no write is in flight.
-		progress := writeCompleted || (writing == 0 && !jobsStuck)
+		progress := writeCompleted || (writesInFlight == 0 && !jobsStuck)
 		lastWrites, lastEnded = writes, ended
 		if progress {
 			if s.stalled.Swap(false) {
-				d.log.Info("log dir is no longer stalled", "dir", d.opts.Path, "duration", time.Duration(samples)*interval)
+				d.log.Info("log dir is no longer stalled", "dir", d.opts.Path, "duration", time.Duration(stuckSamples)*interval)
 			}
-			samples = 0
+			stuckSamples = 0
 			continue
 		}
-		samples++
-		if samples == stallSamples {
+		stuckSamples++
+		if stuckSamples == stallSamples {
 			d.stats.Stalls.Add(1)
 			s.stalled.Store(true)
 			d.log.Error("log dir is stalled: its disk completes no operations, and writes to its partitions time out",
-				"dir", d.opts.Path, "operations", running+writing, "timeout", d.opts.StallTimeout)
+				"dir", d.opts.Path, "operations", jobsRunning+writesInFlight, "timeout", d.opts.StallTimeout)
 		}
 	}
 }

@@ -11,12 +11,13 @@ import (
 // Intervals of housekeeping.
 const (
 	housekeepingInterval = time.Second
-	// slabIdleTimeout is how long a log without unwritten data keeps its current slab.
+	// slabIdleTimeout is how long a log without unwritten data keeps its current slab, the memory buffer that receives
+	// its appends.
 	slabIdleTimeout = 10 * time.Second
 	// hotTailTimeout is how long a slab stays in the pool for readers after its data was written, unless the memory is
 	// needed earlier.
 	hotTailTimeout = time.Minute
-	// checkpointInterval is how long appended bytes wait for a checkpoint.
+	// checkpointInterval is how often a checkpoint, which advances the recovery points, is requested if logs have new data.
 	checkpointInterval = 5 * time.Second
 	// diskFullRetentionInterval is how often retention runs while the disk is full, whatever is configured.
 	diskFullRetentionInterval = 3 * time.Second
@@ -28,10 +29,11 @@ const (
 type housekeeping struct {
 	*worker // woken to retry work that waits for space or file descriptors
 	dir     *Dir
-	// retaining holds a value while a retention pass is running.
-	retaining chan struct{}
-	// saving holds a value while offsets are being written to the checkpoint files.
-	saving chan struct{}
+	// retentionRunning and saveRunning are semaphores of capacity 1. retentionRunning holds a value while a retention pass is
+	// running.
+	retentionRunning chan struct{}
+	// saveRunning holds a value while offsets are being written to the checkpoint files.
+	saveRunning chan struct{}
 
 	rechecks retentionRechecks // extra retention checks of logs whose limits have changed
 
@@ -42,8 +44,9 @@ type housekeeping struct {
 func newHousekeeping(d *Dir) *housekeeping {
 	now := time.Now()
 	return &housekeeping{
-		dir: d, worker: newWorker(), retaining: make(chan struct{}, 1),
-		lastRetention: now, lastExpiry: now, lastCheckpoint: now, lastHighWatermarks: now, saving: make(chan struct{}, 1),
+		dir: d, worker: newWorker(),
+		retentionRunning: make(chan struct{}, 1), saveRunning: make(chan struct{}, 1),
+		lastRetention: now, lastExpiry: now, lastCheckpoint: now, lastHighWatermarks: now,
 	}
 }
 
@@ -55,8 +58,8 @@ func (h *housekeeping) run() {
 		case <-h.quit:
 			return
 		case <-h.signal:
-			h.dir.segmentCreator.retry() // new segments that could not be created
-			h.dir.space.Restore()        // the disk space reserve, if it was released
+			h.dir.segmentCreator.retry() // retries the new segments that could not be created
+			h.dir.space.Restore()        // recreates the file that reserves disk space, if it was released
 			h.dir.evictIdle()            // closes the files of some logs if too many are open
 		case now := <-tick:
 			tick = wait.NextTick(housekeepingInterval)
@@ -69,8 +72,8 @@ func (h *housekeeping) run() {
 func (h *housekeeping) close() {
 	h.stop()
 	// Each send blocks until the goroutine that has put a value in the channel has ended.
-	h.retaining <- struct{}{}
-	h.saving <- struct{}{}
+	h.retentionRunning <- struct{}{}
+	h.saveRunning <- struct{}{}
 }
 
 // tick does what is due.
@@ -86,45 +89,45 @@ func (h *housekeeping) tick(now time.Time) {
 	// Space may have become free. Retry the new segments that found none, and recreate the reserve if it was released.
 	h.dir.segmentCreator.retry()
 	h.dir.space.Restore()
-	h.dir.checkSpaceAgain()
+	h.dir.checkSpaceAgain() // notes whether a full disk has ample space again
 	h.dir.pool.Trim(hotTailTimeout)
 
-	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a pass does not start
-	// while the previous one is running.
+	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a retention pass does not
+	// start while the previous one is running.
 	checkpointDue := restartIfDue(&h.lastCheckpoint, now, checkpointInterval)
-	expire := restartIfDue(&h.lastExpiry, now, producerExpiryInterval)
-	interval := h.dir.opts.RetentionCheckInterval
+	expiryDue := restartIfDue(&h.lastExpiry, now, producerExpiryInterval)
+	retentionInterval := h.dir.opts.RetentionCheckInterval
 	if diskFull {
-		interval = min(interval, diskFullRetentionInterval)
+		retentionInterval = min(retentionInterval, diskFullRetentionInterval)
 	}
-	retain := false
-	if interval > 0 && len(h.retaining) == 0 {
-		retain = restartIfDue(&h.lastRetention, now, interval)
+	retentionDue := false
+	if retentionInterval > 0 && len(h.retentionRunning) == 0 {
+		retentionDue = restartIfDue(&h.lastRetention, now, retentionInterval)
 	}
 	h.dir.evictIdle() // closes the files of some logs if too many are open
 
 	// Most ticks visit only the logs whose active segment is open. Producer expiry and retention concern idle logs too.
 	logs := h.dir.openLogs.list()
-	if expire || retain {
+	if expiryDue || retentionDue {
 		logs = h.dir.Logs()
-		h.dir.segmentCount.recount(h.dir, logs) // needs the list of all logs too
+		h.dir.segmentCount.recount(h.dir, logs) // done here because it also needs the list of all logs
 	}
 	for _, l := range logs {
-		hasNewData := l.maintain(expire, diskFull)
+		hasNewData := l.maintain(expiryDue, diskFull)
 		if hasNewData && checkpointDue {
 			h.dir.checkpointer.request()
 		}
 	}
 
 	// Start the work that waits for the disk, each kind on its own goroutine.
-	if retain {
-		h.retaining <- struct{}{}
+	if retentionDue {
+		h.retentionRunning <- struct{}{}
 		go h.applyRetention(logs)
-	} else if interval > 0 && len(h.retaining) == 0 {
+	} else if retentionInterval > 0 && len(h.retentionRunning) == 0 {
 		h.recheckRetention(now)
 	}
-	if len(h.saving) == 0 && h.dir.Err() == nil {
-		h.saving <- struct{}{}
+	if len(h.saveRunning) == 0 && h.dir.Err() == nil {
+		h.saveRunning <- struct{}{}
 		withHighWatermarks := restartIfDue(&h.lastHighWatermarks, now, h.dir.opts.HighWatermarkCheckpointInterval)
 		go h.saveOffsets(withHighWatermarks)
 	}
@@ -134,7 +137,7 @@ func (h *housekeeping) tick(now time.Time) {
 // while the disk hangs. It does not log a lack of space or file descriptors: a full disk is reported elsewhere, and the
 // next tick tries again.
 func (h *housekeeping) saveOffsets(withHighWatermarks bool) {
-	defer func() { <-h.saving }()
+	defer func() { <-h.saveRunning }()
 	if err := h.dir.saveOffsets(withHighWatermarks); err != nil && !IsTransient(err) {
 		h.dir.log.Warn("failed to write an offset checkpoint; retrying", "dir", h.dir.opts.Path, "err", err)
 	}
@@ -144,7 +147,7 @@ func (h *housekeeping) saveOffsets(withHighWatermarks bool) {
 func (h *housekeeping) recheckRetention(now time.Time) {
 	logs := slices.DeleteFunc(h.rechecks.takeDue(now), (*Log).isClosed)
 	if len(logs) > 0 {
-		h.retaining <- struct{}{}
+		h.retentionRunning <- struct{}{}
 		go h.applyRetention(logs)
 	}
 }
@@ -152,7 +155,7 @@ func (h *housekeeping) recheckRetention(now time.Time) {
 // applyRetention runs a retention pass. It has its own goroutine, because it syncs for each segment and there may be
 // thousands.
 func (h *housekeeping) applyRetention(logs []*Log) {
-	defer func() { <-h.retaining }()
+	defer func() { <-h.retentionRunning }()
 	for _, l := range logs {
 		if h.dir.closed.Load() {
 			return
@@ -162,19 +165,19 @@ func (h *housekeeping) applyRetention(logs []*Log) {
 	}
 }
 
-// restartIfDue reports whether the interval every has passed since *last. If so, it sets *last to now.
-func restartIfDue(last *time.Time, now time.Time, every time.Duration) bool {
-	if now.Sub(*last) < every {
+// restartIfDue reports whether interval has passed since *last. If so, it restarts the interval by setting *last to now.
+func restartIfDue(last *time.Time, now time.Time, interval time.Duration) bool {
+	if now.Sub(*last) < interval {
 		return false
 	}
 	*last = now
 	return true
 }
 
-// maintain does the periodic work of one log: it rolls an old segment, expires producers if expire is set, and closes the
-// files of an idle log. It reports whether the log has data for a checkpoint. It does not wait for a log that is busy with
+// maintain does the periodic work of one log: it rolls an old segment, expires producers if expiryDue is set, and closes
+// the files of an idle log. It reports whether the log has data for a checkpoint. It does not wait for a log that is busy with
 // a file operation (see log_fileop.go), but leaves it to a later tick.
-func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
+func (l *Log) maintain(expiryDue, diskFull bool) (hasNewData bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.canMaintain() || l.fileOp.running {
@@ -185,9 +188,9 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	if err := l.rollIfOld(now); err != nil {
 		l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 	}
-	// Free memory: cached aborted transactions, and with expire also inactive producers and references to recycled slabs.
+	// Free memory: cached aborted transactions, and with expiryDue also inactive producers and references to recycled slabs.
 	l.aborts.evictUnused(now)
-	if expire {
+	if expiryDue {
 		l.tail.prune()
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
@@ -197,7 +200,8 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	if diskFull && !l.cfg.SpacePriority.UsesReserve() {
 		timeout = idleTimeoutDiskFull
 	}
-	if elapsedMs(&l.roller.lastAppendMs, now) > timeout.Milliseconds() {
+	idleMs := elapsedMs(&l.roller.lastAppendMs, now)
+	if idleMs > timeout.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
 			l.dir.checkpointer.request() // a checkpoint first, so that recovery after a crash need not read the log
 		} else {
@@ -215,9 +219,11 @@ func (l *Log) rollIfOld(now int64) error {
 		return nil
 	}
 	// A segment that is open for writing rolls once it has reached segment.ms.
-	aged := seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.roller.maxAgeMs(&l.cfg)
-	if aged && l.roller.mayRollEarly(seg, now) {
-		return l.roller.rollActive(now)
+	if openWithRecords := seg.size > 0 && seg.out != nil; openWithRecords {
+		ageMs := elapsedMs(&seg.createdMs, now)
+		if ageMs > l.roller.maxAgeMs(&l.cfg) && l.roller.mayRollEarly(seg, now) {
+			return l.roller.rollActive(now)
+		}
 	}
 	// An idle segment, whose files are closed, rolls only if its records are overdue for compaction. It does not roll while
 	// other work is replacing or removing segments (swapping).

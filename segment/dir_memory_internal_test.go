@@ -5,14 +5,14 @@ import "testing"
 // After one waiter has timed out in a long shortage, later callers fail at once instead of waiting.
 func TestOnlyALongMemoryShortageFailsNewWaiters(t *testing.T) {
 	var r memoryWaiters
-	coming := r.wait()
+	coming := r.register()
 	r.giveUp()
-	if coming == nil || r.wait() != coming {
+	if coming == nil || r.register() != coming {
 		t.Error("one who had little time has ended the waiting of all")
 	}
-	r.since = r.since.Add(-memoryWaitTimeout)
+	r.exhaustedSince = r.exhaustedSince.Add(-memoryWaitTimeout)
 	r.giveUp()
-	if r.wait() != nil {
+	if r.register() != nil {
 		t.Error("others still wait")
 	}
 	r.wakeIfAvailable(func() bool { return false })
@@ -20,7 +20,7 @@ func TestOnlyALongMemoryShortageFailsNewWaiters(t *testing.T) {
 		t.Error("there is memory, and nobody is told")
 	}
 	r.giveUp()
-	if r.wait() == nil {
+	if r.register() == nil {
 		t.Error("one who gave up when there was memory again has ended the waiting of others")
 	}
 }

@@ -20,11 +20,11 @@ const (
 	recoveryPointFile = "recovery-point-offset-checkpoint"
 	startOffsetFile   = "log-start-offset-checkpoint"
 	cleanShutdownFile = ".kafka_cleanshutdown"
-	manifestFile      = ".millrace_stopped"
+	manifestFile      = ".millrace_stopped" // describes the logs at a clean shutdown, to speed up the next start
 )
 
-// DamagedMetaAdvice ends the errors with which OpenDir refuses the contents of meta.properties. The file has no checksum,
-// so a damaged file looks the same as the file of another node or cluster.
+// DamagedMetaAdvice is appended to each error with which OpenDir refuses the contents of meta.properties. The file has no
+// checksum, so a damaged file looks the same as the file of another node or cluster.
 const DamagedMetaAdvice = "if the file is damaged and other nodes have copies of the partitions, empty the log dir"
 
 // checkMeta checks that meta.properties names this node and cluster, or writes the file for a new log dir.
@@ -91,8 +91,9 @@ func (d *Dir) writeMeta(path string) error {
 	if err != nil {
 		return err
 	}
-	d.missingID = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return NamesPartition(e.Name()) && vfs.IsDir(d.opts.Path, e) })
-	return vfs.WriteAtomic(d.disk, path, d.meta())
+	isPartitionDir := func(e fs.DirEntry) bool { return NamesPartition(e.Name()) && vfs.IsDir(d.opts.Path, e) }
+	d.missingID = slices.ContainsFunc(entries, isPartitionDir)
+	return vfs.WriteAtomic(d.disk, path, d.metaFileContent())
 }
 
 // MissingID reports whether the log dir has partitions but had no directory.id, because its meta.properties was lost or
@@ -103,7 +104,9 @@ func (d *Dir) MissingID() bool { return d.missingID }
 func (d *Dir) SetID(id string) error {
 	d.id = id
 	d.missingID = false
-	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.space.RetryWithReserve(func() error {
+		return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.metaFileContent())
+	})
 }
 
 // Holds reports whether the log dir has a directory for that partition with that topic ID.
@@ -112,8 +115,8 @@ func (d *Dir) Holds(topic string, partition int32, id [16]byte) bool {
 	return err == nil && found == id
 }
 
-// meta returns the content of meta.properties.
-func (d *Dir) meta() []byte {
+// metaFileContent returns the content of meta.properties.
+func (d *Dir) metaFileContent() []byte {
 	b := fmt.Appendf(nil, "version=1\nnode.id=%d\ncluster.id=%s\n", d.opts.NodeID, d.opts.ClusterID)
 	if !d.missingID {
 		b = fmt.Appendf(b, "directory.id=%s\n", d.id)
@@ -138,10 +141,13 @@ func (d *Dir) SetMetadataDir(path string) error {
 		return nil
 	}
 	d.metadataDir = path
-	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.space.RetryWithReserve(func() error {
+		return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.metaFileContent())
+	})
 }
 
-// startsFile holds the number of the node's last start, and the directory.id of each log dir that took part in it:
+// A node numbers its starts. startsFile holds the number of the last start that used this log dir, and the directory.id of
+// each log dir that this start used:
 //
 //	7 IDzEhX8TQl2zAWKZ0Xh5Lw Wc0vVh0sQ3yY0nYb1E3h4A
 //
@@ -165,7 +171,7 @@ func (d *Dir) Starts() (n int64, dirIDs []string) {
 	return n, fields[1:]
 }
 
-// RecordStart durably stores that this is start n of the node, and the IDs of the log dirs that take part in it.
+// RecordStart durably stores n, the number of the node's current start, and the IDs of the log dirs that it uses.
 func (d *Dir) RecordStart(n int64, dirIDs []string) error {
 	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, dirIDs...), " "))
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })

@@ -25,7 +25,7 @@ func TestOnlyADiskThatKeepsPausingIsSlow(t *testing.T) {
 		begun, changes := start, 0
 		for now := start; now.Sub(start) < time.Minute; now = now.Add(10 * ms) {
 			if now.Sub(begun) >= c.write {
-				m.completed(begun, now, timeout)
+				m.recordCompletion(begun, now, timeout)
 				begun = now.Add(c.idle)
 			}
 			if now.Sub(start)%(timeout/stallSamples) == 0 && m.sample(timeout) {

@@ -22,8 +22,8 @@ type DirStats struct {
 	NoSpace          atomic.Int64 // allocations refused by a full disk
 	OverLimit        atomic.Int64 // batches refused because of an AppendLimit (queue.max.bytes)
 	Stalls           atomic.Int64 // times that the log dir became stalled
-	SlabReadBytes    atomic.Int64 // read from memory
-	FileReadBytes    atomic.Int64 // returned as file ranges
+	SlabReadBytes    atomic.Int64 // read from slabs, the buffers that hold the recent bytes of logs
+	FileReadBytes    atomic.Int64 // not in memory, and so returned as ranges of files
 	CorruptReads     atomic.Int64 // reads that met a corrupt range
 	CorruptRanges    atomic.Int64 // corrupt ranges found by recovery and scrubbing
 	RecoveredBytes   atomic.Int64 // read by recovery
@@ -36,8 +36,11 @@ type DirStats struct {
 	ScrubPasses      atomic.Int64 // completed passes over all sealed segments
 	ScrubPassEndMs   atomic.Int64 // when the last pass ended, in ms since the epoch; 0 if none has
 
-	lastNoSpace atomic.Pointer[time.Time] // when a log was last refused for lack of space, or nil; see Dir.Full
-	spaceSince  atomic.Pointer[time.Time] // equals lastNoSpace if space was seen since then; see Dir.HasSpaceAgain
+	// lastNoSpace is when a log was last refused for lack of space, or nil; see Dir.Full.
+	lastNoSpace atomic.Pointer[time.Time]
+	// spaceSeenAfter is the same pointer as lastNoSpace if the disk has been seen to have ample space since that refusal; see
+	// Dir.HasSpaceAgain.
+	spaceSeenAfter atomic.Pointer[time.Time]
 }
 
 // Stats returns the statistics, which keep changing. The caller must only read them.

@@ -7,6 +7,9 @@ import (
 	"millrace/segment/uring"
 )
 
+// Each log dir has one writer: a commit.Pipeline that writes the appends of all its logs to disk in groups (group commit). The
+// journal is the log dir's write-ahead log.
+
 // Engine carries the writer's operations to the disk.
 type Engine = uring.Engine
 
@@ -43,12 +46,12 @@ func (e writerEvents) GroupWritten() {
 	if e.dir.journal.NeedsFile() {
 		e.dir.preallocator.wake()
 	}
-	if e.dir.checkpointer.needed() {
+	if e.dir.checkpointer.journalNearlyFull() {
 		e.dir.checkpointer.wake()
 	}
 }
 
 // WriteEnded passes the times of a write to the meter that detects a slow disk.
 func (e writerEvents) WriteEnded(begun, ended time.Time) {
-	e.dir.stalls.pauses.completed(begun, ended, e.dir.opts.StallTimeout)
+	e.dir.stalls.pauses.recordCompletion(begun, ended, e.dir.opts.StallTimeout)
 }

@@ -15,7 +15,8 @@
 //
 // # Structure
 //
-// The types are divided by when they run and what they own. Each states its invariants where it is declared.
+// The types fall into three groups: those that work without a Log, the parts of a Log, and those that exist for the length of
+// one operation. Each states its invariants where it is declared.
 //
 //	without a Log   logFiles     the partition directory, and the entries in checkpoint files (log_files.go)
 //	                segmentList  searches of the segments (segment_list.go)
@@ -24,7 +25,8 @@
 //	                roller       new segments, and preallocation (log_roll.go)
 //	                epochFile    leader-epoch-checkpoint (log_epochs.go)
 //	                abortIndex   the aborted transactions (log_txn.go)
-//	                retention    the holds; retentionRules makes a plan, which Log.deleteOldest carries out (log_retention.go)
+//	                retention    the holds, which keep records from being deleted; retentionRules plans a deletion,
+//	                             and Log.deleteOldest carries it out (log_retention.go)
 //	                integrity    what is lost or corrupt (log_damage.go)
 //	                Compaction   the operations of package compact (compaction_checkpoint.go)
 //	one operation   reader (log_read.go), checkpoint, truncation (log_truncate.go), deletion (log_delete.go),
@@ -45,7 +47,7 @@
 //	.reserve-emergency     disk space that is released in small steps if another program has taken the reserve
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
-//	.millrace_members      likewise on a node that others have joined; see broker/node/membership and broker/node/logdirs for rarer files
+//	.millrace_members      likewise on a node that others have joined; see package broker/node/membership
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
 //	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/base/clock
 //	.millrace_kerberos     recent Kerberos logins, to refuse their replay; see package broker/security/replays
@@ -53,6 +55,8 @@
 //	.millrace_ends         how far each log is on disk, which shows after a crash that its end was lost (dir_ends.go)
 //	.millrace_damaged      the first damaged offset of each log that may have lost records
 //	.millrace_after_kafka  Kafka has used this log dir, so gaps between compacted segments are not lost files
+//
+// Packages broker/node/membership and broker/node/logdirs describe some rarer files.
 //
 // The active segment is preallocated, and its data ends where zeros begin. After a roll the old segment is sealed: it is
 // truncated to its size and synced with its indexes, and is never written again.
@@ -87,7 +91,8 @@
 // the caller sends with sendfile. If the log has other replicas, Read first checks the batches in those ranges. A range is
 // not checked again while it stays in the page cache (log_verify.go).
 //
-// [ReadOptions] says who a read is for. [Log.Batches] copies the ranges and checks each batch.
+// [ReadOptions] says what kind of reader a read serves. [Log.Batches] is for a reader that needs the bytes themselves: it copies
+// the ranges and checks each batch.
 //
 // # Hooks
 //
@@ -98,8 +103,8 @@
 //   - [Log.TookHidden]: queues with delays learn whether the log has got records that consumers must not see.
 //   - [Log.SideFiles]: queues keep their delay index and their key indexes in the partition directory.
 //   - [AppendLimit]: a queue refuses appends at queue.max.bytes.
-//   - [Log.LimitRetention]: tiering keeps retention from deleting segments that are not uploaded yet.
-//   - [Refusal]: mirrored topics and read-only topics refuse producers.
+//   - [Log.LimitRetention]: tiered storage keeps retention from deleting segments that are not uploaded yet.
+//   - [Refusal]: read-only topics and mirrored topics, which are copies from another cluster, refuse producers.
 //
 // # Durability
 //
@@ -125,8 +130,9 @@
 // In a compacted log the batches may not show where an epoch began. A copy of such a log therefore takes the epochs from its
 // source, and writes them before the batches (AppendWithEpochs).
 //
-// Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
-// the log's data. Concurrent calls share that checkpoint. The file OFFSET.restart makes a Restart atomic.
+// Truncate removes the end of a log. Restart removes all of it, and begins the log again at a given offset. Both first wait for
+// a checkpoint that empties the journal of the log's data. Concurrent calls share that checkpoint. The file OFFSET.restart
+// makes a Restart atomic.
 //
 // The owner of a log, usually package replication, sets its high watermark, which bounds retention and compaction. The log dir
 // writes the high watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.

@@ -17,8 +17,11 @@ var (
 	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.
 	ErrNoSpace = errors.New("no space in log dir")
 	ErrClosed  = errors.New("log closed")
-	// ErrBusy means that batches waiting for the disk use up the slab budget, that other logs use up the open files, or
-	// that the log rolls faster than its segments are sealed. A later retry succeeds.
+	// ErrBusy means that an append lacks a resource, and that a later retry succeeds. There are three causes:
+	//
+	//   - Batches that wait for the disk have used up the memory for appends (package slab).
+	//   - Other logs have used up the limit on open files.
+	//   - The log rolls faster than its old segments are sealed (truncated to their size and synced).
 	ErrBusy = errors.New("write buffers exhausted")
 	// ErrCorrupt means that the requested range of the log is corrupt. It is wrapped with the file and positions.
 	ErrCorrupt = errors.New("corrupt log")

@@ -15,7 +15,7 @@ import (
 // A full disk fails the same operation for every partition, again and again. This file has a slog.Handler that keeps such a
 // fault from flooding the broker's log output.
 
-// diskFaults are the faults of a disk, and the lack of file descriptors.
+// diskFaults are the errors whose log lines are limited: those of a failing or full disk, and the lack of file descriptors.
 var diskFaults = []error{
 	ErrNoSpace, ErrDirOffline, ErrBusy, unix.ENOSPC, unix.EDQUOT, unix.EIO, unix.EROFS, unix.EACCES, unix.EPERM, unix.EMFILE, unix.ENFILE,
 }
@@ -47,7 +47,7 @@ var faultRate = fair.LogRate{Interval: time.Minute, Keys: 1, LinesPerKey: 1}
 // faultHandler is the handler of LimitDiskFaults. It passes records on to the embedded Handler.
 type faultHandler struct {
 	slog.Handler
-	limits *sync.Map // a fair.LogLimit for each faultLine; bounded, because messages are constants
+	limits *sync.Map // maps each faultLine to its *fair.LogLimit; bounded, because log messages are constants
 }
 
 func (h faultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
@@ -77,7 +77,7 @@ func (h faultHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// faultIn returns the fault that a warning or an error reports, or nil.
+// faultIn returns the element of diskFaults that the attribute "err" of a warning or an error wraps, or nil.
 func faultIn(r slog.Record) error {
 	if r.Level < slog.LevelWarn {
 		return nil

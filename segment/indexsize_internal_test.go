@@ -264,7 +264,7 @@ func TestAnIndexOfEveryBatchIsSizedByBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if fi.Size() > firstIndexBytes {
+	if fi.Size() > initialFileIndexBytes {
 		t.Errorf("an index of %d bytes for 101 batches", fi.Size())
 	}
 }

@@ -23,20 +23,25 @@ type Log struct {
 	durable atomic.Int64 // one past the last offset known to be on disk
 	end     atomic.Int64 // one past the last appended offset
 
-	// These are read without mu too.
+	// The following fields are also read without mu.
 	highWatermark atomic.Int64 // set without mu by the log's owner, usually package replication; at first noHighWatermark
-	unstable      unstableTxn  // where the first transaction begins that is not stable yet
-	integrity     integrity    // what is lost or corrupt
+	unstable      unstableTxn  // where the first unstable transaction begins
+	integrity     integrity    // which records are lost or corrupt
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
 	failed      atomic.Bool // LogOptions.OnFailed was called
 	replicated  atomic.Bool // the log has other replicas; see SetReplicated
 	tookHidden  atomic.Bool // a batch with records that consumers must not see was appended; see TookHidden
-	endChanged  atomic.Bool // the log is queued in Dir.ends, which will store its durable offset
-	// An append stores these two before it stores end, so both already cover every batch that a reader can see.
-	flushEnd  atomic.Int64 // end of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush
-	plainFrom atomic.Int64 // end of the last batch that is empty, or is the reset marker of a mirror; see PlainFrom
+	endQueued   atomic.Bool // the log is queued in Dir.ends, which will write its durable offset to disk
+
+	// An append stores the next two offsets before it stores end, so both already cover every batch that a reader can see.
+
+	// flushEnd is the end offset of the last batch that must be on disk to be acknowledged, or 0; see NeedsFlush.
+	flushEnd atomic.Int64
+	// plainFrom is the end offset of the last batch that a fetch must treat specially; see PlainFrom. Such a batch is either
+	// empty, or a reset marker, which follows batches that were mirrored from another cluster.
+	plainFrom atomic.Int64
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -44,12 +49,12 @@ type Log struct {
 
 	lifecycle  lifecycle
 	truncation truncationState
-	swapping   bool // retention, compaction or a patch has the exclusive right to remove or change sealed segments
+	swapping   bool // retention, compaction or a repair has the exclusive right to remove or change sealed segments
 
 	directory  partitionDirectory
 	cfg        LogConfig
 	segments   segmentList
-	tail       tail // the slabs that hold the newest bytes
+	tail       tail // the memory buffers (slabs) that hold the newest bytes
 	producers  *producer.State
 	epochs     epoch.Cache
 	fileOp     fileOpState     // the work on the last segment's files that appends wait for
@@ -58,13 +63,13 @@ type Log struct {
 	trim       trimState       // the state of AdvanceStartOffset, which deletes records on request
 
 	// Each of these does one job for the log. The package documentation lists most of them under "Structure".
-	write      committer // the log's side of the commit pipeline
-	roller     roller
-	epochFile  epochFile
-	aborts     abortIndex
-	retention  retention
-	limit      appendLimiter
-	compaction Compaction
+	write      committer     // the log's side of the commit pipeline
+	roller     roller        // starts new segments
+	epochFile  epochFile     // maintains leader-epoch-checkpoint
+	aborts     abortIndex    // finds the aborted transactions
+	retention  retention     // keeps records from being deleted while they are needed
+	limit      appendLimiter // measures the log for its AppendLimit
+	compaction Compaction    // the operations of package compact
 }
 
 // Topic and Partition identify the log.
@@ -100,7 +105,8 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
-	// If the log now gets dead letters or copies of delayed messages, producers must leave free disk space for those.
+	// The broker itself writes to some logs: dead letters, or copies of a queue's delayed messages. If this log is now one
+	// of them, producers must leave free disk space for those writes.
 	l.dir.keepHeadroom(&c)
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 }
@@ -143,26 +149,26 @@ func newLog(files logFiles, o LogOptions, r *recoveredLog) *Log {
 	// A transaction is unstable until the high watermark has passed its marker. Recovery has already dropped those that
 	// ended below the stored high watermark. Passing 0 keeps all others unstable until the owner sets the high watermark.
 	l.publishUnstable(0)
-	l.integrity.damagedAt.Store(r.damagedAt)
+	l.integrity.damagedOffset.Store(r.damagedAt)
 	l.integrity.mayBeCorrupt.Store(r.segments.firstCorruptOffset(r.start) != notDamaged)
 	// A log that the broker cannot work without is urgent: it may exceed the memory budget.
-	l.tail = tail{pool: l.dir.pool, align: l.dir.align, class: slab.Small, urgent: files.priority.UsesReserve()}
+	l.tail = tail{pool: l.dir.pool, blockBytes: l.dir.align, nextClass: slab.Small, urgent: files.priority.UsesReserve()}
 	l.epochFile = epochFile{log: l, epochFileStatus: r.epochFile}
 	// No truncation has invalidated a compaction pass yet, and no offset limits retention.
 	const noLimit = math.MaxInt64
 	l.compaction = Compaction{log: l, gapsBelow: r.gapsBelow, validBelow: noLimit}
-	l.retention = retention{log: l, limit: noLimit}
+	l.retention = retention{log: l, limitOffset: noLimit}
 	l.write.log = l
 	l.roller.log = l
 	l.aborts.log = l
 	l.limit.log = l
 	l.integrity.log = l
-	l.aborts.end.Store(abortsUnknown) // until a reader has looked, aborted transactions may be anywhere
+	l.aborts.abortsEnd.Store(abortsUnknown) // until a reader has looked, aborted transactions may be anywhere
 	l.roller.drawJitter(&l.cfg)
 	return l
 }
 
-// fail calls OnFailed, at most once.
+// fail calls LogOptions.OnFailed, at most once.
 func (l *Log) fail(err error) {
 	if !l.failed.Swap(true) && l.opts.OnFailed != nil {
 		l.opts.OnFailed(err)

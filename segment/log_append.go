@@ -13,9 +13,9 @@ import (
 	"millrace/segment/space"
 )
 
-// Append assigns offsets to one validated batch, checks and updates producer state, and hands a copy to the writer. The
-// copy gets the base offset and leader epoch; b is neither modified nor retained. When Append returns nil the batch can
-// be read, and OnDurable will report when it counts as written.
+// Append assigns offsets to one validated batch, checks and updates producer state, and hands a copy to the writer, the
+// goroutine that writes the log dir's data to disk. The copy gets the base offset and leader epoch; b is neither modified nor
+// retained. When Append returns nil the batch can be read, and OnDurable will report when it counts as written.
 //
 // Append does not wait for writes, and returns ErrNoSpace, ErrBusy and ErrDirOffline without retrying. It does wait for
 // files to be opened or extended, for a truncation and for an index rebuild.
@@ -46,7 +46,7 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 	if next.wakeWriter {
 		l.write.wakeWriter(len(b))
 	}
-	if next.durable {
+	if next.notifyDurable {
 		l.write.notifyDurable(info.LastOffset + 1)
 	}
 	return info, err
@@ -55,8 +55,8 @@ func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (
 // afterAppend is the work that an append leaves until Log.mu is released. If the writer were woken under Log.mu, it
 // would only block on the mutex, which can take longer than a small write.
 type afterAppend struct {
-	wakeWriter bool // the log was enqueued
-	durable    bool // OnDurable is due now, because an Async log does not wait for the disk
+	wakeWriter    bool // the log was added to the writer's queue
+	notifyDurable bool // OnDurable is due now, because a log with Async durability does not wait for the disk
 }
 
 // append is the part of TryAppendInTxn that runs under Log.mu. It first makes all checks and obtains disk space and memory,
@@ -67,7 +67,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
-	if l.cfg.Refusal.RefusesAll() { // a mirrored topic, which refuses even retries and markers
+	if l.cfg.Refusal.RefusesAll() { // a topic that is mirrored from another cluster refuses even retries and markers
 		return info, next, l.cfg.Refusal.Err
 	}
 	dup, err := l.checkProducer(b, rules)
@@ -86,16 +86,16 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err
 	}
-	// Check the size limits: segment.bytes and the AppendLimit. The broker's own batches, such as copies of delayed messages,
-	// are exempt from both. No producer could react to a refusal, and the log start offset may be unable to advance without
-	// those batches.
+	// Check the size limits: segment.bytes for the batch, and the AppendLimit (queue.max.bytes) for the log. The broker's own
+	// batches are exempt from both. An example is the copy that delivers a delayed message when it is due. No producer could
+	// react to a refusal, and the log start offset may be unable to advance without those batches.
 	fromBroker := b.ProducerID() == batch.BrokerProducerID
 	if len(b) > int(l.cfg.SegmentBytes) && !fromBroker {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
 	}
 	now := l.dir.nowMs()
-	// The priority says how much of the last free disk space the batch may use. space.Data, that of producers, is the
-	// lowest.
+	// The priority says how much space the batch may use on a nearly full disk. The lowest is space.Data, which the batches of
+	// ordinary producers have.
 	priority := l.leaderPriority(b, rules)
 	exemptFromLimit := b.IsControl() || fromBroker
 	err = l.limit.check(exemptFromLimit)
@@ -109,7 +109,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
-	// Obtain a segment with room for the batch, and slab memory.
+	// Obtain a segment with room for the batch, and room in the slabs, the buffers that hold the log's newest bytes.
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
 	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
@@ -198,26 +198,28 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		seg.firstTimestamp = b.MaxTimestamp()
 	}
 	if ts := b.MaxTimestamp(); ts > seg.maxTimestamp && b.Count() > 0 { // compaction leaves headers without records
-		seg.maxTimestamp, seg.maxTimestampAt, seg.timesAt = ts, last, pos
+		seg.maxTimestamp = ts
+		seg.maxTimestampOffset = last
+		seg.maxTimestampPos = pos
 	}
 	interval := l.cfg.IndexIntervalBytes
 	// A full index normally rolls the segment, but the roll of a small segment may be postponed. Further index entries would
-	// then pile up in memory. The largest interval between entries prevents them.
+	// then accumulate in memory. Raising the index interval to its maximum prevents such entries.
 	if pos < smallSegmentBytes && seg.indexFull(&l.cfg) {
 		interval = math.MaxInt32
 	}
 	needsLargerIndexes := seg.addIndexEntry(last, pos, len(b), interval)
 	if needsLargerIndexes && seg.indexBytes < maxIndexBytes(&l.cfg) {
-		seg.growAt = math.MaxInt // requested; do not ask again
+		seg.growAtEntries = math.MaxInt // requested; do not ask again
 		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
-	l.limit.appended += int64(len(b))
+	l.limit.appendedBytes += int64(len(b))
 	seg.nextOffset = last + 1
 	seg.lastEpoch = leaderEpoch
 
 	// Update the leader epochs, the producers and their transactions. A follower's first batch may begin below the log
-	// start offset, but its epoch must not.
+	// start offset, but the entry for its epoch must not.
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
@@ -250,7 +252,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.checkpoint.countAppend(len(b))
 	l.write.earlyAcks.countAppend(b, last+1, &l.cfg)
 	l.roller.allocateAhead(seg)
-	dueForDir := l.dir.checkpointDue(len(b)) // also adds the batch to the log dir's count
+	dueForDir := l.dir.countTowardsCheckpoint(len(b)) // also adds the batch to the log dir's count
 	if dueForDir || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.request()
 	}
@@ -266,9 +268,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 // segmentFor makes no system call. If a file must be opened, created or extended, it leaves that to AwaitAppends by
 // calling fileOp.request. That call returns ErrWouldBlock, or the error of the previous AwaitAppends if it has failed.
 func (l *Log) segmentFor(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
-	// The headroom is disk space that producers must leave for dead letters and copies of delayed messages. While the
-	// headroom is in use, the room that this log has preallocated may be a part of it. So producers are refused even if the
-	// segment has room.
+	// The headroom is disk space that producers must leave for the broker's own writes: copies of delayed messages, and dead
+	// letters, which are copies of records that could not be processed. While the headroom is in use, the room that this log
+	// has preallocated may be a part of it. So producers are refused even if the segment has room.
 	if priority == space.Data && l.cfg.usesHeadroom() && l.dir.space.HeadroomInUse() {
 		return nil, l.files.allocationFailed(l.path, 0, unix.ENOSPC) // the same ErrNoSpace as on a full disk
 	}

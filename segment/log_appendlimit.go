@@ -6,11 +6,12 @@ import (
 )
 
 // AppendLimit makes a log refuse appends while Log.CountedBytes() >= AppendLimit.Bytes. A retry succeeds once the log
-// start offset has advanced, or SetCountedPrefix has lowered the count. Followers, markers and the broker's own batches are
-// not limited. Queues use it for queue.max.bytes.
+// start offset has advanced, or SetCountedPrefix has lowered the count. Followers, transaction markers and the broker's own
+// batches are not limited. The limit implements queue.max.bytes for queues, which are topics that delete their records once
+// they have been consumed.
 type AppendLimit struct {
 	Bytes int64  // 0 or less: no limit
-	Name  string // of the limit, for the error message
+	Name  string // the name of the limit, for the error message
 	Err   error  // wrapped by the error of a refused append
 }
 
@@ -24,22 +25,22 @@ type CountedPrefix struct {
 
 // Position is a place between two batches of a log. A truncation invalidates it.
 type Position struct {
-	appended    int64 // distance in bytes from the end that the log had when it was opened; negative before that end
-	truncations int64 // Log.truncations when the position was taken
+	appendedBytes int64 // bytes from the log's end at the time of opening to this place; negative in older batches
+	truncations   int64 // Log.truncations when the position was taken
 }
 
-// BytesTo returns the size of the batches between two positions of one log, or false if it was truncated meanwhile.
+// BytesTo returns the size of the batches between two positions of one log, or false if the log was truncated in between.
 func (p Position) BytesTo(later Position) (int64, bool) {
-	return later.appended - p.appended, p.truncations == later.truncations
+	return later.appendedBytes - p.appendedBytes, p.truncations == later.truncations
 }
 
 // appendLimiter measures a log for its AppendLimit, without I/O. It may overestimate. Guarded by Log.mu.
 type appendLimiter struct {
-	log      *Log
-	appended int64          // bytes since the log was opened
-	prefix   *CountedPrefix // nil if all bytes from the log start offset on count
-	located  startPosition  // the last log start offset whose batch was found; it may lag behind the current one
-	locating bool           // locateStart is queued or running
+	log           *Log
+	appendedBytes int64          // bytes appended since the log was opened
+	prefix        *CountedPrefix // nil if all bytes from the log start offset on count
+	knownStart    startPosition  // the last log start offset whose batch was found; it may lag behind the current one
+	locating      bool           // locateStart is queued or running
 }
 
 // startPosition is a log start offset, with the segment and the file position of the batch that holds it.
@@ -52,7 +53,7 @@ type startPosition struct {
 // PositionOf returns the position before the batch that holds offset, or the end of the log. It waits for the disk.
 func (l *Log) PositionOf(offset int64) (Position, error) {
 	l.mu.Lock()
-	end := Position{appended: l.limit.appended, truncations: l.truncations.Load()}
+	end := Position{appendedBytes: l.limit.appendedBytes, truncations: l.truncations.Load()}
 	atEnd := offset >= l.end.Load()
 	l.mu.Unlock()
 	if atEnd {
@@ -71,7 +72,7 @@ func (l *Log) PositionOf(offset int64) (Position, error) {
 	// Count back from the end of the log. The result has the value of Log.truncations from before the lookup, so that a
 	// truncation during the lookup invalidates it.
 	bytesToEnd := l.segments[i:].size() - at.pos
-	return Position{appended: l.limit.appended - bytesToEnd, truncations: end.truncations}, nil
+	return Position{appendedBytes: l.limit.appendedBytes - bytesToEnd, truncations: end.truncations}, nil
 }
 
 // SetCountedPrefix replaces the log's CountedPrefix, which is kept only in memory. With nil, all LiveBytes count again.
@@ -94,7 +95,7 @@ func (a *appendLimiter) countedBytes() int64 {
 	if c == nil || c.Before.truncations != a.log.truncations.Load() { // a truncation invalidates the prefix
 		return a.liveBytes()
 	}
-	afterPrefix := a.appended - c.Before.appended
+	afterPrefix := a.appendedBytes - c.Before.appendedBytes
 	return min(a.liveBytes(), c.Bytes+afterPrefix)
 }
 
@@ -108,8 +109,8 @@ func (l *Log) LiveBytes() int64 {
 }
 
 // liveBytes implements LiveBytes. If the log start offset lies inside a segment, finding its position takes I/O. liveBytes
-// leaves that to the locator goroutine, and uses the last known position meanwhile, which overestimates. Log.mu must be
-// held.
+// leaves that to the log dir's locator, a background goroutine. Meanwhile it uses the last known position, and so
+// overestimates the size. Log.mu must be held.
 func (a *appendLimiter) liveBytes() (n int64) {
 	l := a.log
 	start := l.start.Load()
@@ -119,7 +120,7 @@ func (a *appendLimiter) liveBytes() (n int64) {
 	live := l.segments[l.segments.index(start):]
 	n = live.size()
 	first := live[0]
-	known := &a.located
+	known := &a.knownStart
 	switch {
 	case start <= first.baseOffset: // nothing in the first segment is deleted
 		return n
@@ -145,13 +146,13 @@ func (a *appendLimiter) locateStart() {
 	defer a.log.mu.Unlock()
 	a.locating = false
 	if err == nil {
-		a.located = startPosition{offset: start, seg: p.seg, pos: p.pos}
+		a.knownStart = startPosition{offset: start, seg: p.seg, pos: p.pos}
 	}
 }
 
 // check refuses a batch once the limit is reached. The batch's own size does not count, so a large batch is
-// not starved by small ones. exempt is set for a marker, which consumers wait for, and for the broker's own batches.
-// Log.mu must be held.
+// not starved by small ones. exempt is set for a transaction marker, which consumers wait for, and for the broker's own
+// batches. Log.mu must be held.
 func (a *appendLimiter) check(exempt bool) error {
 	limit := &a.log.cfg.AppendLimit
 	if limit.Bytes <= 0 || exempt {

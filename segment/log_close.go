@@ -28,10 +28,11 @@ func (l *Log) beginClose() {
 //
 // close calls the file system under Log.mu. That is safe only because no event loop uses the log any more.
 func (l *Log) close() error {
-	errs := []error{l.aborts.write()} // the transaction indexes
+	errs := []error{l.aborts.write()} // writes the indexes of aborted transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Wait for the operations that have released Log.mu while they work on the log's files.
+	// l.swapping is set while retention, compaction or a repair changes sealed segments.
 	for l.swapping || l.truncating() || l.checkpoint.writingSnapshot || l.fileOp.running {
 		l.changed.Wait()
 	}
@@ -42,7 +43,7 @@ func (l *Log) close() error {
 	// In an offline log dir, the files are left as after a crash. The log's buffers in l.tail are not released either,
 	// because a write may still be in flight.
 	if l.dir.offline() == nil {
-		if !l.directory.absent() {
+		if !l.directory.absent() { // the partition directory exists
 			errs = append(errs, l.closeCleanly())
 		}
 		l.tail.drop()
@@ -73,7 +74,7 @@ func (l *Log) closeCleanly() error {
 		}
 		_ = s.indexes.Load().addLargestTimestamp(s) // if the time index is full, it merely lacks this last entry
 	}
-	if l.epochFile.writeFailed() || l.epochFile.stale() {
+	if l.epochFile.needsDurableWrite() || l.epochFile.stale() {
 		write := func() error {
 			const flush = true
 			return vfs.Replace(l.dir.disk, l.files.epochPath(), l.epochs.Format(), flush)
@@ -82,8 +83,8 @@ func (l *Log) closeCleanly() error {
 			return fmt.Errorf("write leader epochs: %w", err)
 		}
 	}
-	// Write a producer snapshot at the log end offset. One that exists there is kept if the last checkpoint wrote it, or if
-	// the log has no producers.
+	// Write a producer snapshot at the log end offset. If a snapshot exists at that offset already, it is kept in two cases:
+	// the last checkpoint wrote it, or the log has no producers.
 	end := l.end.Load()
 	path := l.files.snapshotPath(end)
 	_, statErr := os.Stat(path)

@@ -7,9 +7,12 @@ import (
 	"millrace/segment/journal"
 )
 
-// This file holds a log's side of the commit pipeline. A commit makes appended bytes durable, either by a direct write to
-// the segment (viaSegment) or as part of a commit group in the journal (viaJournal). A write-back later copies journaled
-// bytes to the segment. The byte positions of a segment track that progress:
+// This file holds a log's side of the commit pipeline. The other side is the writer, which serves all logs of a log dir.
+//
+// Appended bytes first go into slabs, the memory buffers of Log.tail. A commit makes them durable in one of two ways. A direct
+// commit (viaSegment) writes them to the segment. Otherwise (viaJournal) they join a commit group, which is one write to the
+// journal, the write-ahead log that all logs of the log dir share. A write-back later copies journaled bytes to the segment.
+// The byte positions of a segment track that progress:
 //
 //	flushed <= written <= durablePos <= size
 //
@@ -43,34 +46,34 @@ func (s *opState) set(next opState) { opTransitions.Move(s, next) }
 // Invariants: a log has at most one commit and one write-back queued or in flight, and at most one write to a segment file.
 // Commits are in offset order and end at batch boundaries.
 type committer struct {
-	log       *Log
-	commit    opState
-	path      commitPath // the kind of commit that is in flight
-	writeback opState
-	groupEnd  mark         // where the commit in flight ends, if it goes via the journal
-	write     segmentWrite // the write to a segment file that is in flight; only the writer uses it
+	log            *Log
+	commitState    opState
+	path           commitPath // the kind of commit that is in flight
+	writebackState opState
+	groupEnd       mark         // where the commit in flight ends, if it goes via the journal
+	currentWrite   segmentWrite // the write to a segment file that is in flight; only the writer uses it
 
-	writebackTo       int64     // a caller waits until everything committed below this offset is in the segment files
-	journalGeneration uint64    // the number of the last journal file that holds data of the log; 0 if none does
-	marks             markQueue // uncommitted batch boundaries, at which a commit of limited size can end
-	points            pointRing // the ends of recent commits, which save readers an index lookup
+	awaitedWritebackOffset int64     // everything committed below this offset is wanted in the segment files
+	journalGeneration      uint64    // the number of the last journal file that holds data of the log; 0 if none does
+	marks                  markQueue // uncommitted batch boundaries, at which a commit of limited size can end
+	points                 markRing  // the ends of recent commits, which save readers an index lookup
 
 	earlyAcks earlyAcks
 }
 
 // segmentWrite is a direct commit or a write-back.
 type segmentWrite struct {
-	path commitPath
-	out  *file // retained until the write has ended
-	from int64 // segment.written when the write began
-	upTo mark  // where the write ends; if a write-back ends inside a batch, offset is that of an earlier boundary
+	path    commitPath
+	out     *file // retained until the write has ended
+	fromPos int64 // segment.written when the write began
+	upTo    mark  // where the write ends; if a write-back ends inside a batch, offset is that of an earlier boundary
 }
 
 // beginCommit puts the queued commit in flight. It tells the I/O scheduler, which slows background work down while commits
 // wait for the disk. The commits of a log that is being copied from another log dir are background work themselves, and are
 // not reported.
 func (c *committer) beginCommit(path commitPath) {
-	c.commit.set(opInFlight)
+	c.commitState.set(opInFlight)
 	c.path = path
 	if !c.log.opts.background {
 		c.log.dir.Device().scheduler.CommitStarted()
@@ -78,21 +81,25 @@ func (c *committer) beginCommit(path commitPath) {
 }
 
 // requestWriteback asks that everything committed below offset be written back, however little it is.
-func (c *committer) requestWriteback(offset int64) { c.writebackTo = max(c.writebackTo, offset) }
+func (c *committer) requestWriteback(offset int64) {
+	c.awaitedWritebackOffset = max(c.awaitedWritebackOffset, offset)
+}
 
 // idle reports whether no commit or write-back is queued or in flight.
-func (c *committer) idle() bool { return c.commit == opIdle && c.writeback == opIdle }
+func (c *committer) idle() bool { return c.commitState == opIdle && c.writebackState == opIdle }
 
 // inFlight reports whether a commit or a write-back is in flight.
-func (c *committer) inFlight() bool { return c.commit == opInFlight || c.writeback == opInFlight }
+func (c *committer) inFlight() bool {
+	return c.commitState == opInFlight || c.writebackState == opInFlight
+}
 
 // writingSegment reports whether a write to a segment file is in flight. There is at most one per log.
 func (c *committer) writingSegment() bool {
-	directCommit := c.commit == opInFlight && c.path == viaSegment
-	return c.writeback == opInFlight || directCommit
+	directCommit := c.commitState == opInFlight && c.path == viaSegment
+	return c.writebackState == opInFlight || directCommit
 }
 
-// cancel ends op, the queued commit or write-back, because there is nothing to write.
+// cancel ends a queued commit or write-back, because there is nothing to write. op points to c.commitState or c.writebackState.
 func (c *committer) cancel(op *opState) {
 	op.set(opIdle)
 	c.log.changed.Broadcast()
@@ -106,7 +113,7 @@ func (c *committer) resume(pressure int) (needsWriteback bool) {
 	}
 	c.log.changed.Broadcast()
 	// A queued commit goes first. If it is a direct commit, it writes the journaled bytes too, and no write-back is needed.
-	if c.commit == opQueued {
+	if c.commitState == opQueued {
 		return false
 	}
 	return c.queueWriteback(pressure)
@@ -114,27 +121,27 @@ func (c *committer) resume(pressure int) (needsWriteback bool) {
 
 // queueWriteback makes the write-back opQueued if it is idle and due, and reports whether it did.
 func (c *committer) queueWriteback(pressure int) bool {
-	if c.writeback != opIdle || !c.writebackDue(pressure) {
+	if c.writebackState != opIdle || !c.writebackDue(pressure) {
 		return false
 	}
-	c.writeback.set(opQueued)
+	c.writebackState.set(opQueued)
 	return true
 }
 
-// schedule queues a commit of the appended bytes, and returns what the appender must do after it has released Log.mu. An
-// Async log acknowledges at once, unless a batch that must wait for the disk is not durable yet (see earlyAcks).
+// schedule queues a commit of the appended bytes, and returns what the appender must do after it has released Log.mu. A log
+// with Async durability acknowledges at once, unless a batch that must wait for the disk is not durable yet (see earlyAcks).
 func (c *committer) schedule() afterAppend {
-	acksEarly := c.log.cfg.Durability == Async && c.log.durable.Load() >= c.earlyAcks.heldUntil
-	return afterAppend{wakeWriter: c.enqueue(), durable: acksEarly}
+	acksEarly := c.log.cfg.Durability == Async && c.log.durable.Load() >= c.earlyAcks.mustBeDurableTo
+	return afterAppend{wakeWriter: c.enqueue(), notifyDurable: acksEarly}
 }
 
 // enqueue adds the log to the writer's queue, and reports whether the caller must wake the writer. A log with a commit
 // in flight is not added, because the writer looks at it again when that commit completes.
 func (c *committer) enqueue() bool {
-	if c.commit != opIdle {
+	if c.commitState != opIdle {
 		return false
 	}
-	c.commit.set(opQueued)
+	c.commitState.set(opQueued)
 	c.log.dir.writer.Push(c)
 	return true
 }
@@ -199,7 +206,7 @@ func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool
 	if out == nil {
 		return false
 	}
-	c.write = segmentWrite{path: path, out: out, from: upTo.seg.written, upTo: upTo}
+	c.currentWrite = segmentWrite{path: path, out: out, fromPos: upTo.seg.written, upTo: upTo}
 	c.gather(w)
 	return true
 }
@@ -208,9 +215,9 @@ func (c *committer) beginWrite(w *commit.Write, path commitPath, upTo mark) bool
 // that were committed through the journal and not yet written back. The result is that of beginWrite.
 func (c *committer) prepareCommit(w *commit.Write) bool {
 	seg := c.log.segments.firstUncommitted()
-	// End at the last batch boundary within maxWrite bytes, but include at least one uncommitted batch.
-	maxPos := max(seg.written+maxWrite, seg.durablePos+1)
-	return c.beginWrite(w, viaSegment, c.marks.upTo(seg, maxPos))
+	// End at the last batch boundary within maxDirectCommitBytes bytes, but include at least one uncommitted batch.
+	maxPos := max(seg.written+maxDirectCommitBytes, seg.durablePos+1)
+	return c.beginWrite(w, viaSegment, c.marks.writeEnd(seg, maxPos))
 }
 
 // writebackDue reports whether committed bytes should be written to their segment now. They are due if something waits for
@@ -224,19 +231,19 @@ func (c *committer) writebackDue(pressure int) bool {
 		return false // resume asks again when that write has ended
 	}
 	seg := l.segments.firstAwaitingWriteback()
-	if seg == nil || !seg.named { // a new file is not written until it has its final name
+	if seg == nil || !seg.hasFinalName { // a new file is not written until it has its final name
 		return false
 	}
 	draining := seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining
-	awaited := c.writebackTo > seg.writtenOffset || l.checkpoint.waitsFor(seg.writtenOffset)
+	awaited := c.awaitedWritebackOffset > seg.writtenOffset || l.checkpoint.waitsFor(seg.writtenOffset)
 	if draining || awaited {
 		return true
 	}
 	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
-	threshold := int64(writebackBytes) >> pressure
+	threshold := int64(writebackThresholdBytes) >> pressure
 	unwritten := seg.durablePos - seg.written
-	// firstFull returns how many bytes must be written back to free the log's oldest slab.
-	return unwritten >= threshold || unwritten >= l.tail.firstFull(seg)
+	// bytesToFreeSlab returns how many bytes must be written back to free the log's oldest slab.
+	return unwritten >= threshold || unwritten >= l.tail.bytesToFreeSlab(seg)
 }
 
 // prepareWriteback makes w a write of the oldest committed bytes that are not in their segment file. The result is that of
@@ -249,7 +256,7 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 	}
 	// There is too much for one write, so write a piece that ends at a block boundary. writtenOffset can advance only to a
 	// batch boundary, and the end of a piece is rarely one. So writebackTarget remembers the batch boundary at which the
-	// committed bytes end now. When a piece reaches that target, committer.wrote advances writtenOffset.
+	// committed bytes end now. When a piece reaches that target, markWritten advances writtenOffset.
 	if seg.writebackTarget.pos <= seg.written { // no target is pending
 		seg.writebackTarget = committed
 	}
@@ -257,57 +264,57 @@ func (c *committer) prepareWriteback(w *commit.Write) bool {
 	return c.beginWrite(w, writeback, mark{seg: seg, pos: pieceEnd, offset: seg.writtenOffset})
 }
 
-// gather adds the bytes of c.write to w. With direct I/O it widens them to whole blocks: the write repeats the start of its
-// first block, and its last block is padded with zeros. With buffered I/O, Dir.align is 1 and the bytes are not widened.
+// gather adds the bytes of c.currentWrite to w. With direct I/O it widens them to whole blocks: the write repeats the start of
+// its first block, and its last block is padded with zeros. With buffered I/O, Dir.align is 1 and the bytes are not widened.
 func (c *committer) gather(w *commit.Write) {
-	l, seg := c.log, c.write.upTo.seg
+	l, seg := c.log, c.currentWrite.upTo.seg
 	from := seg.written - seg.written%l.dir.align
-	end := c.write.upTo.pos
-	whole := end - end%l.dir.align // the end of the last whole block
-	w.Begin(c.write.out.Fd, from, int(end-seg.written))
+	end := c.currentWrite.upTo.pos
+	wholeBlocksEnd := end - end%l.dir.align
+	w.Begin(c.currentWrite.out.Fd, from, int(end-seg.written))
 	// Whole blocks are written straight from the slabs.
 	i := l.tail.search(seg, from)
-	for pos := from; pos < whole; i++ {
+	for pos := from; pos < wholeBlocksEnd; i++ {
 		s := &l.tail.slabs[i] // holds the bytes of the segment from s.pos to s.end()
-		n := min(s.end(), whole) - pos
+		n := min(s.end(), wholeBlocksEnd) - pos
 		w.Add(s.mem[pos-s.pos : pos-s.pos+n])
 		pos += n
 	}
 	// The last, partial block is copied for padding, because its slab may hold later bytes or receive them during the
 	// write.
-	if whole < end {
+	if wholeBlocksEnd < end {
 		padded := w.Block()
-		n := l.tail.copyOut(seg, whole, padded[:end-whole])
+		n := l.tail.copyOut(seg, wholeBlocksEnd, padded[:end-wholeBlocksEnd])
 		clear(padded[n:])
 		w.Add(padded)
 	}
 }
 
-// completed applies the finished write to the log. It returns the offset to acknowledge, or -1 for none.
-func (c *committer) completed(w segmentWrite) (durable int64) {
+// applyWrite applies the finished write to the log. It returns the offset to acknowledge, or -1 for none.
+func (c *committer) applyWrite(w segmentWrite) (durable int64) {
 	seg := w.upTo.seg
-	c.wrote(w.upTo)
+	c.markWritten(w.upTo)
 	durable = -1
 	if w.path == viaSegment {
 		// A durable write puts only its own bytes on disk, and need not flush earlier write-backs from the device's cache.
 		// So flushed advances only if everything before this write was on disk already.
-		if seg.flushed == w.from {
+		if seg.flushed == w.fromPos {
 			seg.flushed = w.upTo.pos
 		}
-		c.committedTo(w.upTo)
+		c.markCommitted(w.upTo)
 		durable = w.upTo.offset
 		c.log.dir.stats.DirectCommits.Add(1)
 	} else {
 		c.log.dir.stats.Writebacks.Add(1)
-		c.log.dir.stats.WritebackBytes.Add(w.upTo.pos - w.from)
+		c.log.dir.stats.WritebackBytes.Add(w.upTo.pos - w.fromPos)
 	}
 	c.log.sealWhenWritten(seg)
 	return durable
 }
 
-// wrote records that the segment's file is written up to m. It parks the slabs that are completely written: the pool may
+// markWritten records that the segment's file is written up to m. It parks the slabs that are completely written: the pool may
 // reuse them, and readers can use them until it does.
-func (c *committer) wrote(m mark) {
+func (c *committer) markWritten(m mark) {
 	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
 	// A write-back in pieces may have reached its target; see prepareWriteback. A target at position 0 means none.
 	if target := &m.seg.writebackTarget; target.pos > 0 && target.pos <= m.pos {
@@ -321,10 +328,10 @@ func (c *committer) wrote(m mark) {
 	}
 }
 
-// committedTo records that the log is durable up to the batch boundary m.
-func (c *committer) committedTo(m mark) {
+// markCommitted records that the log is durable up to the batch boundary m.
+func (c *committer) markCommitted(m mark) {
 	m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
-	c.marks.written(m) // drops the boundaries up to m
+	c.marks.dropThrough(m) // drops the boundaries up to m
 	c.points.add(m)
 	c.log.durable.Store(m.offset)
 	if !c.log.opts.background {
@@ -368,23 +375,25 @@ func (c *committer) drain() error {
 func (c *committer) needsJournal() bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	// Journal files are numbered by generation. Live returns that of the oldest file whose data is still needed.
-	return c.log.lifecycle == logAbandoned || c.journalGeneration >= c.log.dir.journal.Live()
+	// Journal files are numbered by generation. OldestLiveGeneration is that of the oldest file whose data is still needed.
+	return c.log.lifecycle == logAbandoned || c.journalGeneration >= c.log.dir.journal.OldestLiveGeneration()
 }
 
 // earlyAcks decides whether an Async log acknowledges an append before it is durable. Guarded by Log.mu.
 type earlyAcks struct {
-	// heldUntil is the offset after the last batch that must be durable when it is acknowledged. Later batches wait with it.
-	heldUntil int64
-	records   int64 // number of records appended after heldUntil, for flush.messages
+	// mustBeDurableTo is the offset after the last batch that must be durable when it is acknowledged. Until the log is durable
+	// up to there, later batches are not acknowledged early either.
+	mustBeDurableTo int64
+	records         int64 // number of records appended after mustBeDurableTo, for flush.messages
 }
 
 // countsOnlyOnDisk reports whether b must be durable before it counts as written, whatever the Durability.
 //
 //   - A transaction marker must, because the coordinator never repeats it. If a crash lost one, its transaction would stay
 //     open, or would be ended by the marker of the producer's next transaction.
-//   - Copies of delayed messages (batch.BrokerProducerID) and dead letters must, because the broker then deletes their
-//     originals. This covers every batch of a dead-letter topic, because a follower cannot tell which are dead letters.
+//   - A copy that the broker makes of a record must, because the broker then deletes the original. Such a copy either delivers
+//     a delayed message (batch.BrokerProducerID), or is the dead letter of a record that could not be processed. The rule
+//     covers every batch of a dead-letter topic, because a follower cannot tell which are dead letters.
 func (c *LogConfig) countsOnlyOnDisk(b batch.Batch) bool {
 	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID || c.DeadLetters
 }
@@ -394,6 +403,6 @@ func (a *earlyAcks) countAppend(b batch.Batch, end int64, c *LogConfig) {
 	a.records += max(int64(b.Count()), 1)
 	reachesFlushMessages := c.FlushMessages > 0 && a.records >= c.FlushMessages
 	if c.countsOnlyOnDisk(b) || reachesFlushMessages {
-		*a = earlyAcks{heldUntil: end}
+		*a = earlyAcks{mustBeDurableTo: end}
 	}
 }

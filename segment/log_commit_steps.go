@@ -7,7 +7,9 @@ import (
 	"millrace/segment/journal"
 )
 
-// Each segment has four positions:
+// An append copies a batch into slabs, which are buffers in memory. The log dir's writer goroutine (package commit) then
+// commits the bytes, which makes them durable: either in the segment's file, or in the journal, the write-ahead log that all
+// logs share. Each segment tracks that with four byte positions:
 //
 //	0 <= flushed <= written <= durablePos <= size
 //
@@ -37,16 +39,17 @@ const (
 )
 
 const (
-	// directBytes is the smallest commit that a log writes directly to its segment. A direct write costs a flush, and the
-	// file system must mark the preallocated extent as written. The journal costs a copy and a second write. Broker CPU
-	// time with 16 partitions was 0.8 s/GB with this value, 1.0 with 256 KiB and 1.2 with the journal only.
-	directBytes = 64 << 10
-	// writebackBytes is how many journaled bytes a log collects before they are written back.
-	writebackBytes = 256 << 10
+	// minDirectCommitBytes is the smallest commit that a log writes directly to its segment in the mode "auto". A direct
+	// write costs a flush, and the file system must mark the preallocated extent as written. The journal costs a copy and a
+	// second write. Broker CPU time with 16 partitions was 0.8 s/GB with this value, 1.0 with 256 KiB and 1.2 with the journal
+	// only.
+	minDirectCommitBytes = 64 << 10
+	// writebackThresholdBytes is how many journaled bytes a log collects before they are written back.
+	writebackThresholdBytes = 256 << 10
 	// maxWritebackBytes limits the size of one write-back, so that it does not delay commits for long.
 	maxWritebackBytes = 1 << 20
-	// maxWrite is the maximum size of a direct commit in bytes, unless a single batch is larger.
-	maxWrite = 4 << 20
+	// maxDirectCommitBytes is the maximum size of a direct commit in bytes, unless a single batch is larger.
+	maxDirectCommitBytes = 4 << 20
 )
 
 // The next five methods implement commit.Log, which is how the writer drives a log's commits. For a queued commit the
@@ -68,7 +71,7 @@ func (c *committer) Dispatch(pass commit.Pass, group *journal.Group) (choice com
 	defer c.log.mu.Unlock()
 	switch path := c.choosePath(pass.JournalRoom); {
 	case path == noCommit:
-		c.cancel(&c.commit)
+		c.cancel(&c.commitState)
 		choice = commit.Cancelled
 	case path == viaSegment:
 		choice = commit.NeedsWrite
@@ -89,14 +92,14 @@ func (c *committer) StartCommit(pass commit.Pass, w *commit.Write) bool {
 		return false
 	}
 	if !c.prepareCommit(w) {
-		c.cancel(&c.commit)
+		c.cancel(&c.commitState)
 		return false
 	}
 	c.beginCommit(viaSegment)
 	// With buffered I/O, a durable write acts as a flush of the whole file. If another flush ran at the same time, the kernel
-	// would report a failure to only one of the two. So other flushes wait while the file's flag writerHas is set.
+	// would report a failure to only one of the two. So other flushes wait while the file's flag writerHasTurn is set.
 	// FinishWrite clears the flag.
-	c.write.out.writerHas = c.log.dir.buffered()
+	c.currentWrite.out.writerHasTurn = c.log.dir.buffered()
 	return true
 }
 
@@ -105,50 +108,50 @@ func (c *committer) StartWriteback(pass commit.Pass, w *commit.Write) bool {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	if !c.writebackDue(pass.Pressure) || !c.prepareWriteback(w) {
-		c.cancel(&c.writeback)
+		c.cancel(&c.writebackState)
 		return false
 	}
-	c.writeback.set(opInFlight)
+	c.writebackState.set(opInFlight)
 	return true
 }
 
 // FinishWrite ends a direct commit or a write-back, and acknowledges what has become durable.
 func (c *committer) FinishWrite(pass commit.Pass, err error) (needsWriteback bool) {
-	w := c.write // needs no lock, because only the writer uses it
+	w := c.currentWrite // needs no lock, because only the writer uses it
 	if err != nil {
 		// A failed write is final. A retry could succeed although the kernel has dropped the data.
-		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", w.upTo.seg.path+logSuffix, w.from, err))
+		c.log.dir.fail(fmt.Errorf("write %s at %d: %w", w.upTo.seg.path+logSuffix, w.fromPos, err))
 	}
 	c.log.mu.Lock()
-	c.write = segmentWrite{}
+	c.currentWrite = segmentWrite{}
 	if w.path == writeback {
-		c.writeback.set(opIdle)
+		c.writebackState.set(opIdle)
 	} else {
-		c.commit.set(opIdle)
-		w.out.writerHas = false // c.resume below wakes a flush that waits for this
+		c.commitState.set(opIdle)
+		w.out.writerHasTurn = false // c.resume below wakes a flush that waits for this
 	}
-	durable := int64(-1) // the offset to acknowledge; -1 for none
+	durableOffset := int64(-1) // the offset to acknowledge; -1 for none
 	if err == nil && c.log.dir.offline() == nil {
-		durable = c.completed(w)
+		durableOffset = c.applyWrite(w)
 	}
 	needsWriteback = c.resume(pass.Pressure) // queues the log's remaining work
 	c.log.mu.Unlock()
 	w.out.Release() // the reference that beginWrite took
-	c.notifyDurable(durable)
+	c.notifyDurable(durableOffset)
 	return needsWriteback
 }
 
-// FinishGroup ends a commit that was in a group. If durable is set, the journal file with the number generation holds the
-// bytes, and they are acknowledged. Otherwise they are still uncommitted, and the log is queued again.
+// FinishGroup ends a commit that was in a group. If durable is set, the bytes are in the journal file of the given
+// generation, and they are acknowledged. Otherwise they are still uncommitted, and the log is queued again.
 func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable bool) (needsWriteback bool) {
 	c.log.mu.Lock()
 	upTo := c.groupEnd
 	c.groupEnd = mark{}
-	c.commit.set(opIdle)
+	c.commitState.set(opIdle)
 	if durable {
-		c.committedTo(upTo)
+		c.markCommitted(upTo)
 		c.journalGeneration = generation
-		upTo.seg.journaled = generation
+		upTo.seg.journalGeneration = generation
 	}
 	needsWriteback = c.resume(pass.Pressure)
 	c.log.mu.Unlock()
@@ -161,7 +164,7 @@ func (c *committer) FinishGroup(pass commit.Pass, generation uint64, durable boo
 // wakeWriter wakes the writer after an append of n bytes. After a small append, the wake-up is delayed until the caller has
 // finished its current work (see package handoff). The other logs of the same request then get into the same commit group.
 func (c *committer) wakeWriter(n int) {
-	if n >= directBytes {
+	if n >= minDirectCommitBytes {
 		c.log.dir.writer.Wake()
 	} else {
 		c.log.dir.writer.WakeSoon()
@@ -188,13 +191,13 @@ func (c *committer) choosePath(journalRoom int64) commitPath {
 		return noCommit
 	}
 	seg := l.segments.firstUncommitted()
-	if seg == nil || !seg.named { // a new file is not written until it has its final name
+	if seg == nil || !seg.hasFinalName { // a new file is not written until it has its final name
 		return noCommit
 	}
-	bytes := seg.size - seg.durablePos
-	smallInAutoMode := d.opts.Commit == commitAuto && bytes < directBytes
+	uncommittedBytes := seg.size - seg.durablePos
+	smallInAutoMode := d.opts.Commit == commitAuto && uncommittedBytes < minDirectCommitBytes
 	if d.opts.Commit == commitJournal || smallInAutoMode {
-		if bytes+journal.Overhead(l.name) <= min(journalRoom, commit.MaxGroupBytes) {
+		if uncommittedBytes+journal.Overhead(l.name) <= min(journalRoom, commit.MaxGroupBytes) {
 			return viaJournal
 		}
 		// The commit does not fit. Ask for more room in the journal, and write to the segment in the meantime.

@@ -16,7 +16,8 @@ import (
 //     everything that it acknowledged, and can be repaired from another one. Damage is mostly found by recovery, and is
 //     remembered across restarts.
 //   - It is corrupt (Log.Corrupt) while it has unreadable ranges. A range that recovery finds also makes the log damaged.
-//     One that a read or the scrubber finds makes it only corrupt.
+//     One that is found later makes it only corrupt. Reads find such ranges, and so does the scrubber, which verifies
+//     segments in the background.
 
 const (
 	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
@@ -31,9 +32,9 @@ const (
 // integrity records what an open log has lost or cannot read. Reads, the scrubber and checks of files report to it, and it
 // tells the log's owner. It repairs nothing: that is left to Patch and Truncate. Its fields are written under Log.mu.
 type integrity struct {
-	log          *Log
-	damagedAt    atomic.Int64 // first damaged offset, or notDamaged; setDamage copies it to the log's entry in damageFile
-	mayBeCorrupt atomic.Bool  // if false, Log.Corrupt returns false without a lock; may stay true after a repair
+	log           *Log
+	damagedOffset atomic.Int64 // first damaged offset, or notDamaged; setDamage copies it to the log's entry in damageFile
+	mayBeCorrupt  atomic.Bool  // if false, Log.Corrupt returns false without a lock; may stay true after a repair
 }
 
 // Damaged reports whether the log may lack records that were once on disk. That is the case if recovery has found
@@ -45,12 +46,12 @@ type integrity struct {
 //
 // The log stays damaged, across restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is
 // called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
-func (l *Log) Damaged() bool { return l.integrity.damagedAt.Load() != notDamaged }
+func (l *Log) Damaged() bool { return l.integrity.damagedOffset.Load() != notDamaged }
 
-// FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
-// is below the log start offset if all files of the log were lost.
+// FirstDamagedOffset returns the offset at or above which records may be missing, or false if the log is not damaged. The
+// offset is below the log start offset if all files of the log were lost.
 func (l *Log) FirstDamagedOffset() (int64, bool) {
-	offset := l.integrity.damagedAt.Load()
+	offset := l.integrity.damagedOffset.Load()
 	return offset, offset != notDamaged
 }
 
@@ -58,7 +59,7 @@ func (l *Log) FirstDamagedOffset() (int64, bool) {
 // snapshot is missing, or if batches below the log start offset that recovery needs for the state are lost or corrupt. The
 // log's offsets do not show such a loss.
 //
-// Without Flush durability LostProducers reports false, because any power loss may have that effect.
+// Without Flush durability LostProducers always reports false, because such a log may lose producer state in any power loss.
 func (l *Log) LostProducers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,24 +92,25 @@ func (l *Log) ClearDamage() error {
 	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
 }
 
-// endDamageFrom is called after the log was truncated to the offset end. If the first damaged offset was in the removed part,
-// endDamageFrom computes it anew. The log is then damaged only if recovery has found a corrupt range in the remaining
-// segments. The result reports whether the log was damaged and no longer is. Log.mu must be held.
-func (g *integrity) endDamageFrom(end int64) bool {
+// clearTruncatedDamage is called after the log was truncated to newEnd. If the first damaged offset was in the removed part,
+// that offset is computed anew. The log then stays damaged only if recovery has found a corrupt range in the remaining
+// segments. repaired reports whether the log was damaged and no longer is. Log.mu must be held.
+func (g *integrity) clearTruncatedDamage(newEnd int64) (repaired bool) {
 	l := g.log
 	offset, damaged := l.FirstDamagedOffset()
-	damageWasRemoved := damaged && offset >= end
+	damageWasRemoved := damaged && offset >= newEnd
 	if !damageWasRemoved || l.lifecycle.closed() {
 		return false
 	}
-	g.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
+	g.setDamage(l.segments.firstCorruptAtRecovery(l.start.Load()))
 	return !l.Damaged()
 }
 
-// setDamage sets the first damaged offset, in memory. Log.mu must be held.
+// setDamage sets the first damaged offset, and updates the log dir's list of damaged logs in memory. It does not write
+// damageFile. Log.mu must be held.
 func (g *integrity) setDamage(offset int64) {
 	l := g.log
-	switch old := g.damagedAt.Swap(offset); {
+	switch old := g.damagedOffset.Swap(offset); {
 	case old == offset: // the entry is up to date
 	case offset == notDamaged:
 		l.dir.damage.Remove(l.topic, l.partition)
@@ -120,7 +122,7 @@ func (g *integrity) setDamage(offset int64) {
 // noteDamage records that records from offset on may be missing. Log.mu must be held. It does nothing if the log is closed,
 // or already damaged at or before offset.
 func (g *integrity) noteDamage(offset int64) {
-	if offset >= g.damagedAt.Load() || g.log.lifecycle.closed() {
+	if offset >= g.damagedOffset.Load() || g.log.lifecycle.closed() {
 		return
 	}
 	g.setDamage(offset)
@@ -152,7 +154,7 @@ func (d *Dir) loadDamage() (err error) {
 	names, err := d.Subdirectories()
 	for name := range names {
 		if partition, ok := dirmeta.ParseFuture(name); ok {
-			// The entry of a future log, which is being copied from another log dir, has its directory name as the topic.
+			// A future log is one that is being copied from another log dir. Its entry has the directory name as the topic.
 			d.damage.Set(name, partition, damagedAtEnd)
 		} else if topic, partition, ok := dirmeta.ParsePartition(name); ok {
 			d.damage.Set(topic, partition, damagedAtEnd)
@@ -173,11 +175,12 @@ func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
 }
 
 // ScrubAt has the scrubber verify the segment that contains offset. Call it when a follower has received a corrupt
-// batch: the mode ForReplica does not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
+// batch. Reads for followers (ForReplica) do not check CRCs, so the log would otherwise go on sending that batch.
+// ScrubAt does not block.
 func (l *Log) ScrubAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.segments) > 0 && !l.lifecycle.closed() {
-		l.dir.scrubber.suspect(l, l.segments.at(offset))
+		l.dir.scrubber.requestScrub(l, l.segments.at(offset))
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // A log is deleted in three steps. It is closed, its directory is renamed to a name that marks it as deleted, and the
-// deleter removes that directory later. The rename frees the partition's name for a re-created topic, so nothing may use
-// the old log's paths after it.
+// log dir's deleter removes that directory later, in the background. The rename frees the partition's name for a re-created
+// topic, so nothing may use the old log's paths after it.
 //
 // The second half of this file cleans up after a restart. It deals with directories that the cluster's metadata does not
 // know (Orphans), and with checkpoint entries that have no directory (ForgetGone).
@@ -45,7 +45,7 @@ func BeginDelete(logs []*Log) (finish func() []error) {
 	return func() []error {
 		var wg sync.WaitGroup
 		for d, list := range byDir {
-			wg.Go(func() { d.delete(list) })
+			wg.Go(func() { d.finishDeletions(list) })
 		}
 		wg.Wait()
 		return errs
@@ -59,15 +59,15 @@ type deletion struct {
 	err       *error // the log's element in the result of DeleteLogs
 }
 
-// delete finishes the deletion of closed logs of d, and stores each log's result in its err.
-func (d *Dir) delete(list []*deletion) {
-	// Wait until nothing writes to the logs. That includes the jobs of the file worker: one that still ran when the names
-	// became free could touch the files of a re-created partition.
+// finishDeletions deletes logs of this log dir that BeginDelete has closed. It stores each result in *deletion.err.
+func (d *Dir) finishDeletions(list []*deletion) {
+	// Wait until nothing writes to the logs. That includes the log dir's background jobs (fileWorker): one that still ran
+	// when the names became free could touch the files of a re-created partition.
 	for _, x := range list {
 		x.awaitQuiescent()
 	}
 	d.fileWorker.Drain()
-	// Rename the directories, and free the names. The stall detector watches each rename.
+	// Rename the directories, and free the names. Each rename is tracked, so that a hung disk is detected as a stall.
 	for _, x := range list {
 		endTracking := d.stalls.track()
 		x.renamedTo, *x.err = x.releaseAndRename()
@@ -94,7 +94,7 @@ func (d *Dir) delete(list []*deletion) {
 }
 
 // persistDeletions makes the renames of the logs durable, removes their checkpoint entries, and hands their directories
-// to the deleter. It stores the result in each log's err.
+// to the deleter. It stores the result in *deletion.err of each.
 func (d *Dir) persistDeletions(list []*deletion) {
 	for _, x := range list {
 		d.removeCheckpointEntries(x.log.topic, x.log.partition)
@@ -164,20 +164,20 @@ func (x *deletion) releaseAndRename() (renamedTo string, err error) {
 	l.aborts.writeMu.Lock()
 	defer l.aborts.writeMu.Unlock()
 	l.mu.Lock()
-	l.tail.drop() // releases the slabs
+	l.tail.drop() // releases the memory that holds the log's newest data
 	for _, s := range segments {
 		s.dropped = true // a read in progress sees that the segment is no longer part of the log
 		s.closeOut()     // the descriptor for writing
 		s.handle.Close() // the descriptor for reading
 	}
 	prepared := l.roller.takePrepared() // the file for the next segment, or nil
-	absent := l.directory.absent()
+	hasNoDirectory := l.directory.absent()
 	l.mu.Unlock()
 	for _, s := range segments {
 		s.forgetIndexes()
 	}
 	prepared.discard(l.dir.disk)
-	if absent {
+	if hasNoDirectory {
 		return "", nil
 	}
 	return l.dir.renameDeletedDir(l.path)
@@ -235,18 +235,18 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 	if err != nil {
 		return nil, fmt.Errorf("list log dir: %w", err)
 	}
-	var aside []string // the new paths of the directories that were set aside
-	var gone []string  // the directories to delete, of both kinds
-	leftovers := 0     // how many of them are of the second kind
+	var aside []string    // the new paths of the directories that were set aside
+	var toDelete []string // the directories to delete
+	leftovers := 0        // how many of those belong to deleted topics and had not been marked as deleted
 	// Even after an error, the directories found so far are deleted, without a delay.
-	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(gone, entries)...) }()
+	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(toDelete, entries)...) }()
 	for _, e := range entries {
 		if !vfs.IsDir(d.opts.Path, e) {
 			continue
 		}
 		path := filepath.Join(d.opts.Path, e.Name())
 		if dirmeta.IsDeleted(e.Name()) {
-			gone = append(gone, path)
+			toDelete = append(toDelete, path)
 			continue
 		}
 		topic, partition, ok := dirmeta.ParsePartition(e.Name())
@@ -270,8 +270,8 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
 			}
 			d.removeCheckpointEntries(topic, partition)
-			d.manifest.forget(topicPartition{topic, partition})
-			gone = append(gone, to)
+			d.manifest.take(topicPartition{topic, partition})
+			toDelete = append(toDelete, to)
 			leftovers++
 			continue
 		}
@@ -295,9 +295,9 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
 }
 
-// dropReusedLinks takes the paths of deleted directories and the entries of the log dir. A deleted directory may be a
-// symbolic link whose target has since been given to another partition. dropReusedLinks removes such links without
-// following them, and returns the other paths.
+// dropReusedLinks returns those of the deleted directories whose contents are safe to remove. entries lists the log dir.
+// A deleted directory may be a symbolic link whose target has since been given to another partition. dropReusedLinks
+// removes such a link without following it, and leaves it out of the result.
 func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string {
 	inUse := map[string]bool{}
 	for _, e := range entries {
@@ -326,7 +326,7 @@ func (d *Dir) ForgetGone() {
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
-			// The entry of a future log, which is being copied from another log dir, has its directory name as the topic.
+			// A future log is one that is being copied from another log dir. Its entry has the directory name as the topic.
 			if _, future := dirmeta.ParseFuture(tp.Topic); future {
 				path = filepath.Join(d.opts.Path, tp.Topic)
 			}

@@ -80,7 +80,7 @@ func TestTheLongestDeleteDelayKeepsFiles(t *testing.T) {
 	if err := l.Delete(); err != nil {
 		t.Fatal(err)
 	}
-	if next := d.deleter.NextDue(); next < time.Hour { // the longest it waits at once
+	if next := d.deleter.UntilNextDue(); next < time.Hour { // the longest it waits at once
 		t.Errorf("files are removed in %v", next)
 	}
 }

@@ -19,9 +19,9 @@ import (
 // on disk (epochFileState).
 //
 // The code below writes the file in three ways:
-//   - Usually, write replaces the file and flushes it.
-//   - While the partition directory is not durable, write normally omits the flush. A checkpoint flushes the file later
-//     (beginFlush and endFlush).
+//   - Usually, epochFile.write replaces the file and flushes it.
+//   - While the partition directory is not durable, epochFile.write normally omits the flush. A checkpoint flushes the file
+//     later (beginFlush and endFlush).
 //   - replaceStaleEpochFiles replaces the files of many logs with one shared flush (stage and finish).
 //
 // Recovery, createDirectory, log_close.go and log_future.go write the file with their own code.
@@ -32,15 +32,15 @@ const epochFileName = "leader-epoch-checkpoint"
 type epochFileState uint8
 
 const (
-	epochsDurable     epochFileState = iota // it is on disk
-	epochsUnsynced                          // it has succeeded, but may not be on disk
-	epochsWriteFailed                       // a durable write is needed: the last write has failed, or adoptEpochs demands one
+	epochsDurable          epochFileState = iota // the last write is on disk
+	epochsUnsynced                               // the last write has succeeded, but may not be on disk
+	epochsNeedDurableWrite                       // the last write has failed, or adoptEpochs demands a flush; only a write with a flush ends it
 )
 
 var epochFileTransitions = invariant.Transitions[epochFileState]{
-	epochsDurable:     {epochsDurable, epochsUnsynced, epochsWriteFailed},
-	epochsUnsynced:    {epochsDurable, epochsUnsynced, epochsWriteFailed},
-	epochsWriteFailed: {epochsDurable, epochsWriteFailed},
+	epochsDurable:          {epochsDurable, epochsUnsynced, epochsNeedDurableWrite},
+	epochsUnsynced:         {epochsDurable, epochsUnsynced, epochsNeedDurableWrite},
+	epochsNeedDurableWrite: {epochsDurable, epochsNeedDurableWrite},
 }
 
 // epochFile writes a log's leader-epoch-checkpoint. The recovery point advances only when the file is durable and not stale.
@@ -54,14 +54,14 @@ type epochFile struct {
 type epochFileStatus struct {
 	// These fields tell whether the last write is on disk.
 	state   epochFileState
-	version int // counts the calls of set, so that endFlush and finish can tell whether the file was replaced meanwhile
+	version int // counts the calls of setState, so that endFlush and finish can tell whether the file was replaced meanwhile
 
-	// These fields tell whether the file is stale. required and saved are counters, unrelated to version. The file is stale
-	// while they differ. Starting an epoch does not make it stale. The epoch becomes newest only when it gets a record, or
-	// when content formats it for a write.
-	newest   epoch.Entry // the newest entry that the file must have
-	required int         // counts the changes of newest
-	saved    int         // the value that required had when the file's current content was formatted
+	// These fields tell whether the file is stale, which it is while the two counters differ. Starting an epoch does not make
+	// the file stale. The file must have the epoch only once the epoch gets a record, or once epochFile.content has formatted
+	// it for a write.
+	newest          epoch.Entry // the newest entry that the file must have
+	requiredChanges int         // how often the field newest has changed
+	savedChanges    int         // the value that requiredChanges had when the file's current content was formatted
 }
 
 // require notes that the file must contain last, the newest entry of the cache. Each append calls it. The file becomes
@@ -69,45 +69,45 @@ type epochFileStatus struct {
 func (f *epochFileStatus) require(last epoch.Entry) {
 	if last != f.newest {
 		f.newest = last
-		f.required++
+		f.requiredChanges++
 	}
 }
 
 // stale reports whether the file must be written before the recovery point advances.
-func (f *epochFileStatus) stale() bool { return f.saved != f.required }
+func (f *epochFileStatus) stale() bool { return f.savedChanges != f.requiredChanges }
 
-// removed notes that the file was durably removed.
-func (f *epochFileStatus) removed() {
+// markRemoved notes that the file was durably removed.
+func (f *epochFileStatus) markRemoved() {
 	f.newest = epoch.None
-	f.saved = f.required
-	f.set(epochsDurable)
+	f.savedChanges = f.requiredChanges
+	f.setState(epochsDurable)
 }
 
 // epochContent is the content of a leader-epoch-checkpoint that is being written.
 type epochContent struct {
-	bytes    []byte
-	required int // epochFile.required when the content was formatted
+	bytes           []byte
+	requiredChanges int // epochFile.requiredChanges when the content was formatted
 }
 
 // content returns the content for the file. That includes the last epoch of the cache, even if it has no records. content
 // calls require for that epoch, so the epoch's first record does not make the written file stale. Log.mu must be held.
 func (f *epochFile) content() epochContent {
 	f.require(f.log.epochs.Last())
-	return epochContent{f.log.epochs.Format(), f.required}
+	return epochContent{f.log.epochs.Format(), f.requiredChanges}
 }
 
-// set changes the state. It counts as a new version even if the state stays the same.
-func (f *epochFileStatus) set(next epochFileState) {
+// setState changes the state. It counts as a new version even if the state stays the same.
+func (f *epochFileStatus) setState(next epochFileState) {
 	epochFileTransitions.Move(&f.state, next)
 	f.version++
 }
 
-func (f *epochFileStatus) writeFailed() bool { return f.state == epochsWriteFailed }
+func (f *epochFileStatus) needsDurableWrite() bool { return f.state == epochsNeedDurableWrite }
 
-// markUnsynced notes that the file may not be on disk. It does not end the state epochsWriteFailed.
+// markUnsynced notes that the file may not be on disk. It does not end the state epochsNeedDurableWrite.
 func (f *epochFileStatus) markUnsynced() {
-	if !f.writeFailed() {
-		f.set(epochsUnsynced)
+	if !f.needsDurableWrite() {
+		f.setState(epochsUnsynced)
 	}
 }
 
@@ -164,9 +164,11 @@ func (l *Log) Epochs() []byte {
 	return l.epochs.Format()
 }
 
-// adoptEpochs adds the epochs of another log, up to and including the epoch upTo, whose first batch is about to be
-// appended. It writes the file at once: compaction may have removed the first batches of these epochs, so recovery could
-// not find where they begin.
+// adoptEpochs adds the epochs of another log, from which this one copies batches. It adds the entries up to and including the
+// epoch upTo, whose first batch is about to be appended.
+//
+// It writes the file at once: compaction may have removed the first batches of these epochs, so recovery could not find
+// where they begin.
 func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	l.mu.Lock()
 	if upTo <= l.epochs.Latest() {
@@ -182,9 +184,9 @@ func (l *Log) adoptEpochs(entries []epoch.Entry, upTo int32) error {
 	for _, e := range entries {
 		if l.epochs.Latest() < e.Epoch && e.Epoch <= upTo {
 			l.epochs.Assign(e.Epoch, max(e.StartOffset, l.end.Load()))
-			// write normally does not flush the file while the directory is new, but these epochs must be durable. The state
-			// epochsWriteFailed forces the flush, so it is set here although no write has failed.
-			l.epochFile.set(epochsWriteFailed)
+			// epochFile.write normally does not flush the file while the directory is new, but these epochs must be durable.
+			// This state forces the flush.
+			l.epochFile.setState(epochsNeedDurableWrite)
 		}
 	}
 	l.mu.Unlock()
@@ -213,7 +215,7 @@ func (l *Log) dropEpochsBelow(offset int64) {
 }
 
 // write replaces the file with the epochs in the cache. It flushes the file if the partition directory is durable, or if
-// the state is epochsWriteFailed. write waits for the disk, and Log.mu must not be held.
+// the state is epochsNeedDurableWrite. write waits for the disk, and Log.mu must not be held.
 func (f *epochFile) write() error {
 	l := f.log
 	f.mu.Lock()
@@ -223,8 +225,8 @@ func (f *epochFile) write() error {
 	content := f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
 	// While the directory is not durable, a crash may lose it together with the file. The flush is then left to a
-	// checkpoint. The state epochsWriteFailed is the exception, because only a write with a flush ends it.
-	flush := l.directory.durable() || f.writeFailed()
+	// checkpoint. The state epochsNeedDurableWrite is the exception, because only a write with a flush ends it.
+	flush := l.directory.durable() || f.needsDurableWrite()
 	next := epochsDurable // the state after the write
 	if !flush {
 		next = epochsUnsynced
@@ -237,6 +239,7 @@ func (f *epochFile) write() error {
 	if absent {
 		return nil // the file is written when the directory is created
 	}
+	// If the disk is full, the write is repeated with the log dir's reserved space.
 	err := l.files.retryWithReserve(func() error {
 		if flush {
 			return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
@@ -244,20 +247,20 @@ func (f *epochFile) write() error {
 		return vfs.Replace(l.dir.disk, path, content.bytes, false /* sync */)
 	})
 	if err != nil {
-		next = epochsWriteFailed
+		next = epochsNeedDurableWrite
 		err = fmt.Errorf("write leader epochs: %w", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.set(next)
+	f.setState(next)
 	if err == nil {
-		f.saved = content.required
+		f.savedChanges = content.requiredChanges
 	}
 	return err
 }
 
 // save calls write, as a job of the file worker. It logs a failure instead of returning it. The state is then
-// epochsWriteFailed, so the recovery point does not advance until a write succeeds. Meanwhile recovery can find the
+// epochsNeedDurableWrite, so the recovery point does not advance until a write succeeds. Meanwhile recovery can find the
 // unwritten epochs in the batches. Adopted epochs cannot be found there, so adoptEpochs calls write and returns its error.
 func (f *epochFile) save() {
 	if err := f.write(); err != nil && !errors.Is(err, ErrClosed) && !f.log.isClosed() {
@@ -283,7 +286,7 @@ func (f *epochFile) endFlush(version int) {
 	f.log.mu.Lock()
 	defer f.log.mu.Unlock()
 	if version == f.version {
-		f.set(epochsDurable)
+		f.setState(epochsDurable)
 	}
 }
 
@@ -305,13 +308,13 @@ func (l *Log) syncDerivedState() bool {
 	return err == nil
 }
 
-// stagedEpochFile is a new leader-epoch-checkpoint under a temporary name, which recovery removes.
+// stagedEpochFile is the temporary name of a new leader-epoch-checkpoint. Recovery removes a file of that name.
 const stagedEpochFile = epochFileName + ".staged.tmp"
 
 // stagedEpochs is a staged file, and the state of the log's epochFile when it was written.
 type stagedEpochs struct {
-	log               *Log
-	required, version int
+	log                      *Log
+	requiredChanges, version int // copies of the fields of epochFileStatus
 }
 
 // replaceStaleEpochFiles replaces the stale leader epoch files of the logs. After a failover there are thousands. It
@@ -341,14 +344,13 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 }
 
 // stage writes the staged file, without a flush, if the log's file is stale. It reports whether it did. It skips a file in
-// the state epochsWriteFailed, which needs a durable write, and a log that is closed, being truncated or without a
-// directory.
+// the state epochsNeedDurableWrite, and a log that is closed, being truncated or without a directory.
 func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	l := f.log
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.mu.Lock()
-	canStage := f.stale() && !f.writeFailed() && l.canModify() && !l.directory.absent()
+	canStage := f.stale() && !f.needsDurableWrite() && l.canModify() && !l.directory.absent()
 	if !canStage {
 		l.mu.Unlock()
 		return s, false
@@ -357,7 +359,7 @@ func (f *epochFile) stage() (s stagedEpochs, ok bool) {
 	l.mu.Unlock()
 	const flush = false // the caller flushes all staged files together
 	err := vfs.Create(l.dir.disk, filepath.Join(l.path, stagedEpochFile), content.bytes, flush)
-	return stagedEpochs{log: l, required: content.required, version: version}, err == nil
+	return stagedEpochs{log: l, requiredChanges: content.requiredChanges, version: version}, err == nil
 }
 
 // finish renames the staged file if it was flushed and the log's file has not changed meanwhile. Otherwise it removes
@@ -384,6 +386,6 @@ func (s stagedEpochs) finish(flushed bool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.epochFile.saved = s.required
+	l.epochFile.savedChanges = s.requiredChanges
 	l.epochFile.markUnsynced() // the rename is not on disk yet
 }

@@ -6,17 +6,19 @@ import (
 )
 
 // Event loops take Log.mu, so no goroutine may call the file system while it holds Log.mu: one hung disk would stop
-// every connection. Work that opens, extends, rolls or closes the last segment is a file operation instead. A log runs
-// one at a time. The operation releases Log.mu around its system calls, and until it ends
+// every connection. Work that opens, extends, rolls or closes the last segment therefore runs as a "file
+// operation", which releases Log.mu around its system calls. A log runs one file operation at a time. Until it ends,
 //
 //   - appends return ErrWouldBlock,
 //   - truncation, deletion, closing, retention and index rebuilds wait, and
-//   - reads and the writer continue.
+//   - reads continue, and so do the writes of batches that were already appended.
 //
 // An append never runs a file operation itself. It records what it lacks in fileOpState.wanted and returns ErrWouldBlock.
-// Its caller then calls AwaitAppends on a goroutine that may block, which runs the operation, and tries the append again.
+// Its caller then calls AwaitAppends on a goroutine that may block. AwaitAppends runs the operation, and the caller tries the
+// append again.
 //
-// Work on sealed segments need not stop appends. It holds Log.swapping instead of being a file operation; see whileSwapping.
+// Work on sealed segments, such as their removal or replacement, need not stop appends. Such work is not a file operation, but
+// sets the flag Log.swapping; see whileSwapping.
 
 // maxFileOps is how many file operations of a log dir may be in system calls at once. Each of them occupies a thread
 // for as long as the disk hangs.
@@ -24,7 +26,7 @@ const maxFileOps = 16
 
 // fileOpState is the state of a log's file operations. Guarded by Log.mu.
 type fileOpState struct {
-	running bool
+	running bool // a file operation is in progress
 	// wanted is what the last append that returned ErrWouldBlock lacked. AwaitAppends provides it.
 	wanted appendNeeds
 	// err is why AwaitAppends failed to provide it. The next append that lacks something returns err.
@@ -37,9 +39,9 @@ type appendNeeds struct {
 	batchBytes int64
 	roll       bool           // the batch belongs in the next segment
 	priority   space.Priority // how much of the last free disk space the batch may use; its log may allow more
-	// below is for an empty follower whose first batch begins before its log end offset. The first segment must then begin
-	// that many offsets before the log end offset. In all other cases below is 0.
-	below int64
+	// offsetsBelowEnd is 0, unless an empty follower receives a first batch that begins below its log end offset. It is then
+	// the distance between the two offsets, and the first segment must begin that far below the log end offset.
+	offsetsBelowEnd int64
 }
 
 // request records what an append lacks, and returns ErrWouldBlock.
@@ -47,8 +49,8 @@ type appendNeeds struct {
 // If the last AwaitAppends has failed, request clears that error and returns it instead. A batch with a higher priority than
 // the failed one does not get the error, because it may still get space.
 //
-// On a full disk, producers keep retrying. If their needs replaced those of a transaction marker, the marker would starve.
-// request therefore never replaces the needs of a batch with a higher priority.
+// On a full disk, producers keep retrying. If their needs replaced those of a transaction marker, the marker would never
+// get its space. request therefore never replaces the needs of a batch with a higher priority.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
 	s.err = nil
@@ -74,7 +76,7 @@ func (l *Log) awaitFileOp() {
 func (l *Log) runFileOp(op func() error) error {
 	invariant.Check(!l.fileOp.running, "a second file operation began")
 	if !l.canMaintain() {
-		return l.notMaintainable()
+		return l.cannotMaintainError()
 	}
 	l.fileOp.running = true
 	err := op()
@@ -83,8 +85,8 @@ func (l *Log) runFileOp(op func() error) error {
 	return err
 }
 
-// notMaintainable returns the error that says why canMaintain is false. Call it only in that case.
-func (l *Log) notMaintainable() error {
+// cannotMaintainError returns the error that says why canMaintain is false. Call it only in that case.
+func (l *Log) cannotMaintainError() error {
 	if err := l.dir.offline(); err != nil {
 		return err
 	}
@@ -94,9 +96,9 @@ func (l *Log) notMaintainable() error {
 	return ErrWouldBlock // a truncation is in progress
 }
 
-// withoutLock releases Log.mu while it calls f. Only a file operation may call it. f waits for one of the log dir's
-// maxFileOps slots, and the stall detector watches it. If f fails because the partition directory has disappeared, the log
-// dir goes offline.
+// withoutLock releases Log.mu while it calls f. Only a file operation may call it. withoutLock first waits for one of the
+// log dir's maxFileOps slots, and has f watched by the detector of stalled disks. If f fails because the partition directory
+// has disappeared, the log dir goes offline.
 func (l *Log) withoutLock(f func() error) error {
 	invariant.Check(l.fileOp.running, "Log.mu was released outside a file operation")
 	l.mu.Unlock()
@@ -135,13 +137,13 @@ func (l *Log) AwaitAppends() {
 func (l *Log) prepareAppend(needs appendNeeds) error {
 	priority := max(l.cfg.SpacePriority, needs.priority)
 	if l.Damaged() {
-		// Store first that the log has lost records. After new appends, recovery may no longer detect the loss.
+		// The log may have lost records. Save that fact first, because after new appends recovery may no longer detect the loss.
 		// saveDamage only logs a failure, and housekeeping tries again.
 		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
 	}
 	switch seg := l.segments.active(); {
 	case seg == nil:
-		return l.roller.createFirstActive(priority, needs.below)
+		return l.roller.createFirstActive(priority, needs.offsetsBelowEnd)
 	case seg.out == nil: // the segment is idle, and its files are closed
 		return l.activate(seg, priority)
 	case needs.roll:
@@ -164,7 +166,7 @@ func (l *Log) whileSwapping(f func()) {
 	l.changed.Broadcast()
 }
 
-// endSwap gives up Log.swapping for a caller that has set it itself, as compaction and Patch do. It takes Log.mu.
+// endSwap clears Log.swapping for a caller that has set it without whileSwapping, as compaction and Patch do. It takes Log.mu.
 func (l *Log) endSwap() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// logID says which log is meant, and where it is. It is immutable.
+// logID identifies a log and its directory. It is immutable.
 type logID struct {
 	dir       *Dir
 	topic     string // for a future log (the target of a move between log dirs), the name of its directory
@@ -39,7 +39,7 @@ type logID struct {
 type logFiles struct {
 	logID
 	topicID  [16]byte
-	priority space.Priority // with which the log was opened
+	priority space.Priority // the priority with which the log was opened
 }
 
 func (lf *logFiles) epochPath() string { return filepath.Join(lf.path, epochFileName) }
@@ -50,8 +50,8 @@ func (lf *logFiles) snapshotPath(offset int64) string {
 	return filepath.Join(lf.path, baseName(offset)+snapshotSuffix)
 }
 
-// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file. It records the file's
-// modification time in directory, by which the next start can tell that the file is unchanged.
+// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file. It stores the file's
+// modification time in directory.metadataMtimeNs. From that time, the next start can tell that the file is unchanged.
 func (lf *logFiles) checkPartitionMeta(directory *partitionDirectory) error {
 	err := dirmeta.EnsureTopicID(lf.dir.disk, lf.path, lf.topicID)
 	if err == nil {
@@ -78,20 +78,20 @@ func (lf *logFiles) retryWithReserve(f func() error) error {
 }
 
 // allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
-func (lf *logFiles) allocationFailed(path string, at int64, err error) error {
+func (lf *logFiles) allocationFailed(path string, pos int64, err error) error {
 	if vfs.IsNoSpace(err) {
 		lf.dir.stats.NoSpace.Add(1)
 		lf.dir.noteFull()       // makes Dir.Full true for this log dir
 		lf.dir.space.NoteFull() // tells all log dirs on the file system, any of which may have files to delete
-		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
+		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, pos)
 	}
-	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
+	return fmt.Errorf("allocate %s at %d: %w", path, pos, err)
 }
 
 // temporaryPath returns a new name for a segment file that has no base offset yet. The name ends in .deleted, so that a
 // start removes the file: the roll may never have happened, and the log may have continued in the previous segment.
 func (lf *logFiles) temporaryPath() string {
-	return filepath.Join(lf.path, fmt.Sprintf("prepared.%d%s%s", lf.dir.temporaryFiles.Add(1), logSuffix, deletedSuffix))
+	return filepath.Join(lf.path, fmt.Sprintf("prepared.%d%s%s", lf.dir.lastTempFileNumber.Add(1), logSuffix, deletedSuffix))
 }
 
 // createFile creates a segment file, preallocates its first part, and opens it for both writing and reading. Log.mu must
@@ -112,9 +112,10 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		return nil, err
 	}
 	var read *filecache.File
-	const allocated, need = 0, 1 // the file is empty, and grows as it would for its first byte
-	want := allocateTo(allocated, need, c)
-	to, err := lf.dir.space.Allocate(fd, allocated, want, leastStep, c.SpacePriority) // only leastStep if space is short
+	// The file is empty, and grows as it would for its first byte. If space is short, it gets only the minimum size.
+	const oldSize, neededSize = 0, 1
+	wantedSize := nextAllocatedSize(oldSize, neededSize, c)
+	newSize, err := lf.dir.space.Allocate(fd, oldSize, wantedSize, minStepBytes, c.SpacePriority)
 	if err != nil {
 		err = lf.allocationFailed(path, 0, err)
 	} else {
@@ -125,11 +126,11 @@ func (lf *logFiles) createFile(path string, c *LogConfig) (*preparedFile, error)
 		_ = lf.dir.disk.Remove(path)
 		return nil, err
 	}
-	return &preparedFile{path: path, out: newFile(fd, lf.dir.files), read: read, allocated: to}, nil
+	return &preparedFile{path: path, out: newFile(fd, lf.dir.files), read: read, allocatedBytes: newSize}, nil
 }
 
-// openForWriting opens a segment file of the given size. It also returns the file's last, partial block, which the next
-// direct write has to repeat.
+// openForWriting opens a segment file of the given size. It also returns the file's last, partial block, if any. Direct I/O
+// writes whole blocks, so the next write has to repeat those bytes.
 func (lf *logFiles) openForWriting(path string, size int64) (out *file, partial []byte, err error) {
 	if n := size % lf.dir.align; n > 0 {
 		read, err := lf.dir.files.Open(path)
@@ -149,8 +150,8 @@ func (lf *logFiles) openForWriting(path string, size int64) (out *file, partial 
 	return newFile(fd, lf.dir.files), partial, nil
 }
 
-// staysInMemory reports whether the indexes x have no files yet and must not get any, because the disk is full (the reserve
-// is released) and the log may not use the reserve.
+// staysInMemory reports whether a segment's indexes have no files yet and must not get any, because the disk is full (the
+// reserve is released) and the log may not use the reserve.
 func (lf *logFiles) staysInMemory(x *indexes) bool {
 	return x.offsets.InMemory() && x.times.InMemory() && lf.dir.space.Released() && !lf.priority.UsesReserve()
 }
@@ -187,10 +188,10 @@ func (lf *logFiles) snapshotOffsets() ([]int64, error) {
 // the offset of that snapshot. If there is none, it returns an empty state and minOffset. snapshots holds the offsets of the
 // log's snapshots, newest first.
 func (lf *logFiles) producersAt(snapshots []int64, minOffset, maxOffset, expirationMs int64) (*producer.State, int64) {
-	for _, at := range snapshots {
+	for _, offset := range snapshots {
 		s := producer.New(expirationMs)
-		if minOffset <= at && at <= maxOffset && s.ReadSnapshot(lf.snapshotPath(at)) == nil {
-			return s, at
+		if minOffset <= offset && offset <= maxOffset && s.ReadSnapshot(lf.snapshotPath(offset)) == nil {
+			return s, offset
 		}
 	}
 	return producer.New(expirationMs), minOffset
@@ -216,7 +217,7 @@ func (lf *logFiles) lowerStoredEnds(offset int64) {
 // renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that fails.
 // It returns the renamed paths and the number of segments that are done. err can be set even if all are done, for example
 // if a producer snapshot could not be removed.
-func (lf *logFiles) renameDropped(segments []*segment) (paths []string, n int, err error) {
+func (lf *logFiles) renameDropped(segments []*segment) (paths []string, doneCount int, err error) {
 	for i, s := range segments {
 		renamed, renameErr := lf.dir.renameDeleted(s.path, lf.dir.space.RetryWithReserve)
 		paths = append(paths, renamed...)
@@ -249,15 +250,15 @@ func (lf *logFiles) writeTxnIndex(path string, txns index.Txns) error {
 }
 
 // renameDeleted appends the suffix .deleted to the files of the segment at path, and returns their new paths. A longer name
-// may need a block of a full disk, so each rename runs through try, which may retry it.
+// may need a block of a full disk, so each rename runs through withRetry, which may free space and repeat it.
 //
 // The order makes a crash between two renames safe. The offset and time indexes go before the .log file, because they are
 // rebuilt if they are missing. The transaction index and its checksum go after it, because a segment without them would
 // appear to have no aborted transactions.
-func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
+func (d *Dir) renameDeleted(path string, withRetry func(func() error) error) (renamed []string, err error) {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
 		from := path + suffix
-		err := try(func() error { return d.disk.Rename(from, from+deletedSuffix) })
+		err := withRetry(func() error { return d.disk.Rename(from, from+deletedSuffix) })
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -335,11 +336,11 @@ func listOffsets(dir, suffix string) (offsets []int64, err error) {
 // offsetsIn is listOffsets for entries from os.ReadDir. They are sorted by name, which is by offset because of the leading zeros.
 func offsetsIn(entries []os.DirEntry, suffix string) (offsets []int64) {
 	for _, e := range entries {
-		stem, s := splitName(e.Name())
-		at, err := strconv.ParseInt(stem, 10, 64)
+		stem, fileSuffix := splitName(e.Name())
+		offset, err := strconv.ParseInt(stem, 10, 64)
 		// Accept only names that baseName could have produced: 20 digits without a sign.
-		if s == suffix && err == nil && at >= 0 && stem == baseName(at) {
-			offsets = append(offsets, at)
+		if fileSuffix == suffix && err == nil && offset >= 0 && stem == baseName(offset) {
+			offsets = append(offsets, offset)
 		}
 	}
 	return offsets
@@ -361,8 +362,8 @@ func splitName(name string) (stem, suffix string) {
 	return name, ""
 }
 
-// SideFiles returns the partition directory, for files that their owner can compute again from the log. Queues keep the
-// index of delayed messages and the key index there.
+// SideFiles gives access to the log's side files. Those are files that another package, their owner, keeps in the partition
+// directory and can compute again from the log. For example, a queue keeps its index of delayed messages and its key index there.
 //
 // The log does not flush side files, copy them to another log dir, or change them in a truncation or by retention. So the owner must
 // check their content and remove obsolete ones (see also LogConfig.UnusedSideFiles). It should ask Dir.CanSpare before it

@@ -14,18 +14,19 @@ import (
 //
 //   - A follower copies the batches from its leader.
 //   - A future log, which is a replica's new copy in another log dir, copies them from that replica.
-//   - The leader of a mirrored partition copies them from the source cluster. It is subject to the same limits as a producer.
+//   - The leader of a mirrored partition copies them from another cluster. It is subject to the same limits as a producer.
 //
-// The parameter named following is true for the first two.
+// The parameter asFollower is true for the first two.
 
 // followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
 const followerMemoryTimeout = 2 * time.Second
 
-// followerRunBytes is roughly how much a follower copies before it releases Log.mu, which event loops may be waiting for.
-const followerRunBytes = 64 << 10
+// followerBytesPerLock is roughly how much a follower copies before it releases Log.mu, which event loops may be waiting for.
+const followerBytesPerLock = 64 << 10
 
-// errSegmentsOverlap concerns a batch that begins below the end of a log whose records are all deleted. The log's segments
-// still cover some offsets of the batch. The log must discard those segments before it can store the batch whole.
+// errSegmentsOverlap means that the log must discard its segments before it can store a batch whole. The log is empty, because
+// all its records are deleted. But the batch begins below the log end offset, so the old segments still cover some of its
+// offsets.
 var errSegmentsOverlap = fmt.Errorf("%w: deleted records overlap the batch", ErrWouldBlock)
 
 // AppendAsFollower appends whole batches, and keeps the offsets and leader epochs that another log gave them. Producers'
@@ -45,10 +46,10 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	if err := l.checkBatches(batches); err != nil {
 		return err
 	}
-	const following = true
+	const asFollower = true
 	var deadline time.Time // of the wait for memory; zero until that wait begins
 	for {
-		rest, err := l.appendChecked(batches, following)
+		rest, err := l.appendChecked(batches, asFollower)
 		if len(rest) < len(batches) {
 			batches = rest
 			deadline = time.Time{} // the timeout applies to each batch anew
@@ -79,8 +80,8 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	}
 }
 
-// AppendWithEpochs is AppendAsFollower for batches from a compacted log, and epochs are the leader epochs of that log.
-// Compaction may have removed the first batches of an epoch, so the batches alone do not show where each epoch begins.
+// AppendWithEpochs is AppendAsFollower for batches from a compacted log. It also takes the leader epochs of that log,
+// because compaction may have removed the first batches of an epoch. The batches alone then do not show where the epoch begins.
 func (l *Log) AppendWithEpochs(batches []byte, epochs []epoch.Entry) error {
 	if err := l.checkBatches(batches); err != nil {
 		return err
@@ -109,8 +110,8 @@ func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return nil, err
 	}
-	const following = true
-	rest, err = l.appendChecked(batches, following)
+	const asFollower = true
+	rest, err = l.appendChecked(batches, asFollower)
 	if errors.Is(err, ErrBusy) {
 		err = ErrWouldBlock
 	}
@@ -123,8 +124,8 @@ func (l *Log) TryAppendAtOffsets(batches []byte) (rest []byte, err error) {
 	if err := l.checkBatches(batches); err != nil {
 		return batches, err
 	}
-	const following = false
-	rest, err = l.appendChecked(batches, following)
+	const asFollower = false
+	rest, err = l.appendChecked(batches, asFollower)
 	if errors.Is(err, errSegmentsOverlap) {
 		err = ErrOffsetOutOfRange // a leader's log is never restarted
 	}
@@ -158,42 +159,44 @@ func (l *Log) checkBatches(batches []byte) error {
 }
 
 // appendChecked appends batches that have passed checkBatches until one fails, and returns those that remain. It wakes
-// the writer only at the end, so that they share a commit.
-func (l *Log) appendChecked(batches []byte, following bool) (rest []byte, err error) {
-	size := len(batches)
-	wake := false
-	acknowledged := int64(-1) // the offset to report to OnDurable, or -1 for none
+// the log dir's writer only at the end, so that the batches share a group commit.
+func (l *Log) appendChecked(batches []byte, asFollower bool) (rest []byte, err error) {
+	totalBytes := len(batches)
+	mustWakeWriter := false
+	writtenOffset := int64(-1) // the offset to report to OnDurable, or -1 for none
 	for len(batches) > 0 && err == nil {
-		l.mu.Lock() // for one run of about followerRunBytes
-		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
+		l.mu.Lock() // released again after about followerBytesPerLock
+		for copied := 0; len(batches) > 0 && copied < followerBytesPerLock; {
 			b := batch.Batch(batches)
 			b = b[:b.Size()]
 			var next afterAppend
 			stored := l.nextToStore(b)
-			next, err = l.appendAt(stored, following)
+			next, err = l.appendAt(stored, asFollower)
 			if err != nil {
 				break
 			}
-			wake = wake || next.wakeWriter
-			if next.durable { // the batch counts as written already
-				acknowledged = stored.NextOffset()
+			mustWakeWriter = mustWakeWriter || next.wakeWriter
+			if next.notifyDurable { // with durability=async, the batch counts as written already
+				writtenOffset = stored.NextOffset()
 			}
 			copied += len(stored)
-			if stored.NextOffset() == b.NextOffset() { // otherwise a filler was stored in the gap before b
+			// If only a filler for the gap before the batch was stored (see nextToStore), the batch is tried again.
+			if stored.NextOffset() == b.NextOffset() {
 				batches = batches[len(b):]
 			}
 		}
 		l.mu.Unlock()
 	}
-	if wake {
-		l.write.wakeWriter(size)
+	if mustWakeWriter {
+		l.write.wakeWriter(totalBytes)
 	}
-	l.write.notifyDurable(acknowledged)
+	l.write.notifyDurable(writtenOffset)
 	return batches, err
 }
 
-// nextToStore returns the batch to append next on the way to the end of b. That is b itself or, in two rare cases, a
-// filler: a batch without records that only covers a range of offsets. Log.mu must be held.
+// nextToStore returns what to append next for an incoming batch. That is usually the batch itself. In two rare cases it is a
+// filler, a batch without records that only covers a range of offsets. The filler then either replaces the incoming batch or
+// precedes it. Log.mu must be held.
 func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 	end := l.end.Load()
 	switch {
@@ -214,7 +217,7 @@ func (l *Log) nextToStore(b batch.Batch) batch.Batch {
 }
 
 // appendAt appends one batch at its own offsets. Log.mu must be held.
-func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err error) {
+func (l *Log) appendAt(b batch.Batch, asFollower bool) (next afterAppend, err error) {
 	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
 	if epoch < l.epochs.Latest() && !l.appendsBlocked() { // a blocked append changes nothing, and is tried again
 		// The log may have a higher epoch without records, if it was the leader and was deposed before its first write.
@@ -227,36 +230,38 @@ func (l *Log) appendAt(b batch.Batch, following bool) (next afterAppend, err err
 	if err := l.checkContinues(base, last); err != nil {
 		return next, err
 	}
-	// A large gap in the offsets forces a roll. checkLeap keeps such batches from creating too many small segments.
-	if err := l.roller.checkLeap(last, following); err != nil {
+	// A large gap in the offsets forces a roll. checkOffsetGap keeps such batches from creating too many small segments.
+	if err := l.roller.checkOffsetGap(last, asFollower); err != nil {
 		return next, err
 	}
 	now := l.dir.nowMs()
+	// The priority says how much of the last free disk space the batch may use.
 	priority := l.leaderPriority(b, TxnRules{})
-	if following {
+	if asFollower {
 		priority = l.followerPriority(b)
 	}
 	seg, err := l.segmentFor(b, priority, last, epoch, now)
 	if err != nil {
 		if len(l.segments) == 0 {
 			// AwaitAppends will create the first segment. If the batch begins below the log end offset, so must the
-			// segment.
-			l.fileOp.wanted.below = max(l.end.Load()-base, 0)
+			// segment. Tell AwaitAppends by how many offsets.
+			l.fileOp.wanted.offsetsBelowEnd = max(l.end.Load()-base, 0)
 		}
 		return next, l.dir.busyIfOutOfFiles(err)
 	}
 	if base < seg.nextOffset { // a roll has started the segment at the log end offset, which is inside the batch
 		return next, errSegmentsOverlap
 	}
-	if err := l.reserveMemory(seg, b, following); err != nil {
+	if err := l.reserveMemory(seg, b, asFollower); err != nil {
 		return next, err
 	}
 	l.tail.write(seg, seg.size, b)
 	l.recordAppend(seg, b, base, last, epoch, now)
 	if b.IsControl() {
-		// A marker may invalidate a verification that is in progress for its producer (see BeginVerification). That depends
-		// on whether the marker has bumped the producer epoch, which a copied marker does not show. The safe assumption is
-		// that it has not, because Revoke then always invalidates the verification.
+		// A transaction marker may end a transaction that is being verified with the coordinator (see BeginVerification),
+		// and must then invalidate the verification. Whether it does depends on whether the marker has bumped the producer
+		// epoch, which a copied marker does not show. The safe assumption is that it has not, because Revoke then always
+		// invalidates the verification.
 		const bumpsEpoch = false
 		l.producers.Revoke(b, bumpsEpoch)
 	}

@@ -77,8 +77,8 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	// An ordinary log gets its directory with its first append. Create this one now, because it tells the next start that
-	// there is a move to resume. runFileOp lets createDirectory release Log.mu around its system calls.
+	// An ordinary log gets its directory with its first append. Create this one now, because after a restart it shows
+	// that there is a move to resume. runFileOp lets createDirectory release Log.mu around its system calls.
 	l.mu.Lock()
 	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
@@ -122,7 +122,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if l.start.Load() < start { // take over the log start offset of the current log
 		l.start.Store(start)
 	}
-	var unsynced []string
+	var unsynced []string // the paths, without a suffix, of the segments that are not sealed
 	for _, s := range l.segments {
 		if !s.sealed() {
 			unsynced = append(unsynced, s.path)
@@ -178,30 +178,33 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	return vfs.SyncDir(disk, l.dir.opts.Path)
 }
 
-// Promote durably renames the directory of a sealed future log from name to the partition's name, so that OpenLog opens
-// it. A directory that already has the partition's name is set aside. After an error or a crash, call Promote again. It
-// waits for file descriptors, and may use the reserve of a full disk.
-func (d *Dir) Promote(name, topic string, partition int32) error {
-	// Wait until the journal has no data of a deleted log of this name. After a crash it would be replayed into this log.
+// Promote durably renames the directory of a sealed future log from futureName to the partition's name, so that OpenLog
+// opens it. A directory that already has the partition's name is set aside under another name. After an error or a crash, call
+// Promote again.
+//
+// If the process is out of file descriptors, Promote waits for one. If the disk is full, it uses the log dir's reserved space.
+func (d *Dir) Promote(futureName, topic string, partition int32) error {
+	// A deleted log with the partition's name may still have data in the journal, the log dir's write-ahead log. Wait until
+	// that data is gone, because after a crash it would be replayed into this log.
 	d.AwaitName(topic, partition)
 	return d.retryOnEMFILE(func() error {
-		return d.space.RetryWithReserve(func() error { return d.promote(name, topic, partition) })
+		return d.space.RetryWithReserve(func() error { return d.promote(futureName, topic, partition) })
 	})
 }
 
-// promote is one attempt of Promote. Each step can be repeated. name is that of the future log's directory.
-func (d *Dir) promote(name, topic string, partition int32) error {
+// promote is one attempt of Promote. Each step can be repeated.
+func (d *Dir) promote(futureName, topic string, partition int32) error {
 	path := d.logPath(topicPartition{topic, partition})
-	from := filepath.Join(d.opts.Path, name)
+	from := filepath.Join(d.opts.Path, futureName)
 	if _, err := os.Lstat(from); errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Lstat(path); err == nil { // an earlier call has done the rename
-			return d.forgetFuture(name, partition)
+			return d.forgetFuture(futureName, partition)
 		}
 	}
 	// Copy the checkpoint entries to the partition's name. Those under the future log's name are removed only after the
 	// rename. So after a crash, the entries exist under whichever name the directory has.
 	for _, c := range d.checkpoints() {
-		if o, ok := c.Get(name, partition); ok {
+		if o, ok := c.Get(futureName, partition); ok {
 			c.Set(topic, partition, o)
 		} else {
 			c.Remove(topic, partition) // any such entry is about another log
@@ -210,8 +213,8 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 			return err
 		}
 	}
-	// What the last clean shutdown and the journal replay have recorded under the partition's name is about another log.
-	d.manifest.forget(topicPartition{topic, partition})
+	// Drop what the last clean shutdown and the journal replay have recorded under the partition's name. It is about another log.
+	d.manifest.take(topicPartition{topic, partition})
 	d.replayed.forget(filepath.Base(path))
 	if _, err := os.Lstat(path); err == nil {
 		aside := d.orphanPath(filepath.Base(path))
@@ -223,16 +226,16 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 	if err := d.disk.Rename(from, path); err != nil {
 		return fmt.Errorf("promote future log: %w", err)
 	}
-	return d.forgetFuture(name, partition)
+	return d.forgetFuture(futureName, partition)
 }
 
 // forgetFuture is the last step of Promote. It makes the rename durable, and removes the checkpoint entries under the
 // future log's name.
-func (d *Dir) forgetFuture(name string, partition int32) error {
+func (d *Dir) forgetFuture(futureName string, partition int32) error {
 	if err := vfs.SyncDir(d.disk, d.opts.Path); err != nil {
 		return err
 	}
-	d.removeCheckpointEntries(name, partition)
+	d.removeCheckpointEntries(futureName, partition)
 	return nil
 }
 
@@ -261,7 +264,7 @@ func (d *Dir) Discard(name string) error {
 }
 
 // RecordedEnd returns the highest offset that the log dir has recorded as durable for a log that is not open, as its
-// recovery point or in .millrace_ends. known is false if neither has an entry for the log.
+// recovery point or in the file .millrace_ends. known is false if neither has an entry for the log.
 func (d *Dir) RecordedEnd(topic string, partition int32) (offset int64, known bool) {
 	recoveryPoint, hasPoint := d.recoveryPoints.Get(topic, partition)
 	end, hasEnd := d.ends.Get(topic, partition)

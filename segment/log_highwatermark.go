@@ -9,7 +9,8 @@ import (
 const (
 	highWatermarkFile                      = "replication-offset-checkpoint"
 	defaultHighWatermarkCheckpointInterval = 5 * time.Second
-	// noHighWatermark is the high watermark of a log whose owner has set none. It bounds nothing.
+	// noHighWatermark is the high watermark of a log until SetHighWatermark is called. It is above every offset, so it
+	// restricts neither retention nor compaction.
 	noHighWatermark = math.MaxInt64
 )
 
@@ -19,7 +20,7 @@ const (
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
 	// A transaction is stable once the high watermark has passed its marker. If offset passes the marker of the earliest
-	// unstable transaction, FirstUnstableOffset advances.
+	// unstable transaction, publishUnstable advances FirstUnstableOffset.
 	if offset > l.unstable.markerOffset.Load() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -45,16 +46,16 @@ func (l *Log) noteHighWatermark() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lifecycle.closed() { // the entry may belong to a re-created partition
+	if l.lifecycle.closed() { // the partition may have been created again, and the entry then belongs to the new log
 		return
 	}
 	// The durable offset cannot be relied on while a truncation lowers it, or until what recovery has found is synced.
 	if l.truncating() || l.recovery.needsSync {
 		return
 	}
-	h := l.dir.highWatermarks
-	if stored, _ := h.Get(l.topic, l.partition); stored != l.committedAndDurable() {
-		h.Set(l.topic, l.partition, l.committedAndDurable())
+	checkpoints := l.dir.highWatermarks
+	if stored, _ := checkpoints.Get(l.topic, l.partition); stored != l.committedAndDurable() {
+		checkpoints.Set(l.topic, l.partition, l.committedAndDurable())
 	}
 }
 
@@ -62,8 +63,8 @@ func (l *Log) noteHighWatermark() {
 // and, if withHighWatermarks is set, the high watermarks. Logs change their entries in these files only in memory.
 // saveOffsets skips unchanged files.
 func (d *Dir) saveOffsets(withHighWatermarks bool) error {
-	// Write the damage first. Recovery detects lost records by a stored high watermark above the log end offset, and that
-	// evidence is gone once a lower high watermark is on disk.
+	// Write the first damaged offsets before the high watermarks. Recovery detects lost records by a stored high watermark
+	// above the log end offset, and that evidence is gone once a lower high watermark is on disk.
 	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil {
 		return err
 	}

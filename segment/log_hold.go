@@ -6,28 +6,31 @@ import (
 	"time"
 )
 
-// A hold is an offset from which retention must keep the records, because the hold's owner still needs them. Queues use a
-// hold to keep delayed messages until they are delivered. LogConfig.Holds names the holds of a log. Whenever the log is
-// opened or truncated, each hold begins at the log start offset, and its owner raises it from there.
+// A hold is an offset at or above which retention must keep the records, because the hold's owner still needs them. For
+// example, a topic that is a queue can delay messages, and uses a hold to keep them until they are delivered. LogConfig.Holds
+// names the holds of a log. Whenever the log is opened or truncated, each hold begins at the log start offset, and its owner
+// raises it from there.
 //
 // AdvanceStartOffset ignores the holds. Its callers respect them by asking Held or LimitToHolds first.
 
 // raisedHold is the offset to which the owner of a hold has raised it.
 type raisedHold struct {
-	offset      int64 // records from here on are kept
-	truncations int64 // Log.truncations at that time; a later truncation voids offset, as new records may then lie below it
+	offset int64 // records at or above this offset are kept
+	// truncationCount is the value of Log.truncations when the hold was raised. A later truncation makes offset invalid,
+	// because new records may then lie below it.
+	truncationCount int64
 }
 
-// held returns the offset from which the named hold keeps records. With an empty name it returns the lowest offset of all
+// holdOffset returns the current offset of the named hold. With an empty name it returns the lowest offset of all
 // holds. If the log has no such hold, it returns the log end offset. Log.mu must be held.
-func (r *retention) held(name string) int64 {
+func (r *retention) holdOffset(name string) int64 {
 	lowest := r.log.end.Load()
 	for hold := range strings.FieldsSeq(r.log.cfg.Holds) {
 		if name != "" && hold != name {
 			continue
 		}
 		offset := r.log.start.Load()
-		if h := r.raised[hold]; h.truncations == r.log.truncations.Load() { // not truncated since the hold was raised
+		if h := r.raisedHolds[hold]; h.truncationCount == r.log.truncations.Load() { // not truncated since the hold was raised
 			offset = max(offset, h.offset)
 		}
 		lowest = min(lowest, offset)
@@ -35,13 +38,13 @@ func (r *retention) held(name string) int64 {
 	return lowest
 }
 
-// Held returns two offsets. held is the offset from which the named hold keeps records; an empty name stands for all holds.
-// wanted is the offset below which retention or a caller of LimitToHolds would delete records if there were no holds.
+// Held returns two offsets. held is the offset at or above which the named hold keeps records; an empty name stands for all
+// holds. wanted is the offset below which retention or a caller of LimitToHolds would delete records if there were no holds.
 func (l *Log) Held(name string) (held, wanted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	held = l.retention.held(name)
-	wanted = min(max(l.retention.expired, l.retention.requested), l.end.Load())
+	held = l.retention.holdOffset(name)
+	wanted = min(max(l.retention.startWithoutHolds, l.retention.requestedLogStart), l.end.Load())
 	return held, wanted
 }
 
@@ -50,13 +53,13 @@ func (l *Log) Held(name string) (held, wanted int64) {
 func (l *Log) RaiseHold(name string, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.retention.raised == nil {
-		l.retention.raised = map[string]raisedHold{}
+	if l.retention.raisedHolds == nil {
+		l.retention.raisedHolds = map[string]raisedHold{}
 	}
-	before := l.retention.held(name)
-	l.retention.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
+	before := l.retention.holdOffset(name)
+	l.retention.raisedHolds[name] = raisedHold{max(before, offset), l.truncations.Load()}
 	// If the hold has kept expired records from being deleted, run retention now instead of at its next periodic pass.
-	keptExpired := l.retention.expired > before // expired is how far the last pass would have deleted without holds
+	keptExpired := l.retention.startWithoutHolds > before // startWithoutHolds is how far the last pass would have deleted without holds
 	if offset > before && keptExpired && !l.lifecycle.closed() {
 		l.dir.fileWorker.Submit(l.retention.job)
 	}
@@ -67,11 +70,12 @@ func (l *Log) RaiseHold(name string, offset int64) {
 func (l *Log) LimitToHolds(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.retention.requested = offset
-	return min(offset, l.retention.held(""))
+	l.retention.requestedLogStart = offset
+	const allHolds = ""
+	return min(offset, l.retention.holdOffset(allHolds))
 }
 
-// LimitRetention keeps retention from deleting the records from offset on. math.MaxInt64 removes the limit. Replication
+// LimitRetention keeps retention from deleting the records at or above offset. math.MaxInt64 removes the limit. Replication
 // uses it for the records that a lagging follower needs, and for those that tiering has not copied to the remote store
 // yet. Unlike a hold, the limit survives a truncation, and Held and LimitToHolds ignore it. The limit is kept in memory
 // only. LimitRetention does not block.
@@ -82,18 +86,19 @@ func (l *Log) LimitRetention(offset int64) {
 	//   - The limit rises.
 	//   - The log gets its first limit, and LogConfig.AwaitsLimit has kept retention from deleting anything until now. The
 	//     first limit replaces math.MaxInt64, so it shows here as a limit that falls.
-	raised := offset > l.retention.limit
-	mayBeFirstLimit := offset < l.retention.limit && l.cfg.AwaitsLimit
+	raised := offset > l.retention.limitOffset
+	mayBeFirstLimit := offset < l.retention.limitOffset && l.cfg.AwaitsLimit
 	if raised || mayBeFirstLimit {
 		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
-	l.retention.limit = offset
+	l.retention.limitOffset = offset
 }
 
-// keepFrom returns the offset from which retention must keep the records. Log.mu must be held.
-func (r *retention) keepFrom() int64 {
-	if r.log.cfg.AwaitsLimit && r.limit == math.MaxInt64 { // tiering has not set its limit yet
+// effectiveLimit returns the offset at or above which the limit of LimitRetention keeps the records. It ignores the holds.
+// Log.mu must be held.
+func (r *retention) effectiveLimit() int64 {
+	if r.log.cfg.AwaitsLimit && r.limitOffset == math.MaxInt64 { // tiering has not set its limit yet
 		return 0 // keep everything
 	}
-	return r.limit
+	return r.limitOffset
 }

@@ -16,10 +16,10 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A log that has not been appended to for a while becomes idle. It then holds no open file, memory map, slab or
-// preallocated space, and its files look as they do after a clean shutdown. The next append activates it again. When
-// very many logs are being written, the least recently used ones are closed early, so that the process stays within its
-// limit of open files.
+// A log that has not been appended to for a while becomes idle. It then holds no open file, memory map, slab (write
+// buffer) or preallocated space, and its files look as they do after a clean shutdown. The next append activates it again.
+// In this file, to close a log means to make it idle. When very many logs are being written, the least recently used ones
+// are closed early, so that the process stays within its limit of open files.
 //
 // Closing and activating are file operations: they run through Log.runFileOp, one at a time for each log, and appends wait
 // for them. They begin and end with Log.mu held, and release it around their system calls with withoutLock.
@@ -31,19 +31,19 @@ const idleTimeout = time.Minute
 const idleTimeoutDiskFull = 2 * time.Second
 
 // evictBatchSize is the least number of logs that evictIdle tries to close in one call, unless that is more than half of
-// the open logs. Logs are closed in batches because closing needs a checkpoint first.
+// the open logs. Logs are closed in batches because a log can be closed only after a checkpoint has flushed its segment.
 const evictBatchSize = 256
 
-// openLogs is the set of logs whose active segment is open. Housekeeping visits them every second, and closes some
-// (evictIdle) in three cases:
+// openLogs is the set of logs whose active segment is open. The log dir's housekeeping goroutine visits them every second,
+// and closes some (evictIdle) in three cases:
 //
-//   - More than 90% of limit are open.
-//   - The process is close to its limit of open files (filesShort).
+//   - The number of open logs is above 90% of openLogs.limit.
+//   - The process is close to its limit of open files (nearFileLimit).
 //   - A system call has failed for lack of a descriptor (outOfFiles).
 type openLogs struct {
-	limit      int         // how many logs may be open at once
-	highFile   int         // the descriptor number from which filesShort is true; 0 if open files are not limited
-	outOfFiles atomic.Bool // the process ran out of file descriptors, even below the limit
+	limit       int         // how many logs may be open at once
+	fdThreshold int         // nearFileLimit is true once this many descriptors are in use; 0 if there is no limit
+	outOfFiles  atomic.Bool // the process ran out of file descriptors, however few logs were open
 
 	mu    sync.Mutex
 	logs  map[*Log]struct{}
@@ -71,14 +71,14 @@ func (o *openLogs) admits(l *Log) bool {
 	return open
 }
 
-// filesShort reports whether the process is close to its limit of open files. The last descriptors must stay free for other
+// nearFileLimit reports whether the process is close to its limit of open files. The last descriptors must stay free for other
 // nodes, the metadata log and files that are open briefly. openLogs.limit alone does not keep them free, because logs and
-// connections together are allowed more descriptors than the process may have. While filesShort is true, logs therefore give
+// connections together are allowed more descriptors than the process may have. While nearFileLimit is true, logs therefore give
 // up descriptors even if they are below openLogs.limit.
 //
-// filesShort opens a descriptor as a probe: the kernel gives it the lowest free number, so at least that many are in use.
-func (o *openLogs) filesShort() bool {
-	if o.highFile == 0 || o.count.Load() <= minOpenLogs {
+// nearFileLimit opens a descriptor as a probe: the kernel gives it the lowest free number, so at least that many are in use.
+func (o *openLogs) nearFileLimit() bool {
+	if o.fdThreshold == 0 || o.count.Load() <= minOpenLogs {
 		return false
 	}
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
@@ -86,12 +86,14 @@ func (o *openLogs) filesShort() bool {
 		return err == unix.EMFILE
 	}
 	_ = unix.Close(fd) // nothing was written
-	return fd >= o.highFile
+	return fd >= o.fdThreshold
 }
 
-// highFile returns the value for openLogs.highFile. It is a little below the descriptor number from which the broker
-// refuses clients. It is 0 if the process has no limit of open files, or the limit is unknown.
-func highFile() int {
+// fdThreshold returns the value for openLogs.fdThreshold, or 0 if the process's limit of open files is absent or unknown.
+//
+// The broker refuses clients when only an eighth of the descriptors, and at most 512, are free (clientFileLimit in package
+// broker). fdThreshold keeps a few more free, so that logs give up descriptors before clients are refused.
+func fdThreshold() int {
 	var r unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil || r.Cur >= math.MaxInt32 {
 		return 0
@@ -121,7 +123,8 @@ const (
 	minOpenLogs   = 16 // the least number of files that either share gets
 )
 
-// fileLimits returns, for each of dirs log dirs, how many logs may be open and how many files may be open for reading.
+// fileLimits returns how many logs may be open in one log dir, and how many of its files may be open for reading. dirs is
+// the number of log dirs, which share the process's limit equally.
 func fileLimits(dirs int) (logs, reading int) {
 	logs, reading = math.MaxInt32, math.MaxInt32
 	var r unix.Rlimit
@@ -133,15 +136,15 @@ func fileLimits(dirs int) (logs, reading int) {
 	return logs, reading
 }
 
-// MaxOpenLogs returns how many logs in each of dirs log dirs can be open for appending at once. With dirs == 1 that is
-// the limit of the whole process.
+// MaxOpenLogs returns how many logs of one log dir can be open for appending at once. dirs is the number of log dirs, so
+// MaxOpenLogs(1) is the limit of the whole process.
 func MaxOpenLogs(dirs int) int {
 	logs, _ := fileLimits(dirs)
 	return logs
 }
 
-// MaxFilesPerReader returns how many segment files one reader should hold open at once on a node with dirs log dirs, so
-// that a stuck reader does not keep others from reading.
+// MaxFilesPerReader returns how many segment files one reader should hold open at once. That is only a fraction of the
+// limit for all readers, so that a stuck reader does not keep others from reading. dirs is the number of log dirs.
 func MaxFilesPerReader(dirs int) int {
 	_, reading := fileLimits(dirs)
 	return max(reading/8, 1)
@@ -150,10 +153,10 @@ func MaxFilesPerReader(dirs int) int {
 // checkOpenLimit returns ErrBusy if the log may not open its active segment because too many logs are open, and asks
 // housekeeping to close some. Log.mu must be held.
 func (l *Log) checkOpenLimit() error {
-	if l.cfg.SpacePriority.UsesReserve() { // the broker cannot work without this log
+	if l.cfg.SpacePriority.UsesReserve() { // the broker cannot work without such a log, so the limit does not apply
 		return nil
 	}
-	if l.dir.openLogs.admits(l) && !l.dir.openLogs.filesShort() {
+	if l.dir.openLogs.admits(l) && !l.dir.openLogs.nearFileLimit() {
 		return nil
 	}
 	l.dir.housekeeping.wake()
@@ -172,7 +175,7 @@ func (l *Log) markOpen() {
 func (d *Dir) evictIdle() {
 	logs := d.openLogs.list()
 	limit := d.openLogs.limit
-	if d.openLogs.outOfFiles.Swap(false) || d.openLogs.filesShort() {
+	if d.openLogs.outOfFiles.Swap(false) || d.openLogs.nearFileLimit() {
 		limit = min(limit, len(logs)) // connections hold the remaining descriptors, so the logs count as at their limit
 		d.files.CloseUnused()
 	}
@@ -180,11 +183,11 @@ func (d *Dir) evictIdle() {
 	if len(logs) <= limit*9/10 {
 		return
 	}
-	leastBatch := min(len(logs)/2, evictBatchSize)
-	excess := max(len(logs)-limit*8/10, leastBatch)
+	minBatch := min(len(logs)/2, evictBatchSize)
+	excess := max(len(logs)-limit*8/10, minBatch)
 	type aged struct {
-		log *Log
-		at  int64
+		log          *Log
+		lastAppendMs int64
 	}
 	all := make([]aged, len(logs))
 	for i, l := range logs {
@@ -192,7 +195,7 @@ func (d *Dir) evictIdle() {
 		all[i] = aged{l, l.roller.lastAppendMs}
 		l.mu.Unlock()
 	}
-	slices.SortFunc(all, func(a, b aged) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(all, func(a, b aged) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	for _, a := range all {
 		if excess <= 0 {
 			return
@@ -212,8 +215,9 @@ func (d *Dir) evictIdle() {
 func (l *Log) busy(seg *segment) bool {
 	changingFiles := l.fileOp.running || l.swapping // swapping: sealed segments are being replaced or removed
 	writing := !l.write.idle() || l.checkpoint.pending != nil
-	// The file worker gives seg its final name, preallocates it (extending) and enlarges its indexes (growing).
-	awaitsFileWorker := !seg.named || seg.extending || seg.growing
+	// In the background, the log dir's file worker gives seg its final name (named), preallocates it (extending) and enlarges
+	// its indexes (growing).
+	awaitsFileWorker := !seg.hasFinalName || seg.extending || seg.growingIndexes
 	working := changingFiles || writing || awaitsFileWorker
 
 	previousUnsealed := len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
@@ -279,8 +283,8 @@ func (l *Log) deactivate(seg *segment) error {
 	seg.closeOut()     // the descriptor for writing
 	seg.handle.Close() // the descriptor for reading
 	seg.allocated = seg.size
-	l.tail.parkAll()                                         // the pool may now reuse the slabs
-	l.write.marks, l.write.points = markQueue{}, pointRing{} // frees the remembered batch boundaries
+	l.tail.parkAll()                                        // the pool may now reuse the slabs
+	l.write.marks, l.write.points = markQueue{}, markRing{} // frees the remembered batch boundaries
 	l.dir.openLogs.remove(l)
 	l.dir.stats.IdleCloses.Add(1)
 	return nil
@@ -358,15 +362,15 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 		return err
 	}
 	old := seg.indexes.Load()
-	seg.takeIndexes(x, indexBytes)
+	seg.setIndexes(x, indexBytes)
 	old.release()
 	seg.out = out
-	l.tail.partial = partial
-	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, and reads
-	// verify only what they take from files. So set reopenedAt, below which a replicated log reads from the file. That is
-	// unnecessary if an older slab still has the same bytes, which shows that the block is intact.
+	l.tail.partialBlock = partial
+	// The next append copies the partial block into a slab. The block came from the file and may be corrupt, but reads do not
+	// verify what they take from slabs. So set sizeAtReopen: below that position, a replicated log reads from the file, and
+	// verifies the data. That is unnecessary if an older slab still has the same bytes, which shows that the block is intact.
 	if !l.tail.holds(seg, size-int64(len(partial)), partial) {
-		seg.reopenedAt = size
+		seg.sizeAtReopen = size
 	}
 	seg.setState(segmentActive)
 	l.markOpen()

@@ -11,23 +11,25 @@ import (
 )
 
 // This file finds the position of the batch that holds an offset. The offset index is sparse, so a lookup begins at the
-// nearest index entry and follows batch headers from there. It takes each header from the tail slabs if it is in memory,
-// and otherwise from the segment's file. Index entries and headers may be corrupt. A wrong index is rebuilt, and an invalid
-// header is reported with integrity.corrupt, which requests a scrub of the segment and returns the reader's error.
+// nearest index entry and follows batch headers from there. It takes each header from the tail slabs, the buffers that keep
+// a log's newest bytes in memory, or else from the segment's file.
+//
+// Index entries and headers may be corrupt. A wrong index is rebuilt. An invalid header is reported with integrity.reportCorruptRead,
+// which returns the error for the reader and requests a scrub: a check of the whole segment that finds its corrupt ranges.
 //
 // A reader holds Log.mu only for single steps. It gets errReplaced, and must start over, if compaction has replaced its
 // segment.
 
 // batchLocation is the position and the offsets of a batch.
 type batchLocation struct {
-	seg        *segment
-	pos        int64
-	size       int64 // of the batch, bytes
-	base, last int64 // first and last offset
+	seg                    *segment
+	pos                    int64
+	size                   int64 // of the batch, bytes
+	baseOffset, lastOffset int64 // first and last offset
 }
 
-// end returns the batch boundary (a mark) after the batch.
-func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.last + 1} }
+// end returns the boundary after the batch. A mark is such a boundary: a segment, a position in it, and the offset there.
+func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.lastOffset + 1} }
 
 // headerSize is how much of a batch a lookup reads.
 const headerSize = batch.HeaderSize
@@ -36,8 +38,8 @@ const headerSize = batch.HeaderSize
 // header is plausible and its base offset is not below minOffset. It does not check the CRC.
 func (s *segment) parseHeader(h []byte, pos, minOffset, size int64) (batchLocation, bool) {
 	b := batch.Batch(h)
-	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
-	ok := b.Magic() == 2 && p.size >= headerSize && pos+p.size <= size && p.base >= minOffset && p.last >= p.base
+	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, baseOffset: b.BaseOffset(), lastOffset: b.LastOffset()}
+	ok := b.Magic() == 2 && p.size >= headerSize && pos+p.size <= size && p.baseOffset >= minOffset && p.lastOffset >= p.baseOffset
 	return p, ok
 }
 
@@ -83,12 +85,12 @@ func (r reader) locate(offset int64) (batchLocation, error) {
 		return batchLocation{}, errReplaced
 	case next == nil:
 		return batchLocation{}, ErrOffsetOutOfRange
-	case next.baseOffset <= gapsBelow: // below gapsBelow, Kafka's compaction may have left gaps
+	case next.baseOffset <= gapsBelow: // Kafka's compaction may have left a gap here, so continue in the next segment
 		return r.locate(next.baseOffset)
 	}
 	// Otherwise segments have no gaps between them, so this file was cut short at a batch boundary, or the next one is
 	// missing. The corrupt range has offsets but no bytes.
-	return batchLocation{}, l.integrity.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
+	return batchLocation{}, l.integrity.reportCorruptRead(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
 }
 
 // readable returns the reason why the log cannot be read, or nil. If block is set, it waits for a truncation to end.
@@ -106,17 +108,17 @@ func (l *Log) readable(block bool) error {
 	return nil
 }
 
-// headerInTail parses the header of the batch that begins at the boundary m from the tail slabs. It returns false if the
-// header is not in memory, or lies in a corrupt range. The caller then does a full lookup, which reports the corruption.
+// headerInTail parses the header of the batch that begins at start, taking it from the tail slabs. It returns false if the
+// header is not in memory, or lies in a corrupt range. The caller then does a full lookup, which reports any corruption.
 // Log.mu must be held.
-func (r reader) headerInTail(m mark) (batchLocation, bool) {
-	seg, pos := m.seg, m.pos
+func (r reader) headerInTail(start mark) (batchLocation, bool) {
+	seg, pos := start.seg, start.pos
 	if seg.dropped {
 		return batchLocation{}, false
 	}
-	if pos == seg.size { // m is the end of its segment, so the batch can only be the first of the next one
-		i := r.log.segments.index(m.offset)
-		if seg = r.log.segments[i]; seg.baseOffset != m.offset {
+	if pos == seg.size { // start is the end of its segment, so the batch can only be the first of the next one
+		i := r.log.segments.index(start.offset)
+		if seg = r.log.segments[i]; seg.baseOffset != start.offset {
 			return batchLocation{}, false
 		}
 		pos = 0
@@ -128,27 +130,26 @@ func (r reader) headerInTail(m mark) (batchLocation, bool) {
 	if r.log.tail.copyOut(seg, pos, h[:]) < headerSize {
 		return batchLocation{}, false
 	}
-	p, ok := seg.parseHeader(h[:], pos, m.offset, seg.size)
-	return p, ok
+	return seg.parseHeader(h[:], pos, start.offset, seg.size)
 }
 
 // locateIn finds the first batch of seg whose last offset is at or above offset, and reports whether there is one.
 func (r reader) locateIn(seg *segment, offset int64) (batchLocation, bool, error) {
-	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true}
+	fromStart := headerWalk{seg: seg, expectedOffset: seg.baseOffset, wantedOffset: offset, atKnownBoundary: true}
 	walk := fromStart
-	reached := func(p batchLocation) bool { return p.last >= offset }
-	x, err := r.log.indexesOf(seg, r.block)
+	reached := func(p batchLocation) bool { return p.lastOffset >= offset }
+	segIndexes, err := r.log.indexesOf(seg, r.block)
 	if err != nil {
 		return batchLocation{}, false, err
 	}
-	if x != nil {
-		entryOffset, entryPos, ok := x.offsets.TryLookup(offset, r.block)
+	if segIndexes != nil {
+		entryOffset, entryPos, ok := segIndexes.offsets.TryLookup(offset, r.block)
 		if !ok {
 			return batchLocation{}, false, ErrWouldBlock
 		}
 		if entryPos > 0 { // 0 means that the index has no entry at or below offset
-			walk.pos, walk.least = int64(entryPos), entryOffset
-			walk.checked = false
+			walk.pos, walk.expectedOffset = int64(entryPos), entryOffset
+			walk.atKnownBoundary = false
 		}
 	}
 	p, found, err := r.walkHeaders(walk, reached)
@@ -168,42 +169,42 @@ var errBadIndex = errors.New("index does not match log")
 
 // headerWalk says where walkHeaders begins. There are two kinds of beginning:
 //
-//   - If checked is true, pos is a known batch boundary, and least is the lowest base offset that the batch there may have.
-//     A header that does not fit means that the segment is corrupt.
-//   - If checked is false, pos and least come from an index entry, which may be wrong. least is the last offset of the
-//     batch. A header that does not fit means errBadIndex.
+//   - If atKnownBoundary is true, a batch is known to begin at pos, and its base offset must be at least expectedOffset.
+//     A header that does not match means that the segment is corrupt.
+//   - Otherwise pos and expectedOffset come from an index entry, which may be wrong. The last offset of the batch must equal
+//     expectedOffset. A header that does not match means errBadIndex.
 type headerWalk struct {
-	seg     *segment
-	pos     int64
-	least   int64
-	checked bool
-	wanted  int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
+	seg             *segment
+	pos             int64
+	expectedOffset  int64
+	atKnownBoundary bool
+	wantedOffset    int64 // corrupt ranges that end at or below this offset are skipped; any other is an error
 }
 
 // walkHeaders follows batch headers to the first batch for which done returns true, and returns that batch. It returns
 // false if the segment ends first.
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
-	seg, pos, checked := walk.seg, walk.pos, walk.checked
-	expected := walk.least // for the batch at pos; its meaning depends on checked, as in headerWalk
-	w := headerWindows.Get().(*headerWindow)
-	defer headerWindows.Put(w)
+	seg, pos, atKnownBoundary := walk.seg, walk.pos, walk.atKnownBoundary
+	expected := walk.expectedOffset // for the batch at pos; its meaning depends on atKnownBoundary, as in headerWalk
+	window := headerWindows.Get().(*headerWindow)
+	defer headerWindows.Put(window)
 	windowPos, windowLen := int64(0), 0 // the window holds windowLen bytes of the segment, starting at windowPos
-	readSize := len(w.b) / 4            // how many bytes the next read of the file asks for
+	readSize := len(window.b) / 4       // how many bytes the next read of the file asks for
 	for {
 		// If pos is in a known corrupt range, step over the range or fail. badAt may also return a range after pos.
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
-			if walk.wanted < bad.ToOffset {
-				return batchLocation{}, false, l.integrity.corrupt(seg, bad)
+			if walk.wantedOffset < bad.ToOffset {
+				return batchLocation{}, false, l.integrity.reportCorruptRead(seg, bad)
 			}
 			pos, expected = bad.To, bad.ToOffset
-			checked = true // pos no longer comes from an index entry, which may have pointed into the range
+			atKnownBoundary = true // pos no longer comes from an index entry, which may have pointed into the range
 		}
 		// Take the header from the tail slabs if all of it is there.
-		var h []byte
+		var header []byte
 		l.mu.Lock()
 		size, endOffset := seg.size, seg.nextOffset
-		if !checked && pos+headerSize > size { // the index entry points beyond the last header
+		if !atKnownBoundary && pos+headerSize > size { // the index entry points beyond the last header
 			l.mu.Unlock()
 			return batchLocation{}, false, errBadIndex
 		}
@@ -211,65 +212,65 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			l.mu.Unlock()
 			return batchLocation{}, false, nil
 		}
-		var readEnd int64 // the file is read up to this position at most
-		fromSlab := 0     // bytes at the end of the header that were copied from a slab
-		written := seg.written
-		if n := l.tail.copyOut(seg, pos, w.b[:headerSize]); n == headerSize {
-			h = w.b[:headerSize]
+		var readEnd int64  // the file is read up to this position at most
+		bytesFromSlab := 0 // bytes at the end of the header that were copied from a slab
+		writtenEnd := seg.written
+		if n := l.tail.copyOut(seg, pos, window.b[:headerSize]); n == headerSize {
+			header = window.b[:headerSize]
 			windowLen = 0 // the copy has overwritten the window
 		} else {
-			// The header must come from the file. The file has only the bytes below written, so it may have only the first
-			// part of the header. In that case, copy the rest from its slab now, to its place in the window after that part.
-			readEnd = max(written, min(pos+headerSize, size))
-			if pos < written && written < readEnd {
-				readEnd = written
-				fromSlab = l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
+			// The header must come from the file. The file has only the bytes below writtenEnd, so it may have only the
+			// first part of the header. In that case, copy the rest from its slab now, to its place in the window after that part.
+			readEnd = max(writtenEnd, min(pos+headerSize, size))
+			if pos < writtenEnd && writtenEnd < readEnd {
+				readEnd = writtenEnd
+				bytesFromSlab = l.tail.copyOut(seg, writtenEnd, window.b[writtenEnd-pos:headerSize])
 			}
 		}
 		l.mu.Unlock()
 		// If the slabs did not have the header, take it from the window, which is first filled from the file if necessary.
 		inWindow := windowPos <= pos && pos+headerSize <= windowPos+int64(windowLen)
-		if h == nil && !inWindow {
-			n, err := r.readHeaders(seg, w.b[:min(int64(readSize), readEnd-pos)], pos, written)
+		if header == nil && !inWindow {
+			n, err := r.readHeaders(seg, window.b[:min(int64(readSize), readEnd-pos)], pos, writtenEnd)
 			if err != nil {
 				return batchLocation{}, false, err
 			}
 			// If the header straddles the end of the written bytes, its rest is already in the window, copied from the
 			// slab.
 			if reachedReadEnd := n == int(readEnd-pos); reachedReadEnd && n < headerSize {
-				n += fromSlab
+				n += bytesFromSlab
 			}
 			windowPos, windowLen = pos, n
 			if n < headerSize { // the file ends inside the header
 				rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: endOffset}
-				return batchLocation{}, false, l.integrity.corrupt(seg, rest)
+				return batchLocation{}, false, l.integrity.reportCorruptRead(seg, rest)
 			}
 		}
-		if h == nil {
-			h = w.b[pos-windowPos:][:headerSize]
+		if header == nil {
+			header = window.b[pos-windowPos:][:headerSize]
 		}
 		// Check the header by itself, and then against expected.
 		const anyOffset = 0
-		p, ok := seg.parseHeader(h, pos, anyOffset, size)
-		ok = ok && p.last < endOffset
-		if !checked {
-			if !ok || p.last != expected {
+		found, ok := seg.parseHeader(header, pos, anyOffset, size)
+		ok = ok && found.lastOffset < endOffset
+		if !atKnownBoundary {
+			if !ok || found.lastOffset != expected {
 				return batchLocation{}, false, errBadIndex
 			}
-			checked = true
-		} else if !ok || p.base < expected {
-			// Which offsets are lost is not known until a scrub, so the range has none.
+			atKnownBoundary = true
+		} else if !ok || found.baseOffset < expected {
+			// Which offsets are lost is not known until a scrub, so the corrupt range is reported without offsets.
 			rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: expected}
-			return batchLocation{}, false, l.integrity.corrupt(seg, rest)
+			return batchLocation{}, false, l.integrity.reportCorruptRead(seg, rest)
 		}
-		if done(p) {
-			return p, true, nil
+		if done(found) {
+			return found, true, nil
 		}
-		pos, expected = pos+p.size, p.last+1
-		if p.size >= int64(len(w.b)) {
+		pos, expected = pos+found.size, found.lastOffset+1
+		if found.size >= int64(len(window.b)) {
 			readSize = headerSize // batches are large, so read only their headers
 		} else {
-			readSize = len(w.b)
+			readSize = len(window.b)
 		}
 	}
 }
@@ -288,7 +289,7 @@ func (r reader) readHeaders(seg *segment, b []byte, pos, written int64) (int, er
 		return 0, ErrWouldBlock
 	}
 	if errors.Is(err, unix.EIO) {
-		r.log.dir.scrubber.suspect(r.log, seg) // a scrub finds out which range is unreadable
+		r.log.dir.scrubber.requestScrub(r.log, seg) // a scrub finds out which range is unreadable
 	}
 	return n, err
 }

@@ -69,7 +69,7 @@ func TestMaintenanceDoesNotHoldTheLogsMutexWhileItWaitsForTheDisk(t *testing.T) 
 			setNamed := func(named bool) {
 				l.mu.Lock()
 				defer l.mu.Unlock()
-				last.named = named
+				last.hasFinalName = named
 				l.dir.recoveryPoints.Set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 			}
 			setNamed(false)

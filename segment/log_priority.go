@@ -7,25 +7,26 @@ import (
 	"millrace/segment/space"
 )
 
-// On a nearly full disk, the space.Priority of a batch decides whether it may still be appended. Two kinds of space are kept
-// from producers. The headroom is free space that they must leave. The reserve is a file that is removed when the disk is
-// full. The priorities are, in rising order:
+// On a nearly full disk, the space.Priority of a batch decides whether it may still be appended. Producers may not use two kinds
+// of space. The headroom is free space that they must leave. The reserve is a preallocated file, which is removed to free its
+// space when the disk is full. The priorities are, in rising order:
 //
 //	Data     a producer's records, which are refused first
 //	Replica  records that a follower copies; they may use half of the headroom
 //	Broker   dead letters and copies of delayed messages; they may use all of the headroom
 //	Marker   transaction markers and a queue's small hidden batches (hasMarkerPriority); they may also use the reserve
 //
-// The headroom exists for queues. Before a queue can delete an old record, it may have to store the record again: as a dead
-// letter, or as a copy of a message that is still delayed.
+// The headroom exists for queues, which are topics that delete their records once they have been consumed. Before a queue can
+// delete an old record, it may have to store the record again. A record that could not be processed becomes a dead letter in
+// another topic. A message whose delivery is still delayed is copied.
 
 // maxReservedHiddenBytes is the size limit for a batch that gets the priority space.Marker without being a transaction
 // marker; see hasMarkerPriority.
 const maxReservedHiddenBytes = 256 << 10
 
 // hasMarkerPriority reports whether b has the priority space.Marker. Transaction markers have it, and so do the small
-// batches that the broker appends to a queue and hides from consumers. Retention deletes nothing above a queue's hold
-// (Log.RaiseHold), and the queue may have to append such a batch before it can raise the hold and so free space.
+// batches that the broker appends to a queue and hides from consumers. A queue has a hold, an offset above which retention
+// deletes nothing (Log.RaiseHold). The queue may have to append such a batch before it can raise the hold and so free space.
 func hasMarkerPriority(b batch.Batch) bool {
 	smallHiddenFromBroker := b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
 	return b.IsControl() || smallHiddenFromBroker
@@ -66,7 +67,7 @@ func (l *Log) NeedsHeadroom() bool {
 	return l.cfg.usesHeadroom()
 }
 
-// keepHeadroom makes the log dir keep headroom if a log with that configuration needs it.
+// keepHeadroom makes the log dir keep headroom if a log with the configuration c needs it.
 func (d *Dir) keepHeadroom(c *LogConfig) {
 	if c.usesHeadroom() {
 		d.space.KeepHeadroom()

@@ -9,12 +9,15 @@ import (
 	"millrace/segment/vfs"
 )
 
-// This file has two ways to read a log. Read returns references to slabs and files, and Batches copies and checks each
-// batch.
+// This file has two ways to read a log. Read copies nothing, and returns references to ranges of memory and of files. Batches
+// copies and checks each batch.
 //
-// Two terms recur. Padding is an empty batch that compaction leaves at the end of a segment; some clients cannot handle
-// it (log_padding.go). A segment is suspect if it may be corrupt and the scrubber has not yet found out where. A read
-// takes only one batch from a suspect segment, after checking its CRC.
+// These terms recur:
+//   - A slab is a pooled buffer in which a log keeps its most recent batches. Log.tail holds the log's slabs.
+//   - Padding is an empty batch that compaction leaves at the end of a segment. Some clients cannot handle it (log_padding.go).
+//   - The scrubber reads segments in the background to find their corrupt ranges.
+//   - A segment is suspect if it may be corrupt and the scrubber has not yet found out where. A read takes only one batch
+//     from a suspect segment, after checking its CRC.
 
 // ReadMode says who a read is for.
 type ReadMode uint8
@@ -38,7 +41,7 @@ const (
 // ReadOptions selects what Read returns.
 type ReadOptions struct {
 	Offset   int64 // the read begins with the batch that contains it
-	UpTo     int64 // a batch boundary, which may exceed DurableOffset; a read at UpTo returns nothing
+	UpTo     int64 // the read ends before this offset, which must be a batch boundary and may exceed DurableOffset
 	MaxBytes int   // the last batch may be partial, but the first one is always whole
 	MinOne   bool  // if the first batch exceeds MaxBytes, return that batch instead of nothing
 	Block    bool  // wait for the disk, instead of returning ErrWouldBlock
@@ -51,8 +54,8 @@ type ReadOptions struct {
 
 // ReadInfo describes the batches that Read has returned.
 type ReadInfo struct {
-	Aborted    []AbortedTxn // with Committed: the aborted transactions that overlap them
-	NextOffset int64        // with ForReplica: the offset after them, or Offset if there are none
+	Aborted    []AbortedTxn // with Committed: the aborted transactions that overlap the batches
+	NextOffset int64        // with ForReplica: the offset after the batches, or Offset if there are none
 }
 
 // reader is one read or lookup. It takes Log.mu for single steps and never across I/O, so the log may change between two
@@ -93,12 +96,13 @@ func (l *Log) Read(dst []Range, o ReadOptions) (ranges []Range, info ReadInfo, e
 // replaces a segment or the log is truncated during the read.
 func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	l := r.log
-	truncations, end := l.truncations.Load(), l.end.Load()
+	truncationsBefore := l.truncations.Load()
+	end := l.end.Load()
 	if o.Offset < l.start.Load() || o.Offset > end {
 		return dst, ErrOffsetOutOfRange
 	}
 	if r.mode == ForConsumer {
-		l.tail.consumed.Mark() // notes that the log has consumers; a follower caches new data only while it has some
+		l.tail.lastConsumerRead.Mark() // notes that the log has consumers; a follower caches new data only while it has some
 	}
 	o.UpTo = min(o.UpTo, end)
 	if o.Offset >= o.UpTo {
@@ -107,7 +111,7 @@ func (r reader) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	oldLen := len(dst)
 	for {
 		ranges, err := r.read(dst, &o)
-		truncated := l.truncations.Load() != truncations
+		truncated := l.truncations.Load() != truncationsBefore
 		if !truncated && !errors.Is(err, errReplaced) {
 			return ranges, err
 		}
@@ -133,14 +137,14 @@ func releaseFrom(ranges []Range, n int) []Range {
 func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	// Find the first batch.
 	offset, upTo := o.Offset, o.UpTo
-	at, err := r.locate(offset)
+	firstBatch, err := r.locate(offset)
 	if err == nil && r.mode != ForBroker {
-		at, err = r.skipPadding(at, upTo)
+		firstBatch, err = r.skipPadding(firstBatch, upTo)
 	}
 	if err != nil {
 		return dst, r.outOfRangeIfDeleted(offset, err)
 	}
-	if at.base >= upTo {
+	if firstBatch.baseOffset >= upTo {
 		return dst, nil
 	}
 	// Decide where the read ends: at limit, or after budget bytes if that comes first.
@@ -149,30 +153,30 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 		return dst, r.outOfRangeIfDeleted(offset, err)
 	}
 	budget := int64(o.MaxBytes)
-	if budget < at.size {
+	if budget < firstBatch.size {
 		if !o.MinOne {
 			return dst, nil
 		}
-		budget = at.size
+		budget = firstBatch.size
 	}
-	if at.seg.suspect.Load() {
-		if err := r.verifyBatch(at); err != nil {
+	if firstBatch.seg.suspect.Load() {
+		if err := r.verifyBatch(firstBatch); err != nil {
 			return dst, r.outOfRangeIfDeleted(offset, err)
 		}
 	}
 	if r.mode != ForBroker {
-		limit, err = r.limitBeforePadding(at, limit, budget)
+		limit, err = r.limitBeforePadding(firstBatch, limit, budget)
 		if err != nil {
 			return dst, err
 		}
 	}
 	// Collect the ranges. If the log has other replicas, verify those that come from files (log_verify.go).
 	oldLen := len(dst)
-	dst, err = r.collect(dst, at, limit, budget)
+	dst, err = r.collect(dst, firstBatch, limit, budget)
 	if err != nil {
 		// If only a later file cannot be opened, return what was found so far. The file may be missing or unreadable
 		// (isPersistent), or may already count as a corrupt range for that reason (ErrCorrupt from openByName).
-		hasFirstBatch := int64(BytesIn(dst[oldLen:])) >= at.size
+		hasFirstBatch := int64(BytesIn(dst[oldLen:])) >= firstBatch.size
 		cannotOpenFile := vfs.IsOutOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)
 		if onlyLaterFileFailed := hasFirstBatch && cannotOpenFile; !onlyLaterFileFailed {
 			return releaseFrom(dst, oldLen), r.outOfRangeIfDeleted(offset, err)
@@ -181,9 +185,9 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 	}
 	switch r.mode { // ForBroker leaves the CRCs to the caller
 	case ForConsumer:
-		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCsOnce)
+		err = r.verifyRanges(dst[oldLen:], offset, firstBatch, verifyCRCsOnce)
 	case ForVerifier:
-		err = r.verifyRanges(dst[oldLen:], offset, at, verifyCRCs)
+		err = r.verifyRanges(dst[oldLen:], offset, firstBatch, verifyCRCs)
 	}
 	if err != nil {
 		return releaseFrom(dst, oldLen), r.outOfRangeIfDeleted(offset, err)
@@ -199,8 +203,8 @@ func (r reader) outOfRangeIfDeleted(offset int64, err error) error {
 	return err
 }
 
-// boundary returns the position at which the batches below upTo end. It needs a lookup only if upTo is not the end of the
-// log, the end of a recent commit or read, or the start of a segment.
+// boundary returns the segment and file position at which the batches below upTo end. That position is already known if upTo
+// is the end of the log, the end of a recent commit or read, or the start of a segment. Otherwise boundary looks it up.
 func (r reader) boundary(upTo int64) (mark, error) {
 	l := r.log
 	l.mu.Lock()
@@ -217,7 +221,7 @@ func (r reader) boundary(upTo int64) (mark, error) {
 	m, known := l.write.points.find(upTo) // the ends of recent commits and reads
 	if !known {
 		if seg := l.segments.at(upTo); seg.baseOffset == upTo {
-			m, known = mark{seg, 0, upTo}, true // a lookup would read the batch at upTo, which may be corrupt
+			m, known = mark{seg, 0, upTo}, true // avoids a lookup, which would read the possibly corrupt batch at upTo
 		}
 	}
 	usable := known && !m.seg.dropped
@@ -229,12 +233,12 @@ func (r reader) boundary(upTo int64) (mark, error) {
 	return mark{p.seg, p.pos, upTo}, err
 }
 
-// collect appends the ranges between the batch first and the boundary limit, up to budget bytes. It takes them from the
-// tail slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and after a
+// collect appends to dst the ranges from firstBatch to the batch boundary limit, up to budget bytes. It takes them from
+// slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and after a
 // segment that may be followed by lost files. It may return ranges together with an error.
-func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int64) ([]Range, error) {
+func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budget int64) ([]Range, error) {
 	l := r.log
-	seg, pos := first.seg, first.pos
+	seg, pos := firstBatch.seg, firstBatch.pos
 	for budget > 0 {
 		l.mu.Lock()
 		if seg.replaced.Load() || limit.seg.replaced.Load() {
@@ -253,13 +257,13 @@ func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int
 		}
 		if seg.suspect.Load() {
 			if requested := seg.scrubRequested.Swap(true); !requested { // request it only once, because the scrub may fail
-				l.dir.scrubber.suspect(l, seg)
+				l.dir.scrubber.requestScrub(l, seg)
 			}
-			if seg != first.seg {
+			if seg != firstBatch.seg {
 				l.mu.Unlock()
 				return dst, nil // the next read verifies the first batch of this segment
 			}
-			end = min(end, first.pos+first.size) // only the first batch has been verified
+			end = min(end, firstBatch.pos+firstBatch.size) // only the first batch has been verified
 			endsHere = true
 		}
 		// A segment that recovery did not read may be followed by lost files. The next read checks for that gap.
@@ -278,10 +282,10 @@ func (r reader) collect(dst []Range, first batchLocation, limit mark, budget int
 		n := min(budget, end-pos)
 		var part Range
 		fileEnd := seg.written // where a range of the file would have to end
-		if pos < seg.reopenedAt && l.replicated.Load() {
-			// When the idle log was reopened, these bytes may have been copied from the file into a slab, unchecked. Serve
-			// them as a file range, because only file ranges are verified.
-			fileEnd = seg.reopenedAt
+		if pos < seg.sizeAtReopen && l.replicated.Load() {
+			// An idle log closes its active segment. When the segment was reopened, these bytes may have been copied from the
+			// file into a slab, unchecked. Serve them as a file range, because only file ranges are verified.
+			fileEnd = seg.sizeAtReopen
 		} else if pos >= seg.written || r.prefersMemory() {
 			part, fileEnd = l.tail.read(seg, pos, n) // if no slab has pos, fileEnd is where the next slab begins
 		}
@@ -347,7 +351,7 @@ func (r reader) openToRead(seg *segment) (*filecache.File, error) {
 		}
 	}
 	if f.TakeUnreadable() { // reports that an earlier read of this file has failed, and clears that mark
-		r.log.dir.scrubber.suspect(r.log, seg)
+		r.log.dir.scrubber.requestScrub(r.log, seg)
 	}
 	return f, nil
 }
@@ -362,7 +366,7 @@ func (r reader) openByName(seg *segment) (*filecache.File, error) {
 		err = l.explainOpenError(seg, err)
 		l.integrity.checkFilesAfter(err)
 		if bad, ok := seg.badAt(0); ok && seg.openFailure.Load() != nil {
-			err = l.integrity.corrupt(seg, bad)
+			err = l.integrity.reportCorruptRead(seg, bad)
 		}
 		return nil, err
 	}
@@ -400,15 +404,15 @@ func (r reader) fillHandle(seg *segment) (*filecache.File, error) {
 	return f, err
 }
 
-// readChunk is how many bytes Batches reads at a time, unless BatchOptions.MaxBytes is set.
-const readChunk = 1 << 20
+// readChunkBytes is how many bytes Batches reads at a time, unless BatchOptions.MaxBytes is set.
+const readChunkBytes = 1 << 20
 
 // BatchOptions selects what Batches reads, and into which memory.
 type BatchOptions struct {
 	Offset, UpTo int64        // as in ReadOptions
 	MaxBytes     int          // if not 0, there is one read: the first batch, and as many later ones as fit
 	Mode         ReadMode     // ForBroker also waits for file descriptors, and requests a scrub for a corrupt batch
-	Slot         batch.Slot   // bounds the node's memory for batches; if not nil, it is held while a large read is in memory
+	Slot         batch.Slot   // if not nil, a permit that is held while a large read is in memory, to bound the node's memory
 	Buffer       *BatchBuffer // if not nil, its memory is reused
 	SkipCorrupt  bool         // skip corrupt ranges and lost files; of the other options, only Offset and UpTo apply
 	Background   bool         // reads from disk wait for the I/O scheduler, like those for a follower
@@ -424,7 +428,7 @@ type BatchBuffer struct {
 // call. Batches stops at the first error, and waits for the disk.
 func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
 	if o.SkipCorrupt {
-		return l.readGood(o.Offset, o.UpTo, f)
+		return l.readValidBatches(o.Offset, o.UpTo, f)
 	}
 	if o.Buffer == nil {
 		o.Buffer = new(BatchBuffer)
@@ -433,7 +437,7 @@ func (l *Log) Batches(o BatchOptions, f func(batch.Batch) error) error {
 		_, err := l.readBatches(o, f)
 		return err
 	}
-	o.MaxBytes = readChunk
+	o.MaxBytes = readChunkBytes
 	for o.Offset < o.UpTo {
 		next, err := l.readBatches(o, f)
 		if err != nil || next == o.Offset {
@@ -474,16 +478,16 @@ func (l *Log) readBatches(o BatchOptions, f func(batch.Batch) error) (next int64
 	// Copy the batches while holding the Slot. Hold may fail without calling the function. The ranges, which copyBatches
 	// would have released, are then released here.
 	next = o.Offset
-	held := false
+	called := false
 	err = o.Slot.Hold(BytesIn(buf.ranges), func() (err error) {
-		held = true
+		called = true
 		next, err = l.copyBatches(o, f)
 		return err
 	})
-	if !held {
+	if !called {
 		Trim(buf.ranges, 0, 0) // keeps the empty interval [0, 0), and so releases all ranges
 	}
-	if cap(buf.Bytes) > 2*readChunk { // do not keep a large buffer once the Slot no longer accounts for it
+	if cap(buf.Bytes) > 2*readChunkBytes { // do not keep a large buffer once the Slot no longer accounts for it
 		buf.Bytes = nil
 	}
 	return next, err
@@ -510,24 +514,25 @@ func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, e
 	next = offset
 	first := true
 	for len(b) >= headerSize {
-		one := batch.Batch(b)
-		size := one.Size()
+		current := batch.Batch(b)
+		size := current.Size()
 		if size < headerSize {
 			return next, fmt.Errorf("%w: invalid batch size %d", ErrCorrupt, size)
 		}
 		if size > len(b) {
 			break // a read may end with a partial batch
 		}
-		one = one[:size:size]
-		overlapsPrevious := !first && one.BaseOffset() < next
-		if one.LastOffset() < next || overlapsPrevious || !one.ValidCRC() {
-			return next, fmt.Errorf("%w: invalid batch with base offset %d where offset %d was expected", ErrCorrupt, one.BaseOffset(), next)
+		current = current[:size:size]
+		overlapsPrevious := !first && current.BaseOffset() < next
+		if current.LastOffset() < next || overlapsPrevious || !current.ValidCRC() {
+			return next, fmt.Errorf("%w: invalid batch with base offset %d where offset %d was expected",
+				ErrCorrupt, current.BaseOffset(), next)
 		}
 		first = false
-		if err := f(one); err != nil {
+		if err := f(current); err != nil {
 			return next, err
 		}
-		next = one.NextOffset()
+		next = current.NextOffset()
 		b = b[size:]
 	}
 	return next, nil

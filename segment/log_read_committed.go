@@ -14,6 +14,7 @@ import (
 func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
 	oldLen := len(dst)
 	for {
+		// These counters rise when compaction replaces segments, and when the log is truncated.
 		replacements, truncations := r.log.aborts.replacements.Load(), r.log.truncations.Load()
 		var err error
 		dst, err = r.readRanges(dst, o)
@@ -32,10 +33,10 @@ func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn
 		dst = releaseFrom(dst, oldLen)
 		// The outcome of a transaction is undecided if its marker may lie in a corrupt range. The records before such a
 		// transaction can still be served.
-		e, undecided := errors.AsType[*undecidedError](err)
+		undecided, isUndecided := errors.AsType[*undecidedError](err)
 		switch {
-		case undecided && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo:
-			o.UpTo = e.txn.FirstOffset // read again, up to that transaction
+		case isUndecided && o.Offset < undecided.txn.FirstOffset && undecided.txn.FirstOffset < o.UpTo:
+			o.UpTo = undecided.txn.FirstOffset // read again, up to that transaction
 		case changed:
 			// Read again from the new segments.
 		default:
@@ -44,28 +45,29 @@ func (r reader) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn
 	}
 }
 
-// IsAborted reports whether the batch with header h belongs to one of the aborted transactions.
+// IsAborted reports whether a batch belongs to one of the aborted transactions. It needs only the batch's header.
 func IsAborted(h batch.Batch, aborted []AbortedTxn) bool {
 	return h.IsTransactional() && slices.ContainsFunc(aborted, func(t AbortedTxn) bool {
 		return t.ProducerID == h.ProducerID() && t.FirstOffset <= h.LastOffset() && h.BaseOffset() <= t.LastOffset
 	})
 }
 
-// abortedInRead appends the aborted transactions that overlap the first n bytes that a consumer gets from offset on.
-func (r reader) abortedInRead(dst []AbortedTxn, offset, n, upTo int64) ([]AbortedTxn, error) {
+// abortedInRead appends to dst the aborted transactions that overlap a read. The read began at offset, returned readBytes
+// bytes, and was limited to the offsets below upTo.
+func (r reader) abortedInRead(dst []AbortedTxn, offset, readBytes, upTo int64) ([]AbortedTxn, error) {
 	if mayHaveAborts, err := r.log.aborts.hasAbortsFrom(offset, r.block); !mayHaveAborts {
 		return dst, err
 	}
-	// A read returns bytes and not offsets. Find its first batch again, as the read did, and then the offset n bytes
-	// later.
-	at, err := r.locate(offset)
+	// A read returns bytes and not offsets. Find its first batch again, as the read did, and then the offset that lies
+	// readBytes further on.
+	first, err := r.locate(offset)
 	if err == nil {
-		at, err = r.skipPadding(at, upTo)
+		first, err = r.skipPadding(first, upTo)
 	}
 	if err != nil {
 		return dst, err
 	}
-	end, err := r.offsetAfter(at.seg, at.pos+n)
+	end, err := r.offsetAfter(first.seg, first.pos+readBytes)
 	if err != nil {
 		return dst, err
 	}
@@ -81,7 +83,8 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	l := r.log
 	l.mu.Lock()
 	for seg != nil && pos > seg.size {
-		seg, pos = l.segments.after(seg), pos-seg.size
+		pos -= seg.size
+		seg = l.segments.after(seg)
 	}
 	if seg == nil { // segments have been removed
 		l.mu.Unlock()
@@ -102,14 +105,14 @@ func (r reader) offsetAfter(seg *segment, pos int64) (int64, error) {
 	}
 	// Follow the headers from that index entry to the batch that reaches pos.
 	walk := headerWalk{
-		seg: seg, pos: int64(entryPos), least: entryOffset,
-		wanted:  end,           // step over all corrupt ranges
-		checked: entryPos == 0, // the start of the segment is a batch boundary; any other position must be verified
+		seg: seg, pos: int64(entryPos), expectedOffset: entryOffset,
+		wantedOffset:    end,           // the walk skips the corrupt ranges below this offset, so it skips all of them
+		atKnownBoundary: entryPos == 0, // the start of the segment is a batch boundary; any other position must be verified
 	}
-	final, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
+	lastBatch, found, err := r.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
 	switch {
 	case found:
-		return final.last + 1, nil
+		return lastBatch.lastOffset + 1, nil
 	case errors.Is(err, errBadIndex), errors.Is(err, ErrCorrupt):
 		return end, nil
 	}

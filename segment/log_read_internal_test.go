@@ -33,7 +33,7 @@ func TestANonBlockingReadReturnsAWholeBatchOrNone(t *testing.T) {
 		l.mu.Unlock()
 		t.Fatalf("%d slabs, handle %v", len(slabs), handle)
 	}
-	l.tail.slabs, l.tail.owned = slabs[:1], min(l.tail.owned, 1) // the others were wanted elsewhere
+	l.tail.slabs, l.tail.firstOwned = slabs[:1], min(l.tail.firstOwned, 1) // the others were wanted elsewhere
 	l.mu.Unlock()
 	if ranges, _, err := l.Read(nil, ReadOptions{Offset: 2, UpTo: 3, MaxBytes: 4 << 20, MinOne: true}); !errors.Is(err, ErrWouldBlock) || len(ranges) > 0 {
 		t.Errorf("%d ranges with %d bytes, %v", len(ranges), BytesIn(ranges), err)
@@ -70,14 +70,14 @@ func TestAHeaderSplitBetweenFileAndMemoryIsFound(t *testing.T) {
 	l.mu.Lock()
 	written := l.tail.slabs[0].end()
 	seg.written = written
-	l.tail.slabs, l.tail.owned = l.tail.slabs[1:], max(l.tail.owned-1, 0)
+	l.tail.slabs, l.tail.firstOwned = l.tail.slabs[1:], max(l.tail.firstOwned-1, 0)
 	l.mu.Unlock()
 	if err := d.disk.WriteAt(seg.out.Fd, make([]byte, 51), written); err != nil {
 		t.Fatal(err)
 	}
 	p, found, err := l.blockingReader().locateIn(seg, offset)
-	if err != nil || !found || p.base != offset || p.pos != written-10 {
-		t.Errorf("found %v at %d with offset %d, want %d and %d, %v", found, p.pos, p.base, written-10, offset, err)
+	if err != nil || !found || p.baseOffset != offset || p.pos != written-10 {
+		t.Errorf("found %v at %d with offset %d, want %d and %d, %v", found, p.pos, p.baseOffset, written-10, offset, err)
 	}
 	l.mu.Lock()
 	seg.written = seg.size

@@ -8,9 +8,11 @@ import (
 )
 
 // A follower stores what it reads unchanged, so a read for a replica must end at a batch boundary and report the offset
-// there. The batches are not copied, so the boundary is found from the index and the batch headers. A read stays within
-// one segment, and leaves out padding: the empty batch that compaction puts at the end of a segment, whose size is
-// headerSize.
+// there. A read returns references to the batches (Range) and does not copy them, so it finds the boundary from the index
+// and the batch headers. The type mark represents such a boundary, as a file position and an offset.
+//
+// A read stays within one segment, and leaves out padding. Padding is the empty batch that compaction puts at the end of a
+// segment. It consists of only a header, so its size is headerSize.
 
 // readForReplica is Read in the mode ForReplica. next is the offset after the returned batches. If compaction or a
 // truncation changes the segments during the read (errReplaced), it starts over.
@@ -36,27 +38,27 @@ func (r reader) readForReplica(dst []Range, offset int64, maxBytes int) (ranges 
 			return dst, offset, r.outOfRangeIfDeleted(offset, err)
 		}
 		if !r.block {
-			return dst, offset, ErrWouldBlock // the files of the new segment are not open
+			return dst, offset, ErrWouldBlock // a retry would have to open the files of the new segment
 		}
 	}
 }
 
 // readWholeBatches is one attempt of readForReplica. It may return ranges together with an error.
 func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range, next int64, err error) {
-	at, err := r.locateForReplica(offset)
+	first, err := r.locateForReplica(offset)
 	if err != nil {
 		return dst, 0, err
 	}
-	limit := at.end() // the batch boundary at which the read ends
+	limit := first.end() // the batch boundary at which the read ends
 	// Fail if the first batch overlaps a corrupt range. badAt returns the first such range at or after a position.
-	if bad, ok := at.seg.badAt(at.pos); ok && bad.From < limit.pos {
-		return dst, 0, r.log.integrity.corrupt(at.seg, bad)
+	if bad, ok := first.seg.badAt(first.pos); ok && bad.From < limit.pos {
+		return dst, 0, r.log.integrity.reportCorruptRead(first.seg, bad)
 	}
 	// Extend the read up to maxBytes. A segment that is suspected of corruption serves only one batch, after a CRC check.
-	if at.seg.suspect.Load() {
-		err = r.verifyBatch(at)
+	if first.seg.suspect.Load() {
+		err = r.verifyBatch(first)
 	} else {
-		limit, err = r.lastBoundary(at, at.pos+min(maxBytes, math.MaxInt32))
+		limit, err = r.lastBoundary(first, first.pos+min(maxBytes, math.MaxInt32))
 	}
 	if err != nil {
 		return dst, 0, err
@@ -64,13 +66,13 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 	// Collect the ranges, and check the offsets and epochs in those that come from the file. The follower checks the
 	// CRCs.
 	oldLen := len(dst)
-	wantBytes := limit.pos - at.pos
-	dst, err = r.collect(dst, at, limit, wantBytes)
+	wantBytes := limit.pos - first.pos
+	dst, err = r.collect(dst, first, limit, wantBytes)
 	if err == nil && int64(BytesIn(dst[oldLen:])) < wantBytes {
 		err = errReplaced // collect has stopped at corruption that was found just now; the next attempt will see it
 	}
 	if err == nil {
-		err = r.verifyRanges(dst[oldLen:], offset, at, verifyHeaders)
+		err = r.verifyRanges(dst[oldLen:], offset, first, verifyHeaders)
 	}
 	return dst, limit.offset, err
 }
@@ -78,32 +80,32 @@ func (r reader) readWholeBatches(dst []Range, offset, maxBytes int64) (_ []Range
 // locateForReplica finds the first batch of a read at offset. It skips padding, unless that is the last batch of the log.
 func (r reader) locateForReplica(offset int64) (batchLocation, error) {
 	for {
-		at, err := r.locate(offset)
+		loc, err := r.locate(offset)
 		if err != nil {
-			return at, err
+			return loc, err
 		}
-		mayBeSkipped := at.size == headerSize && at.last+1 < r.log.end.Load() // empty, and not the last batch
+		mayBeSkipped := loc.size == headerSize && loc.lastOffset+1 < r.log.end.Load() // empty, and not the last batch
 		if !mayBeSkipped {
-			return at, nil
+			return loc, nil
 		}
-		if isPadding, err := r.isOnlyPaddingAt(at); err != nil || !isPadding {
-			return at, err
+		if isPadding, err := r.isOnlyPaddingAt(loc); err != nil || !isPadding {
+			return loc, err
 		}
-		offset = at.last + 1
+		offset = loc.lastOffset + 1
 	}
 }
 
-// isOnlyPaddingAt reads the header of an empty batch, and reports whether the batch is padding that no producer needs
-// (see IsOnlyPadding).
-func (r reader) isOnlyPaddingAt(at batchLocation) (bool, error) {
+// isOnlyPaddingAt reads the header of an empty batch, and reports whether the batch is padding that holds no state of
+// an active producer (see IsOnlyPadding).
+func (r reader) isOnlyPaddingAt(loc batchLocation) (bool, error) {
 	var h [headerSize]byte
 	r.log.mu.Lock()
-	endsSealedSegment := at.seg.sealed() && at.pos+at.size == at.seg.size
+	endsSealedSegment := loc.seg.sealed() && loc.pos+loc.size == loc.seg.size
 	r.log.mu.Unlock()
 	if !endsSealedSegment {
 		return false, nil
 	}
-	n, err := r.readHeaders(at.seg, h[:], at.pos, at.pos+at.size)
+	n, err := r.readHeaders(loc.seg, h[:], loc.pos, loc.pos+loc.size)
 	return err == nil && n == headerSize && r.log.IsOnlyPadding(batch.Batch(h[:])), err
 }
 
@@ -133,24 +135,24 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 		return segEnd, nil
 	}
 	// Follow the headers after the first batch. accept moves limit past each batch that fits.
-	accept := func(p batchLocation) (done bool) {
-		isPadding := sealed && p.size == headerSize && p.pos+p.size == segEnd.pos
-		if p.pos+p.size > maxPos || isPadding {
+	accept := func(loc batchLocation) (done bool) {
+		isPadding := sealed && loc.size == headerSize && loc.pos+loc.size == segEnd.pos
+		if loc.pos+loc.size > maxPos || isPadding {
 			return true
 		}
-		limit = p.end()
+		limit = loc.end()
 		return limit.pos == maxPos
 	}
-	// The walk can begin in two places. The end of the first batch is a known ("checked") batch boundary. An index entry near
+	// The walk can begin in two places. The end of the first batch is a known batch boundary. An index entry near
 	// maxPos is faster, but may be wrong. Try the index entry first, if there is one.
-	fromFirst := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true}
+	fromFirst := headerWalk{seg: seg, pos: limit.pos, expectedOffset: limit.offset, atKnownBoundary: true}
 	fromIndex, err := r.skipAhead(fromFirst, maxPos)
 	if err != nil {
 		return limit, err
 	}
 	_, _, err = r.walkHeaders(fromIndex, accept)
 	// If the walk began at an index entry and accepted no batch, the entry is wrong. Walk again from the first batch.
-	stuckAtIndexEntry := !fromIndex.checked && limit.pos <= fromIndex.pos
+	stuckAtIndexEntry := !fromIndex.atKnownBoundary && limit.pos <= fromIndex.pos
 	readFailed := err != nil && !errors.Is(err, errBadIndex)
 	if stuckAtIndexEntry && !readFailed {
 		_, _, err = r.walkHeaders(fromFirst, accept) // rebuilding the index is left to a lookup by offset
@@ -161,16 +163,17 @@ func (r reader) lastBoundary(first batchLocation, maxPos int64) (mark, error) {
 	return limit, err
 }
 
-// skipAhead moves a walk forward to an index entry whose batch ends before maxPos, if there is one.
+// skipAhead moves a walk over batch headers forward to an index entry whose batch ends before maxPos. If there is no such
+// entry, it returns w unchanged.
 func (r reader) skipAhead(w headerWalk, maxPos int64) (headerWalk, error) {
-	x, err := r.log.indexesOf(w.seg, r.block)
-	if err != nil || x == nil {
+	segIndexes, err := r.log.indexesOf(w.seg, r.block)
+	if err != nil || segIndexes == nil {
 		return w, err
 	}
 	// Go back two entries: the batch of the last entry before maxPos may end after maxPos, but that of the previous entry cannot.
 	entryOffset, entryPos := int64(0), maxPos
 	for range 2 {
-		offset, pos, ok := x.offsets.TryLookupPosition(uint32(entryPos-1), r.block) // the last entry before entryPos
+		offset, pos, ok := segIndexes.offsets.TryLookupPosition(uint32(entryPos-1), r.block) // the last entry before entryPos
 		if !ok {
 			return w, ErrWouldBlock
 		}
@@ -179,8 +182,8 @@ func (r reader) skipAhead(w headerWalk, maxPos int64) (headerWalk, error) {
 			return w, nil // the entry is not ahead of the walk
 		}
 	}
-	// In an unchecked walk, least is the last offset that the batch at pos must have. walkHeaders confirms that.
-	w.pos, w.least = entryPos, entryOffset
-	w.checked = false
+	// In a walk from an index entry, expectedOffset is the last offset that the batch at pos must have. walkHeaders confirms that.
+	w.pos, w.expectedOffset = entryPos, entryOffset
+	w.atKnownBoundary = false
 	return w, nil
 }

@@ -15,11 +15,13 @@ import (
 // file is about corruption. A corrupt log still knows its end, its epochs and its producers, so the same batches from
 // another replica can replace the corrupt bytes:
 //
-//  1. A read that fails calls integrity.corrupt. That makes the segment suspect, and the log's owner gets OnCorrupt.
-//  2. The scrubber rereads the suspect segment, and finds the exact corrupt ranges.
+//  1. A read that fails calls integrity.reportCorruptRead. That marks the segment as suspect, and notifies the log's
+//     owner through LogOptions.OnCorrupt.
+//  2. The scrubber, which verifies segments in the background, rereads the suspect segment and finds the exact corrupt ranges.
 //  3. The owner gets them from CorruptRanges, fetches their batches from another replica, and calls Patch.
 
-// CorruptRange is a part of a segment file that holds no valid batch.
+// CorruptRange is a part of a segment file that holds no valid batch. From and To are positions in the file, and FromOffset and
+// ToOffset bound the offsets that were stored there. Inside the package it is also called badRange.
 type CorruptRange = scan.CorruptRange
 
 // ErrPatchMismatch means that the batches given to Patch are not those that the corrupt range once held.
@@ -47,7 +49,7 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	for _, seg := range l.segments {
 		if seg.suspect.Load() {
 			if wasRequested := seg.scrubRequested.Swap(true); !wasRequested {
-				l.dir.scrubber.suspect(l, seg) // requests the scrub
+				l.dir.scrubber.requestScrub(l, seg) // requests the scrub
 			}
 		}
 		for _, b := range seg.badRanges() {
@@ -68,11 +70,13 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	if known || seg.dropped || seg.openFailure.Load() != nil || !g.log.replicated.Load() {
 		return
 	}
-	if b.From == b.To {
+	isLostFile := b.From == b.To
+	if isLostFile {
 		seg.addBadRanges(b)
 	} else if wasSuspect := seg.suspect.Swap(true); !wasSuspect {
 		// The segment has just become suspect, and needs one scrub. Clearing corruptionLogged makes the caller,
-		// integrity.corrupt, request that scrub. Setting scrubRequested keeps others from requesting a second one.
+		// integrity.reportCorruptRead, request that scrub. Setting scrubRequested keeps others from
+		// requesting a second one.
 		seg.scrubRequested.Store(true)
 		seg.corruptionLogged.Store(false)
 	}
@@ -122,14 +126,14 @@ func (p *patch) apply() error {
 	defer l.endSwap() // clears Log.swapping, which beginPatch has set
 	seg.openMu.Lock() // keeps integrity.checkFile from changing the corrupt ranges
 	defer seg.openMu.Unlock()
-	if !slices.Contains(seg.badRanges(), r) { // they have changed since beginPatch
+	if !slices.Contains(seg.badRanges(), r) { // the ranges have changed since beginPatch
 		return ErrSegmentGone
 	}
 	if err := p.overwrite(seg); err != nil {
 		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
 	}
 	if remaining := l.markRepaired(seg, r); remaining == 0 && !seg.suspect.Load() {
-		seg.removeCorruptMarker(l.dir.disk) // the file that would make the segment suspect after a restart
+		seg.removeCorruptMarker(l.dir.disk) // the marker file would make the segment suspect again after a restart
 	}
 	return nil
 }
@@ -187,7 +191,7 @@ func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 		return nil, ErrSegmentGone
 	}
 	if !seg.sealed() { // a write to the segment's last block could collide with the patch
-		l.dir.scrubber.suspect(l, seg) // the scrubber rolls a suspect segment, so that a later attempt finds it sealed
+		l.dir.scrubber.requestScrub(l, seg) // the scrubber rolls a suspect segment, so that a later attempt finds it sealed
 		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
 	}
 	l.swapping = true
@@ -200,8 +204,8 @@ func (l *Log) markRepaired(seg *segment, r CorruptRange) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
-	seg.scrubbed.Store(&rest) // the list that badRanges returns from now on
-	l.aborts.forgetCached()   // the range may hold abort markers that the cached transaction indexes lack
+	seg.updatedBad.Store(&rest) // the list that badRanges returns from now on
+	l.aborts.forgetCached()     // the range may hold abort markers that the cached transaction indexes lack
 	return len(rest)
 }
 
@@ -212,9 +216,9 @@ func (l *Log) MarkDamaged(offset int64) {
 	l.integrity.noteDamage(max(offset, l.start.Load()))
 }
 
-// corrupt is called by a read that has met the corrupt range b. It records the corruption, and returns the error for that
-// read. The first call for a segment also logs the corruption and requests a scrub. No lock may be held.
-func (g *integrity) corrupt(seg *segment, b badRange) error {
+// reportCorruptRead is called by a read that has met the corrupt range b. It records the corruption, and returns the error for
+// that read. The first call for a segment also logs the corruption and requests a scrub. No lock may be held.
+func (g *integrity) reportCorruptRead(seg *segment, b badRange) error {
 	l := g.log
 	l.mu.Lock()
 	dropped := seg.dropped
@@ -229,7 +233,7 @@ func (g *integrity) corrupt(seg *segment, b badRange) error {
 		return failure.err // the file exists and may become readable again, so readers must not skip it as corrupt
 	}
 	if wasLogged := seg.corruptionLogged.Swap(true); !wasLogged {
-		l.dir.scrubber.suspect(l, seg)
+		l.dir.scrubber.requestScrub(l, seg)
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}

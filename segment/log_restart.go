@@ -25,8 +25,8 @@ import (
 // A crash during step 2 can leave a part of the old records, or an empty log at the wrong offset. Recovery then finds the
 // file, and completes the restart.
 
-// restartSuffix names the file OFFSET.restart. The file holds a snapshot of the new producers, or is empty if there are
-// none.
+// restartSuffix names the file OFFSET.restart. The file holds a snapshot of the producer state with which the log restarts.
+// It is empty if that state has no producers.
 const restartSuffix = ".restart"
 
 // Restart durably discards all records, leader epochs and producers, and makes the log begin and end at offset, which
@@ -51,18 +51,19 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 	defer l.trim.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Wait until all appended records are durable. awaitDrained does so only for a caller that removes records.
+	// Wait until all appended records are durable. awaitDrained waits only if its argument says that records will be removed,
+	// which a restart always says.
 	removesRecords := func() bool { return true }
 	if err := l.awaitDrained(removesRecords); err != nil {
 		return err
 	}
-	// Create the directory if there is none, because the log dir remembers no offsets for a log without one.
+	// Create the partition directory if there is none yet. The log dir would not remember the new offset without it.
 	if l.directory.absent() {
 		if err := l.runFileOp(l.createDirectory); err != nil {
 			return err
 		}
 		if !l.canMaintain() { // runFileOp has released Log.mu meanwhile
-			return l.notMaintainable()
+			return l.cannotMaintainError()
 		}
 	}
 	if err := l.whileCutting(func() error { return l.restart(offset, state) }); err != nil {
@@ -71,8 +72,8 @@ func (l *Log) RestartWith(offset int64, producers []byte) error {
 	return nil
 }
 
-// restart does the work of Restart. It runs inside whileCutting (log_truncate.go): Log.mu is not held, the journal holds
-// nothing of the log, and nothing else uses its files.
+// restart does the work of Restart. It runs inside whileCutting (log_truncate.go): Log.mu is not held, the journal (the
+// write-ahead log) holds nothing of this log, and nothing else uses the log's files.
 func (l *Log) restart(offset int64, producers *producer.State) error {
 	d := l.dir
 	var snapshot []byte
@@ -124,15 +125,15 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	if l.highWatermark.Load() != noHighWatermark {
 		l.highWatermark.Store(offset)
 	}
-	l.epochFile.removed()
+	l.epochFile.markRemoved()
 	l.setProducers(producers)
-	l.aborts.end.Store(abortsUnknown)
+	l.aborts.abortsEnd.Store(abortsUnknown)
 	l.write.earlyAcks = earlyAcks{}
 	l.checkpoint = checkpointState{recoveryPoint: offset}
 	l.recovery = recoveryState{}
 	l.compaction.gapsBelow = 0  // no gaps between segments remain
 	l.compaction.validBelow = 0 // a compaction in progress is void
-	l.trim.deletedTo = offset
+	l.trim.requestedStart = offset
 	d.openLogs.remove(l) // the log has no open segment any more
 	return nil
 }

@@ -19,7 +19,8 @@ const (
 )
 
 // retention decides which of a log's oldest segments are deleted. It changes the log only through Log.deleteOldest.
-// Passes run on the file worker and for housekeeping, possibly at the same time. Log.mu guards the fields.
+// Two of the log dir's background workers, the file worker and housekeeping, may run passes at the same time. Log.mu guards
+// the fields.
 //
 // A segment is due if it exceeds retention.ms or retention.bytes. Two kinds of offset can still keep it (log_hold.go):
 //
@@ -30,11 +31,11 @@ const (
 // Invariants: only sealed segments are deleted, oldest first. A record at or above the log start offset is deleted only
 // if it is durable, and lies below the high watermark, all holds and the limit.
 type retention struct {
-	log       *Log
-	raised    map[string]raisedHold // how far each hold has been raised, by its name
-	expired   int64                 // for Held: where the last pass would have ended without holds; 0 if no hold stopped it
-	requested int64                 // for Held: the log start offset that a caller of LimitToHolds last asked for
-	limit     int64                 // set by LimitRetention; math.MaxInt64 if there is none
+	log               *Log
+	raisedHolds       map[string]raisedHold // how far each hold has been raised, by its name
+	startWithoutHolds int64                 // for Held: retentionPlan.startWithoutHolds of the last pass
+	requestedLogStart int64                 // for Held: the log start offset that a caller of LimitToHolds last asked for
+	limitOffset       int64                 // the limit, set by LimitRetention; math.MaxInt64 if there is none
 }
 
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
@@ -42,13 +43,13 @@ type retention struct {
 // offset, a hold or the offset of LimitRetention. ApplyRetention rolls the active segment if all of it has expired or
 // retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
-	now := l.dir.nowMs()
+	nowMs := l.dir.nowMs()
 	// Go on after an error: a segment of unknown age can still be deleted by size, or because it is below the log start
 	// offset.
 	loadErr := l.retention.loadOldTimestamps()
 	const mayRoll = true
 	for {
-		n, err := l.retention.dropDue(now, mayRoll)
+		n, err := l.retention.dropDue(nowMs, mayRoll)
 		segments += n
 		if n == 0 || err != nil {
 			return segments, errors.Join(loadErr, err)
@@ -56,17 +57,17 @@ func (l *Log) ApplyRetention() (segments int, err error) {
 	}
 }
 
-// maxDropBatch is how many segments one call of dropDue deletes at most. Each costs a sync of the directory.
-const maxDropBatch = 4
+// maxSegmentsPerDrop is how many segments one call of dropDue deletes at most. Each costs a sync of the directory.
+const maxSegmentsPerDrop = 4
 
 // dropDue deletes the first few segments that are due, and returns their number. It rolls an active segment that is
 // due only if mayRoll is set.
-func (r *retention) dropDue(now int64, mayRoll bool) (int, error) {
+func (r *retention) dropDue(nowMs int64, mayRoll bool) (int, error) {
 	l := r.log
 	ages := r.statFileAges()
 	scope := l.dir.opts.RetentionScope(l)
 	decide := func() (retentionPlan, error) { return r.plan(ages, scope, mayRoll) }
-	n, belowStart, err := l.deleteOldest(now, decide)
+	n, belowStart, err := l.deleteOldest(nowMs, decide)
 	if n == 0 || err != nil {
 		return 0, err
 	}
@@ -80,20 +81,20 @@ func (r *retention) dropDue(now int64, mayRoll bool) (int, error) {
 
 // retentionPlan is the next step of retention.
 type retentionPlan struct {
-	drop    int   // how many of the oldest segments to delete
-	roll    bool  // the oldest segment is active, and must be rolled so that the next pass can delete it
-	expired int64 // if a hold keeps a segment that is due, where the log would start without the hold; otherwise 0
+	dropCount         int   // how many of the oldest segments to delete
+	roll              bool  // the oldest segment is active, and must be rolled so that the next pass can delete it
+	startWithoutHolds int64 // if a hold keeps a segment that is due, where the log would start without the hold; otherwise 0
 }
 
 // deleteOldest calls decide, and carries out the plan that decide returns. It calls decide with Log.mu held, so that the
 // plan is still valid when the segments leave the log. n is the number of deleted segments. belowStart is the number of
 // segments that were below the log start offset.
-func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, belowStart int, err error) {
+func (l *Log) deleteOldest(nowMs int64, decide func() (retentionPlan, error)) (n, belowStart int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
-	// Skip this pass if the log is closing, offline or being truncated, or if compaction, a patch or another pass is
-	// changing its sealed segments (swapping).
+	// Skip this pass if the log is closing, offline or being truncated, or if its sealed segments are being changed
+	// (l.swapping) by compaction, by the patching of corrupt data or by another pass.
 	if !l.canMaintain() || l.swapping || l.dir.closed.Load() {
 		return 0, 0, nil
 	}
@@ -102,18 +103,18 @@ func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, 
 		return 0, 0, err
 	}
 	if plan.roll {
-		return 0, 0, l.roller.rollExpired(l.segments[0], now)
+		return 0, 0, l.roller.rollExpired(l.segments[0], nowMs)
 	}
-	n = plan.drop
-	belowStart = l.segments.countBelow(l.start.Load())
+	n = plan.dropCount
+	belowStart = l.segments.countSealedBelow(l.start.Load())
 	if n > 0 && n == len(l.segments) {
 		// All segments go. An append would now create a new segment, whose file may have the same name as the last of the
 		// files that are being deleted. runFileOp makes appends wait until the deletion is over.
 		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
 	}
-	// Keep one more segment if recovery could not tell from the remaining files where the log continues. canDropFirst may
+	// Keep one more segment if recovery could not tell from the remaining files where the log continues. prepareToDropFirst may
 	// release Log.mu, so the state of the log is checked again afterwards.
-	if n > 0 && !l.canDropFirst(n) {
+	if n > 0 && !l.prepareToDropFirst(n) {
 		n--
 	}
 	if n == 0 || !l.canMaintain() {
@@ -126,9 +127,9 @@ func (l *Log) deleteOldest(now int64, decide func() (retentionPlan, error)) (n, 
 // deletes what it has read every 30 s, which should not create a new segment each time.
 const minRollBytes = 1 << 20
 
-// holdsOnlyDeleted reports whether the log is one active segment that lies wholly below the log start offset, and is
+// hasOnlyDeletedRecords reports whether the log is one active segment that lies wholly below the log start offset, and is
 // worth rolling to free its space. Log.mu must be held.
-func (r *retention) holdsOnlyDeleted() bool {
+func (r *retention) hasOnlyDeletedRecords() bool {
 	l := r.log
 	if len(l.segments) != 1 {
 		return false
@@ -173,7 +174,7 @@ func (r *retention) loadOldTimestamps() error {
 // plan applies the log's current rules to its segments. Log.mu must be held.
 func (r *retention) plan(ages fileAges, scope RetentionScope, mayRoll bool) (retentionPlan, error) {
 	l := r.log
-	if r.holdsOnlyDeleted() { // mayRoll does not apply: it concerns only segments that are due by size or age
+	if r.hasOnlyDeletedRecords() { // mayRoll does not apply: it concerns only segments that are due by size or age
 		return retentionPlan{roll: true}, nil
 	}
 	if !l.cfg.DeleteByRetention {
@@ -182,78 +183,79 @@ func (r *retention) plan(ages fileAges, scope RetentionScope, mayRoll bool) (ret
 	const allHolds = "" // instead of the name of one hold
 	rules := retentionRules{
 		scope: scope, maxBytes: l.cfg.RetentionBytes, mayRoll: mayRoll,
-		start: l.start.Load(), bound: min(l.committedAndDurable(), r.keepFrom()), held: r.held(allHolds),
+		logStart: l.start.Load(), deletableBelow: min(l.committedAndDurable(), r.effectiveLimit()), lowestHold: r.holdOffset(allHolds),
 		isExpired: func(s *segment) (bool, error) { return r.isExpired(s, ages) },
 	}
 	plan, err := rules.plan(l.segments)
-	r.expired = plan.expired
+	r.startWithoutHolds = plan.startWithoutHolds
 	return plan, err
 }
 
-// retentionRules is a snapshot of what the decision depends on, besides the segments. Its methods know no Log, and change nothing.
+// retentionRules is a snapshot of all that a retentionPlan depends on, besides the segments. Its methods do not use the Log, and
+// change nothing.
 type retentionRules struct {
-	scope     RetentionScope
-	maxBytes  int64 // retention.bytes
-	mayRoll   bool  // the plan may roll an active segment that is due
-	start     int64 // the log start offset
-	bound     int64 // the lowest of high watermark, durable offset and limit; no record from here on is due
-	held      int64 // the lowest hold; records from here on are kept even if they are due
-	isExpired func(*segment) (bool, error)
+	scope          RetentionScope
+	maxBytes       int64 // retention.bytes
+	mayRoll        bool  // the plan may roll an active segment that is due
+	logStart       int64 // the log start offset
+	deletableBelow int64 // the lowest of high watermark, durable offset and limit; no record at or above it is due
+	lowestHold     int64 // the lowest hold; records at or above it are kept even if they are due
+	isExpired      func(*segment) (bool, error)
 }
 
 // plan selects the segments below the log start offset, and then those that exceed retention.ms or retention.bytes. It
-// selects at most maxDropBatch, and stops at the first segment that must stay.
+// selects at most maxSegmentsPerDrop, and stops at the first segment that must stay.
 func (r retentionRules) plan(segments segmentList) (retentionPlan, error) {
-	n := min(segments.countBelow(r.start), maxDropBatch)
+	n := min(segments.countSealedBelow(r.logStart), maxSegmentsPerDrop)
 	if r.scope == RetentionSuspended {
-		return retentionPlan{drop: n}, nil
+		return retentionPlan{dropCount: n}, nil
 	}
-	excess := int64(-1) // bytes above retention.bytes; negative if there are none, or there is no such limit
+	excessBytes := int64(-1) // bytes above retention.bytes; negative if there are none, or there is no such limit
 	if r.maxBytes >= 0 {
-		excess = segments[n:].size() - r.maxBytes
+		excessBytes = segments[n:].size() - r.maxBytes
 	}
-	for ; n < min(len(segments), maxDropBatch); n++ {
+	for ; n < min(len(segments), maxSegmentsPerDrop); n++ {
 		s := segments[n]
 		emptyAndUnsealed := s.size == 0 && !s.sealed()
-		if s.nextOffset > r.bound || emptyAndUnsealed {
+		if s.nextOffset > r.deletableBelow || emptyAndUnsealed {
 			break
 		}
 		// A segment is due by size only if the log still has retention.bytes without it. Otherwise it must be due by age.
-		bySize := excess >= s.size && excess > 0
+		bySize := excessBytes >= s.size && excessBytes > 0
 		if !bySize {
 			// With RetentionBySize, age counts only for a segment whose records are all below the log start offset.
-			if r.scope == RetentionBySize && s.nextOffset > r.start {
+			if r.scope == RetentionBySize && s.nextOffset > r.logStart {
 				break
 			}
-			if old, err := r.isExpired(s); err != nil || !old {
-				return retentionPlan{drop: n}, err
+			if byAge, err := r.isExpired(s); err != nil || !byAge {
+				return retentionPlan{dropCount: n}, err
 			}
 		}
 		if !s.sealed() {
 			// The segment is due, but must be rolled and sealed first. Roll it only when no older segment is left to
 			// delete, since a full disk has no room for a roll.
 			canRoll := r.mayRoll && !s.rolled() && !s.rebuildingIndex
-			return retentionPlan{drop: n, roll: n == 0 && canRoll}, nil
+			return retentionPlan{dropCount: n, roll: n == 0 && canRoll}, nil
 		}
-		if s.nextOffset > r.held { // the segment is due, but a hold keeps it
-			return retentionPlan{drop: n, expired: r.expiredEnd(segments[n:], excess)}, nil
+		if s.nextOffset > r.lowestHold { // the segment is due, but a hold keeps it
+			return retentionPlan{dropCount: n, startWithoutHolds: r.dueEndOffset(segments[n:], excessBytes)}, nil
 		}
-		excess -= s.size
+		excessBytes -= s.size
 	}
-	return retentionPlan{drop: n}, nil
+	return retentionPlan{dropCount: n}, nil
 }
 
-// expiredEnd returns the offset up to which retention would delete the given segments if there were no holds. excess is
+// dueEndOffset returns the offset up to which retention would delete the given segments if there were no holds. excessBytes is
 // the number of bytes above retention.bytes.
-func (r retentionRules) expiredEnd(segments segmentList, excess int64) (end int64) {
+func (r retentionRules) dueEndOffset(segments segmentList, excessBytes int64) (end int64) {
 	for _, s := range segments {
 		byAge, _ := r.isExpired(s) // after an error the segment counts as not expired
-		bySize := excess >= s.size && excess > 0
+		bySize := excessBytes >= s.size && excessBytes > 0
 		if !byAge && !bySize {
 			break
 		}
 		end = s.nextOffset
-		excess -= s.size
+		excessBytes -= s.size
 	}
 	return end
 }
@@ -283,7 +285,7 @@ func (r *retention) report(err error) {
 // this pass. Log.mu must be held.
 func (r *retention) isExpired(s *segment, ages fileAges) (bool, error) {
 	l := r.log
-	if l.cfg.RetentionMs < 0 || !s.timesKnown {
+	if l.cfg.RetentionMs < 0 || !s.timestampsKnown {
 		return false, nil
 	}
 	if ageMs, ok := r.timestampAge(s); ok {
@@ -310,6 +312,7 @@ func (r *retention) timestampAge(s *segment) (ms int64, ok bool) {
 // has changed in between. Such a segment waits for the next pass.
 type fileAges map[segmentVersion]fileAge
 
+// segmentVersion identifies a segment in one state of its file.
 type segmentVersion struct {
 	seg    *segment
 	size   int64
@@ -328,10 +331,10 @@ func (r *retention) statFileAges() fileAges {
 	var needed []int // indexes of the segments whose timestamps do not give their age
 	l.mu.Lock()
 	if l.cfg.DeleteByRetention && l.cfg.RetentionMs >= 0 {
-		for i, s := range l.segments[:min(len(l.segments), maxDropBatch)] {
+		for i, s := range l.segments[:min(len(l.segments), maxSegmentsPerDrop)] {
 			deletable := s.size > 0 || s.sealed()
 			_, hasTimestampAge := r.timestampAge(s)
-			if deletable && s.timesKnown && !hasTimestampAge {
+			if deletable && s.timestampsKnown && !hasTimestampAge {
 				needed = append(needed, i)
 			}
 		}

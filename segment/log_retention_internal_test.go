@@ -72,7 +72,7 @@ func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
 	awaitDurable(t, l.Log)
 	next := l.segments[1]
 	l.mu.Lock()
-	next.named = false
+	next.hasFinalName = false
 	l.start.Store(next.baseOffset)
 	l.dir.recoveryPoints.Set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 	l.mu.Unlock()
@@ -85,7 +85,7 @@ func TestTheLastNamedSegmentIsKeptUntilARecoveryPointIsWritten(t *testing.T) {
 		t.Errorf("%d segments deleted with a recovery point, %v", n, err)
 	}
 	l.mu.Lock()
-	next.named = true
+	next.hasFinalName = true
 	l.mu.Unlock()
 }
 
@@ -102,7 +102,7 @@ func TestAReadOfAJustDeletedSegmentIsOutOfRange(t *testing.T) {
 	}
 	l.mu.Lock()
 	l.segments = l.segments[1:]
-	l.write.points = pointRing{}
+	l.write.points = markRing{}
 	l.mu.Unlock()
 	if ranges, err := l.blockingReader().read(nil, &ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true}); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Errorf("%d ranges, %v", len(ranges), err)

@@ -20,12 +20,12 @@ import (
 // withoutLock. The log may begin to close or to be truncated in that time, which canMaintain then reports.
 
 // A segment file is preallocated in growing steps, so that thousands of small partitions do not fill the disk and a
-// busy partition seldom has to allocate. The size doubles from firstStep to lastStep, and then grows by lastStep.
-// The constants are in bytes.
+// busy partition seldom has to allocate. The size doubles from firstStepBytes to maxStepBytes, and then grows by
+// maxStepBytes at a time.
 const (
-	firstStep = 1 << 20
-	lastStep  = 64 << 20
-	leastStep = 16 << 10 // for a new file on a disk that has no room for firstStep
+	firstStepBytes = 1 << 20
+	maxStepBytes   = 64 << 20
+	minStepBytes   = 16 << 10 // for a new file on a disk that has no room for firstStepBytes
 )
 
 // roller decides when a log begins a new segment, and provides the files and the space that appends need. Log.mu guards it.
@@ -43,8 +43,8 @@ type roller struct {
 func (r *roller) drawJitter(c *LogConfig) {
 	r.jitterMs = 0
 	if c.SegmentJitterMs > 0 {
-		most := uint64(min(c.SegmentJitterMs, max(c.SegmentMs, 1)))
-		r.jitterMs = int64(rand.Uint64N(most + 1)) // unsigned, because both may be the largest int64
+		maxJitterMs := uint64(min(c.SegmentJitterMs, max(c.SegmentMs, 1)))
+		r.jitterMs = int64(rand.Uint64N(maxJitterMs + 1)) // unsigned, because the sum may overflow an int64
 	}
 }
 
@@ -60,10 +60,10 @@ func (r *roller) takePrepared() *preparedFile {
 
 // preparedFile is a segment file that was created for the next roll, usually under a temporary name.
 type preparedFile struct {
-	path      string
-	out       *file // for writing
-	read      *filecache.File
-	allocated int64
+	path           string
+	out            *file           // for writing
+	read           *filecache.File // for reading
+	allocatedBytes int64
 }
 
 // discard closes and removes the file. p may be nil. Log.mu must not be held.
@@ -78,13 +78,13 @@ func (p *preparedFile) discard(disk vfs.FS) {
 // mustRoll reports whether a batch with the given size, last offset and largest timestamp belongs in a new segment. The
 // rule is Kafka's LogSegment.shouldRoll, with one exception. To limit the number of small segments, mayRollEarly may
 // postpone a roll that is due by age or for a full index.
-func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, now int64) bool {
+func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, nowMs int64) bool {
 	// Offsets within a segment are 32 bits relative to its base. That is the only reason to roll an empty segment.
 	if seg.size == 0 {
 		return lastOffset-seg.baseOffset > math.MaxInt32
 	}
 	// The age is measured between the timestamps of the records if they have any, and otherwise by the clock.
-	ageMs := now - seg.createdMs
+	ageMs := nowMs - seg.createdMs
 	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
 		ageMs = maxTimestamp - seg.firstTimestamp
 	}
@@ -92,41 +92,41 @@ func (r *roller) mustRoll(seg *segment, size, lastOffset, maxTimestamp, now int6
 		return true
 	}
 	dueEarly := ageMs > r.maxAgeMs(&r.log.cfg) || seg.indexFull(&r.log.cfg)
-	return dueEarly && r.mayRollEarly(seg, now)
+	return dueEarly && r.mayRollEarly(seg, nowMs)
 }
 
-// allocateTo returns the size to which a file of allocated bytes should grow next, so that it holds need bytes. The file
-// grows by at least one step, but beyond segment.bytes only as far as need requires.
-func allocateTo(allocated, need int64, c *LogConfig) int64 {
+// nextAllocatedSize returns the size to which a file should grow next, so that it holds neededBytes. The file grows by at least
+// one step, but beyond segment.bytes only as far as neededBytes requires.
+func nextAllocatedSize(allocatedBytes, neededBytes int64, c *LogConfig) int64 {
 	limit := alignUp(int64(c.SegmentBytes), blockSize)
-	next := allocated
+	next := allocatedBytes
 	for {
 		switch {
 		case c.Preallocate:
 			next = limit
-		case next < firstStep:
-			next = firstStep
-		case next < lastStep:
+		case next < firstStepBytes:
+			next = firstStepBytes
+		case next < maxStepBytes:
 			next *= 2
 		default:
-			next += lastStep
+			next += maxStepBytes
 		}
-		if next >= need || next >= limit {
-			return max(min(next, limit), alignUp(need, blockSize))
+		if next >= neededBytes || next >= limit {
+			return max(min(next, limit), alignUp(neededBytes, blockSize))
 		}
 	}
 }
 
-// extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
-func (r *roller) extend(seg *segment, need int64, priority space.Priority) error {
-	need = alignUp(need, blockSize)
-	if need <= seg.allocated {
+// extend preallocates the active segment up to neededBytes, unless extendAhead has done so. It is a file operation.
+func (r *roller) extend(seg *segment, neededBytes int64, priority space.Priority) error {
+	neededBytes = alignUp(neededBytes, blockSize)
+	if neededBytes <= seg.allocated {
 		return nil
 	}
-	from, to := seg.allocated, allocateTo(seg.allocated, need, &r.log.cfg)
+	from, to := seg.allocated, nextAllocatedSize(seg.allocated, neededBytes, &r.log.cfg)
 	fd := seg.out.Fd
 	err := r.log.withoutLock(func() (err error) {
-		to, err = r.log.dir.space.Allocate(fd, from, to, need, priority) // stops at need if space is short
+		to, err = r.log.dir.space.Allocate(fd, from, to, neededBytes, priority) // stops at neededBytes if space is short
 		return err
 	})
 	if err != nil {
@@ -136,11 +136,11 @@ func (r *roller) extend(seg *segment, need int64, priority space.Priority) error
 	return nil
 }
 
-// allocateAhead asks the file worker for the next step before an append needs it, when about half of the last step is
-// used.
+// allocateAhead has the log dir's file worker, which runs background jobs, preallocate the next step before an append needs it.
+// It does so when the unused space has fallen to half of the file or half of maxStepBytes, whichever is less.
 func (r *roller) allocateAhead(seg *segment) {
-	ahead := min(seg.allocated/2, lastStep/2)
-	if seg.size < seg.allocated-ahead {
+	minUnusedBytes := min(seg.allocated/2, maxStepBytes/2)
+	if seg.size < seg.allocated-minUnusedBytes {
 		return
 	}
 	if seg.allocated < int64(r.log.cfg.SegmentBytes) && !seg.extending {
@@ -153,7 +153,7 @@ func (r *roller) allocateAhead(seg *segment) {
 func (r *roller) extendAhead(seg *segment) {
 	l := r.log
 	l.mu.Lock()
-	from, to := seg.allocated, allocateTo(seg.allocated, seg.size, &l.cfg)
+	from, to := seg.allocated, nextAllocatedSize(seg.allocated, seg.size, &l.cfg)
 	var out *file // the segment's file for writing; nil if it needs no more space
 	if !seg.rolled() && l.canModify() && to > from {
 		out = seg.retainOut()
@@ -232,50 +232,51 @@ func (r *roller) createFirstActive(priority space.Priority, belowEnd int64) erro
 
 // startSegment makes the prepared file the active segment, which begins at offset base. It makes no system call: the
 // log dir's segmentCreator renames the file and syncs the directory later, and only the writer waits for that.
-func (r *roller) startSegment(base, now int64) {
+func (r *roller) startSegment(base, nowMs int64) {
 	p := r.takePrepared()
 	seg := newSegment(r.log.path, base)
-	seg.out, seg.allocated = p.out, p.allocated
+	seg.out, seg.allocated = p.out, p.allocatedBytes
 	r.log.dir.files.Put(&seg.handle, p.read) // hands the file for reading to the file cache
 	// The indexes begin in memory, because creating their files would take system calls.
 	indexBytes := min(inMemoryIndexBytes, maxIndexBytes(&r.log.cfg))
-	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, indexBytes), indexBytes)
-	r.addSegment(seg, p.path, now)
+	seg.setIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, indexBytes), indexBytes)
+	r.addSegment(seg, p.path, nowMs)
 	r.log.markOpen()
 }
 
 // addSegment appends a new, empty segment to the log. Its file is at path.
-func (r *roller) addSegment(seg *segment, path string, now int64) {
+func (r *roller) addSegment(seg *segment, path string, nowMs int64) {
 	l := r.log
-	seg.timesKnown = true
-	seg.createdMs = now
+	seg.timestampsKnown = true
+	seg.createdMs = nowMs
 	l.segments = append(l.segments, seg)
 	r.drawJitter(&l.cfg)
-	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: path})
+	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, currentPath: path})
 	l.dir.stats.SegmentsCreated.Add(1)
 }
 
 // roll ends the active segment and starts the next one in the prepared file. It makes no system call.
-func (r *roller) roll(now int64) {
+func (r *roller) roll(nowMs int64) {
 	old := r.log.segments.active()
-	r.startSegment(r.log.end.Load(), now)
-	// The new segment begins in a new slab, and without the old segment's last, partial block.
-	r.log.tail.close()
-	r.log.tail.partial = nil
+	r.startSegment(r.log.end.Load(), nowMs)
+	// The tail holds the newest data of the log in buffers called slabs. The new segment begins in a new slab, and without the
+	// old segment's last, partial block.
+	r.log.tail.closeCurrent()
+	r.log.tail.partialBlock = nil
 	r.endSegment(old)
 }
 
 // rollActive is roll for background work, which may wait for the next file to be created. Log.mu must be held, and is
 // released meanwhile. No file operation may be running.
-func (r *roller) rollActive(now int64) error {
+func (r *roller) rollActive(nowMs int64) error {
 	return r.log.runFileOp(func() error {
 		if err := r.prepareNextFile(r.log.cfg.SpacePriority); err != nil {
 			return err
 		}
 		if !r.log.canMaintain() {
-			return r.log.notMaintainable()
+			return r.log.cannotMaintainError()
 		}
-		r.roll(now)
+		r.roll(nowMs)
 		return nil
 	})
 }
@@ -283,7 +284,7 @@ func (r *roller) rollActive(now int64) error {
 // rollIdle rolls an idle log, one whose files are closed. The log stays idle. The new segment is an empty file without
 // indexes, so the roll works on a full disk, where deleting the old segment may be the only way to free space. Log.mu
 // must be held, and is released meanwhile. No file operation may be running.
-func (r *roller) rollIdle(old *segment, now int64) error {
+func (r *roller) rollIdle(old *segment, nowMs int64) error {
 	l := r.log
 	return l.runFileOp(func() error {
 		if err := l.syncBeforeAppend(); err != nil {
@@ -309,7 +310,7 @@ func (r *roller) rollIdle(old *segment, now int64) error {
 		old.indexes.Swap(nil).release() // the index files were truncated to size when the log became idle
 		old.out = newFile(oldFd, l.dir.files)
 		next.state = segmentIdle
-		r.addSegment(next, next.path+logSuffix, now)
+		r.addSegment(next, next.path+logSuffix, nowMs)
 		r.endSegment(old)
 		return nil
 	})
@@ -371,8 +372,8 @@ func (l *Log) createDirectory() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.directory.set(directoryCreated)
-		// Record which version of the epochs the file has (required counts their changes), and that it is not synced.
-		l.epochFile.saved = epochs.required
+		// Record which version of the epochs the file has (requiredChanges is a count of their changes), and that it is not synced.
+		l.epochFile.savedChanges = epochs.requiredChanges
 		l.epochFile.markUnsynced()
 		return nil
 	})
@@ -381,16 +382,16 @@ func (l *Log) createDirectory() error {
 // rollExpired rolls the active segment so that it can be deleted or scrubbed. The segment may be what fills the disk, and
 // only an idle log can roll without free space. So rollExpired first tries to make the log idle, even if the log was just
 // appended to. Log.mu must be held, and is released meanwhile.
-func (r *roller) rollExpired(s *segment, now int64) error {
+func (r *roller) rollExpired(s *segment, nowMs int64) error {
 	idle := s.idle()
 	if !idle {
 		idle = r.log.closeIdle() // fails if the log is busy
 	}
 	var err error
 	if idle {
-		err = r.rollIdle(s, now)
+		err = r.rollIdle(s, nowMs)
 	} else {
-		err = r.rollActive(now)
+		err = r.rollActive(nowMs)
 		if errors.Is(err, ErrNoSpace) {
 			r.log.dir.checkpointer.request() // flush the segment, so that the next attempt can make the log idle
 		}
@@ -404,7 +405,7 @@ func (r *roller) rollExpired(s *segment, now int64) error {
 // compactionOverdue reports whether an idle segment must roll so that its records are compacted within
 // max.compaction.lag.ms. The active segment is never compacted. The broker lowers LogConfig.SegmentMs to that lag, so the
 // segment is overdue when it exceeds maxAgeMs. Log.mu must be held.
-func (r *roller) compactionOverdue(seg *segment, now int64) bool {
+func (r *roller) compactionOverdue(seg *segment, nowMs int64) bool {
 	hasLagLimit := r.log.cfg.Compact && r.log.cfg.MaxCompactionLagMs != math.MaxInt64
 	if !hasLagLimit || !seg.idle() {
 		return false
@@ -412,10 +413,10 @@ func (r *roller) compactionOverdue(seg *segment, now int64) bool {
 	if seg.rebuildingIndex || seg.size == 0 { // the segment cannot roll
 		return false
 	}
-	since := seg.createdMs
+	sinceMs := seg.createdMs
 	if r.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
 		// Nothing was appended since the broker started, so createdMs is only the time of that start.
-		since = min(since, seg.firstTimestamp)
+		sinceMs = min(sinceMs, seg.firstTimestamp)
 	}
-	return now-since > r.maxAgeMs(&r.log.cfg)
+	return nowMs-sinceMs > r.maxAgeMs(&r.log.cfg)
 }

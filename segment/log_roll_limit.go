@@ -7,19 +7,25 @@ import (
 )
 
 // A client decides how often a log rolls: by segment.ms, by segment.index.bytes, or merely by the timestamps of its
-// records. Each segment costs memory and files, and until it is sealed also a descriptor and preallocated space. If
-// DirOptions.MaxSegments is set, the log therefore limits that cost: small segments roll later than those settings ask,
-// and appends wait when the file worker is behind with sealing. A roll is early if the segment has not reached segment.bytes.
+// records. Each segment costs memory and files. It also holds a descriptor and preallocated space until the log dir's file
+// worker, a background goroutine, has sealed it after the roll. If DirOptions.MaxSegments is set, the log limits that cost
+// in two ways:
+//
+//   - It postpones early rolls of small segments. A roll is early if the segment has not reached segment.bytes.
+//   - It makes appends wait when the file worker is behind with sealing.
+
 const (
 	// smallSegmentBytes is the size below which a roll may be postponed. It is the smallest segment.bytes.
 	smallSegmentBytes = 1 << 20
-	// The first promptSegments segments of a log have no minimum age. Each further segment raises the age that a small segment
-	// must reach before an early roll by minAgeStepMs. So the number of segments grows only with the square root of time.
-	promptSegments = 32
-	minAgeStepMs   = 1000
-	// Once the log dir has MaxSegments segments, a log with crowdedSegments or more no longer rolls small ones early.
-	crowdedSegments = 4
-	// maxSealBacklog is the number of queued jobs from which the file worker counts as behind. A roll adds two jobs: a
+	// A small segment must reach a minimum age before an early roll. That age is zero while the log has at most
+	// unthrottledSegments segments, and rises by minAgeStepMs with each further one. So the number of segments grows only
+	// with the square root of time.
+	unthrottledSegments = 32
+	minAgeStepMs        = 1000
+	// minSegmentsToLimit exempts short logs from the limit of the log dir. Once the log dir has MaxSegments segments, a log
+	// with at least this many no longer rolls small ones early.
+	minSegmentsToLimit = 4
+	// maxSealBacklog is the number of queued jobs at or above which the file worker counts as behind. A roll adds two jobs: a
 	// producer snapshot, and the sealing of the old segment.
 	maxSealBacklog = 256
 )
@@ -33,11 +39,12 @@ type segmentCount struct {
 	correction atomic.Int64
 }
 
+// load returns the estimated number of segments in d.
 func (c *segmentCount) load(d *Dir) int64 {
 	return c.correction.Load() + d.stats.SegmentsCreated.Load()
 }
 
-// recount counts the segments of logs, which are all logs of d.
+// recount corrects the estimate by counting the segments. logs must be all logs of d.
 func (c *segmentCount) recount(d *Dir, logs []*Log) {
 	n := -d.stats.SegmentsCreated.Load()
 	for _, l := range logs {
@@ -59,11 +66,11 @@ func (r *roller) mayRollEarly(seg *segment, now int64) bool {
 		return true
 	case l.dir.fileWorker.Len() >= maxSealBacklog:
 		return false
-	case l.dir.segmentCount.load(l.dir) >= limit && n >= crowdedSegments:
+	case l.dir.segmentCount.load(l.dir) >= limit && n >= minSegmentsToLimit:
 		return false
 	}
-	// The minimum age is zero or negative for the first promptSegments segments.
-	return elapsedMs(&seg.createdMs, now) >= (n-promptSegments)*minAgeStepMs
+	// The minimum age is zero or negative for the first unthrottledSegments segments.
+	return elapsedMs(&seg.createdMs, now) >= (n-unthrottledSegments)*minAgeStepMs
 }
 
 // mustAwaitSealing reports whether an append that needs a roll must wait, because the log's previous segment is not
@@ -82,31 +89,33 @@ func (r *roller) mustAwaitSealing() bool {
 // ErrTooManySegments refuses a mirrored batch whose offsets are so far ahead that it would begin yet another small segment.
 var ErrTooManySegments = errors.New("the offsets leap ahead so often that the log dir has too many segments for the node's memory")
 
-// checkLeap returns an error if a batch that is copied from another log, and ends at offset last, may not be appended
-// now. following is true on a follower, and false on the leader of a mirrored partition. Log.mu must be held.
+// checkOffsetGap returns an error if a batch that is copied from another log, and ends at lastOffset, may not be appended
+// now. asFollower is true on a follower. It is false on the leader of a mirrored partition, which copies its batches from
+// another cluster. Log.mu must be held.
 //
 // A segment spans at most 2^31 offsets, so a batch after a large gap in the offsets forces a roll that cannot be postponed.
-// Many such batches would create many small segments. In a log with at least crowdedSegments segments, a batch that forces
+// Many such batches would create many small segments. In a log with at least minSegmentsToLimit segments, a batch that forces
 // a small segment to roll can therefore get two errors:
 //
-//   - ErrTooManySegments, on a leader whose log dir has half of MaxSegments.
-//   - ErrBusy, while the oldest of the last crowdedSegments segments is not sealed, and so still has its preallocated space.
+//   - ErrTooManySegments, on a leader whose log dir has at least half of MaxSegments. Such batches thus cannot use up the
+//     whole limit. A follower never gets this error, because it must store whatever its leader has.
+//   - ErrBusy, while the oldest of the last minSegmentsToLimit segments is not sealed, and so still has its preallocated space.
 //     That slows the batches down to the pace of sealing.
-func (r *roller) checkLeap(last int64, following bool) error {
+func (r *roller) checkOffsetGap(lastOffset int64, asFollower bool) error {
 	l := r.log
 	limit := l.dir.opts.MaxSegments
 	n := len(l.segments)
-	if limit == 0 || n < crowdedSegments {
+	if limit == 0 || n < minSegmentsToLimit {
 		return nil
 	}
 	seg := l.segments[n-1]
-	forcesRoll := last-seg.baseOffset > math.MaxInt32
+	forcesRoll := lastOffset-seg.baseOffset > math.MaxInt32
 	switch {
 	case !forcesRoll || seg.size >= smallSegmentBytes:
 		return nil
-	case !following && l.dir.segmentCount.load(l.dir) >= limit/2:
+	case !asFollower && l.dir.segmentCount.load(l.dir) >= limit/2:
 		return ErrTooManySegments
-	case l.segments[n-crowdedSegments].state != segmentSealed:
+	case l.segments[n-minSegmentsToLimit].state != segmentSealed:
 		return ErrBusy
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"millrace/segment/producer"
 )
 
+// This file holds the parts of a Log that concern transactions: the last stable offset, and the verification of producers.
+
 // A Guard stands for the coordinator's verification of a producer's transaction, and becomes invalid when a marker may
 // have ended that transaction. TxnRules carries the Guard and other conditions of an append. See package producer.
 type (
@@ -15,8 +17,8 @@ type (
 )
 
 // unstableTxn describes the earliest transaction that is not stable: it is open, or its marker is at or above the high
-// watermark. It is a copy of producer state for goroutines that do not hold Log.mu. It is written under Log.mu. When a
-// batch changes it, it is written before the log end offset advances past that batch.
+// watermark. The fields are copied from the producer state, for goroutines that do not hold Log.mu. They are written under
+// Log.mu. When a batch changes them, they are written before the log end offset advances past that batch.
 type unstableTxn struct {
 	// Both are math.MaxInt64 if there is no such transaction. markerOffset is also math.MaxInt64 while the transaction is
 	// open.
@@ -36,14 +38,14 @@ func (l *Log) publishUnstable(highWatermark int64) {
 	l.unstable.markerOffset.Store(marker)
 }
 
-// setProducers replaces the producer state. The new producers count against the node's budget instead of the old ones.
-// Log.mu must be held.
+// setProducers replaces the producer state. The new producers count against the node's limit on producers, and the old
+// ones no longer do. Log.mu must be held.
 func (l *Log) setProducers(s *producer.State) {
 	l.producers.SetBudget(nil)
 	s.SetBudget(l.dir.opts.ProducerBudget)
 	l.producers = s
 	highWatermark := l.highWatermark.Load()
-	if highWatermark == noHighWatermark { // the owner has set none yet, so use the checkpointed one
+	if highWatermark == noHighWatermark { // no high watermark has been set yet, so use the checkpointed one
 		highWatermark, _ = l.dir.highWatermarks.Get(l.topic, l.partition)
 	}
 	l.publishUnstable(highWatermark)
@@ -79,7 +81,8 @@ func (l *Log) OpenTxns() int {
 }
 
 // IdleTxnSinceMs returns the time of the last append to the open transaction that has been idle longest, or false if none
-// is open. It also returns false for a mirrored partition, whose transactions belong to the source cluster.
+// is open. It also returns false for a partition that is mirrored from another cluster, because its transactions belong to
+// that cluster.
 func (l *Log) IdleTxnSinceMs() (int64, bool) {
 	if l.FirstUnstableOffset() == math.MaxInt64 { // no transaction is open, so the lock is not needed
 		return 0, false

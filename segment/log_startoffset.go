@@ -11,14 +11,15 @@ import (
 // the log's entry in Dir.startOffsets, a checkpoint file of the log dir. storeStartOffset raises that entry in memory,
 // and Write makes it durable.
 //
-// Recovery must be able to tell deleted segments from lost ones, which decides the order of the steps below.
+// Recovery must be able to tell deleted segments from lost ones. Something on disk must therefore show a deletion at every
+// moment, and the functions below order their steps to ensure that.
 
 // trimState is the state of AdvanceStartOffset.
 type trimState struct {
 	mu sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
-	// deletedTo is the highest log start offset that was set on request, as opposed to by retention. If dropSegments fails
-	// and lowers the log start offset again, it stops at deletedTo.
-	deletedTo int64
+	// requestedStart is the highest log start offset that was set on request, as opposed to by retention. If dropSegments
+	// fails and lowers the log start offset again, it does not go below requestedStart.
+	requestedStart int64
 }
 
 // AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
@@ -38,11 +39,12 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	// There is nothing to do if both Log.start and the stored offset have reached offset. Log.start alone is not enough,
 	// because retention raises it without storing it.
-	if stored, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(stored, l.start.Load()) {
+	stored, _ := l.dir.startOffsets.Get(l.topic, l.partition)
+	if offset <= min(stored, l.start.Load()) {
 		l.mu.Unlock()
 		return nil
 	}
-	// Write the offset without Log.mu. If that fails, take the entry back.
+	// Write the offset without Log.mu. If that fails, reset the entry to Log.start.
 	l.files.storeStartOffset(offset)
 	l.mu.Unlock()
 	err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
@@ -59,12 +61,13 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	// Publish the offset only now that it is durable. Once it is published, retention may delete all segments. If a crash
 	// then lost the offset, the log would begin again at offset 0.
-	l.trim.deletedTo = max(l.trim.deletedTo, offset)
+	l.trim.requestedStart = max(l.trim.requestedStart, offset)
 	oldStart := l.start.Swap(max(l.start.Load(), offset))
 	l.startAdvanced(oldStart)
 	l.dropEpochsBelow(offset)
-	// An AppendLimit counts the bytes above the log start offset. liveBytes is called only for its side effect: it starts
-	// the search for the new offset's file position, before a producer needs it.
+	// A log may have an AppendLimit on the bytes above its log start offset. Counting those bytes needs the file position of
+	// the new offset. liveBytes is called only for its side effect: it starts to look up that position in the background,
+	// before a producer needs it.
 	l.limit.liveBytes()
 	l.dir.fileWorker.Submit(l.retention.job)
 	return nil
@@ -86,11 +89,11 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 		return nil
 	}
 	l.files.storeStartOffset(offset)
-	l.trim.deletedTo = offset
+	l.trim.requestedStart = offset
 	oldStart := l.start.Swap(offset)
 	l.startAdvanced(oldStart)
-	// Run retention only if it has a segment to delete, or an active segment of deleted records to roll.
-	if l.segments.countBelow(l.start.Load()) > 0 || l.retention.holdsOnlyDeleted() {
+	// Run retention only if it has a segment to delete, or must roll an active segment whose records are all deleted.
+	if l.segments.countSealedBelow(l.start.Load()) > 0 || l.retention.hasOnlyDeletedRecords() {
 		l.dir.fileWorker.Submit(l.retention.job)
 	}
 	return nil
@@ -103,26 +106,26 @@ func (l *Log) SyncStartOffset() (int64, error) {
 	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
-// startAdvanced is called after the log start offset has changed from oldStart. Damage below the new start no longer
-// counts. The log is then damaged from the next corrupt range that recovery has found, or not at all. Log.mu must be
-// held.
+// startAdvanced is called after the log start offset has changed from oldStart. It updates the offset from which the log
+// is damaged, that is, may have lost records. Damage below the new start no longer matters. If the start has passed the
+// damage, the log is damaged from the next corrupt range that recovery has found, or not at all. Log.mu must be held.
 func (l *Log) startAdvanced(oldStart int64) {
 	l.checkOffsets()
 	start := l.start.Load()
-	passedDamage := start > oldStart && l.integrity.damagedAt.Load() < start
+	passedDamage := start > oldStart && l.integrity.damagedOffset.Load() < start
 	if passedDamage && !l.lifecycle.closed() {
-		l.integrity.setDamage(l.segments.firstUnrecoveredOffset(l.start.Load()))
+		l.integrity.setDamage(l.segments.firstCorruptAtRecovery(l.start.Load()))
 	}
 }
 
-// canDropFirst reports whether recovery could still find the log's next offset without the first n segments. Log.mu must be
-// held, and may be released meanwhile.
+// prepareToDropFirst makes sure that recovery can find the log's next offset without the first n segments, and reports whether
+// it has succeeded. Log.mu must be held, and may be released meanwhile.
 //
 // Recovery usually takes the offset from the file name of segment n. But a new file begins with a temporary name, and on a
 // full disk may keep that name for a long time. Recovery then needs a recovery point on disk that has reached segment n.
-// canDropFirst writes the recovery point if that is all that is missing.
-func (l *Log) canDropFirst(n int) bool {
-	if l.segments[n].named { // the file has its final name
+// prepareToDropFirst writes the recovery point if that is all that is missing.
+func (l *Log) prepareToDropFirst(n int) bool {
+	if l.segments[n].hasFinalName { // the file has its final name
 		return true
 	}
 	if l.checkpoint.recoveryPoint < l.segments[n].baseOffset {
@@ -137,17 +140,17 @@ func (l *Log) canDropFirst(n int) bool {
 // the segments whose files were renamed are removed. Log.mu must be held, and is released meanwhile.
 func (l *Log) dropSegments(n int) error {
 	// Take the segments out of the log first, so that no new read finds them.
-	gone := l.segments[:n:n]
+	removed := l.segments[:n:n]
 	l.segments = append([]*segment(nil), l.segments[n:]...)
-	for _, s := range gone {
+	for _, s := range removed {
 		s.dropped = true
 		s.handle.Close() // the file for reading
 		s.closeOut()     // the file for writing
 	}
 	oldStart := l.start.Load()
-	start := oldStart
+	var start int64
 	if len(l.segments) > 0 {
-		start = max(start, l.segments[0].baseOffset)
+		start = max(oldStart, l.segments[0].baseOffset)
 	} else {
 		start = l.end.Load() // no segment is left
 	}
@@ -158,18 +161,18 @@ func (l *Log) dropSegments(n int) error {
 	var err error
 	// Rename the files to *.deleted. whileSwapping releases Log.mu, and keeps others from removing or replacing segments.
 	l.whileSwapping(func() {
-		for _, s := range gone {
+		for _, s := range removed {
 			s.forgetIndexes()
 		}
-		paths, renamed, err = l.files.renameDropped(gone)
+		paths, renamed, err = l.files.renameDropped(removed)
 	})
 	// Put back the segments that were not renamed. Lower the log start offset again, unless it has changed meanwhile.
-	if stay := gone[renamed:]; len(stay) > 0 {
-		for _, s := range stay {
+	if notRenamed := removed[renamed:]; len(notRenamed) > 0 {
+		for _, s := range notRenamed {
 			s.dropped = false
 		}
-		l.segments = append(stay, l.segments...)
-		l.start.CompareAndSwap(start, max(oldStart, stay[0].baseOffset, l.trim.deletedTo))
+		l.segments = append(notRenamed, l.segments...)
+		l.start.CompareAndSwap(start, max(oldStart, notRenamed[0].baseOffset, l.trim.requestedStart))
 	}
 	if len(l.segments) > 0 {
 		l.dropEpochsBelow(l.segments[0].baseOffset)
@@ -187,13 +190,13 @@ func (l *Log) dropSegments(n int) error {
 
 // deleteDropped schedules the removal of the files that dropSegments has renamed.
 //
-// The renamed files show recovery that the segments were deleted and not lost. Before the files go, something else on disk
-// must show that. deleteDropped therefore writes the leader epochs, which now begin at the new start of the log. If that
-// fails, it writes the log start offset instead.
+// The renamed files show recovery that the segments were deleted and not lost. Before the files are removed, something else
+// on disk must show that. deleteDropped therefore writes the leader epochs, which now begin at the new start of the log. If
+// that fails, it writes the log start offset instead.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
-	l.epochFile.save() // returns nothing; epochFile.writeFailed reports the result
+	l.epochFile.save() // returns nothing; epochFile.needsDurableWrite reports the result
 	l.mu.Lock()
-	needsStartOffset := l.epochFile.writeFailed() && !l.lifecycle.closed()
+	needsStartOffset := l.epochFile.needsDurableWrite() && !l.lifecycle.closed()
 	if needsStartOffset {
 		l.files.storeStartOffset(l.start.Load())
 	}
@@ -207,7 +210,7 @@ func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 		}
 	}
 	l.dir.deleter.Schedule(delay, paths...)
-	if l.dir.space.Released() { // the disk is full, so remove the files without the delay
+	if l.dir.space.Released() { // the space reserve is in use because the disk is full, so skip the delay
 		l.dir.deleter.Expedite()
 	}
 }

@@ -40,7 +40,7 @@ type truncationState uint8
 const (
 	truncationNone     truncationState = iota
 	truncationDraining                 // appends wait, and everything committed is being written back
-	truncationCutting                  // the writer leaves the log alone, and the log's files are being changed
+	truncationCutting                  // the log's files are being changed, and the log dir's writer skips the log
 )
 
 var truncationTransitions = invariant.Transitions[truncationState]{
@@ -63,13 +63,13 @@ func (l *Log) canMaintain() bool {
 	return !l.lifecycle.stopping() && !l.truncating() && l.dir.Err() == nil
 }
 
-// directoryState says how far the partition directory exists.
+// directoryState says whether the partition directory exists, and whether it is durable.
 type directoryState uint8
 
 const (
 	directoryAbsent  directoryState = iota // nothing was ever appended, so there is no directory
-	directoryCreated                       // the directory exists, but may not be on disk
-	directoryDurable                       // the directory is on disk
+	directoryCreated                       // the directory exists, but a crash may undo its creation
+	directoryDurable                       // the directory has been synced
 )
 
 var directoryTransitions = invariant.Transitions[directoryState]{
@@ -82,7 +82,7 @@ var directoryTransitions = invariant.Transitions[directoryState]{
 type partitionDirectory struct {
 	state           directoryState
 	metadataMtimeNs int64 // when partition.metadata was last changed, if known
-	checkedTo       int64 // the log end offset when checkActiveFile last made sure that the active segment's file exists
+	endAtLastCheck  int64 // the log end offset when checkActiveFile last made sure that the active segment's file exists
 }
 
 func (d *partitionDirectory) set(next directoryState) { directoryTransitions.Move(&d.state, next) }
@@ -94,11 +94,11 @@ type segmentState uint8
 
 const (
 	segmentActive segmentState = iota // the last segment, open for appends
-	// segmentIdle is the last segment with its files closed and truncated to size. The next append activates it.
+	// segmentIdle is the last segment with its files closed and its preallocated space cut off. The next append activates it.
 	segmentIdle
 	segmentRolled  // a newer segment exists; this one may still have bytes to be written
-	segmentSealing // fully written, and handed to the file worker
-	segmentSealed  // truncated to size and on disk, with its indexes
+	segmentSealing // fully written, and handed to the log dir's file worker to be sealed
+	segmentSealed  // durable together with its indexes, and without preallocated space
 )
 
 var segmentTransitions = invariant.Transitions[segmentState]{
@@ -120,7 +120,7 @@ func (s *segment) rolled() bool { return s.state >= segmentRolled }
 func (l *Log) checkOffsets() {
 	if invariant.Enabled {
 		start, durable, end := l.start.Load(), l.durable.Load(), l.end.Load()
-		// The condition is not passed to Check, because Check's other arguments would then be allocated for every append.
+		// Check is called only on failure, because its variadic arguments would otherwise be allocated for every append.
 		if start > end || durable > end {
 			invariant.Check(false, "%s: log start offset %d, durable offset %d, log end offset %d", l.path, start, durable, end)
 		}

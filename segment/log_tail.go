@@ -14,14 +14,15 @@ import (
 	"millrace/segment/uring"
 )
 
-// tailSlab is a slab that holds a range of a segment.
+// tailSlab is a slab that holds a range of a segment. A slab is a buffer from the log dir's pool, in one of three sizes
+// (slab.Class).
 type tailSlab struct {
 	slab *slab.Slab
 	gen  uint32 // the slab's generation when the log got it; the pool changes that when it recycles the slab
 	seg  *segment
-	pos  int64 // position in the file of the slab's first byte; a multiple of 4 KiB with direct I/O
-	used int   // number of bytes filled
-	mem  []byte
+	pos  int64  // position in the file of the slab's first byte; a multiple of 4 KiB with direct I/O
+	used int    // number of bytes filled
+	mem  []byte // the whole memory of the slab
 }
 
 func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
@@ -30,33 +31,35 @@ func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 // reserve and then write to copy a batch into them. The writer and readers take the bytes from there. Guarded by Log.mu.
 //
 //	slabs  [ parked | parked | ... | owned | owned | current ]
-//	                                 ^ slabs[owned]
+//	                                 ^ slabs[firstOwned]
+//
+// The current slab is the one that takes new bytes.
 //
 // The log owns a slab until all of its bytes are in the segment's file. It then parks the slab: it hands its reference to
 // the pool, but keeps the entry for readers. The pool may recycle a parked slab, or move it to its cache, at any time.
 // Reads of the slab detect that. Parked slabs need not be adjacent in the file.
 type tail struct {
-	pool  *slab.Pool
-	align int64 // the block size: slabs begin at multiples of this in the file
+	pool       *slab.Pool
+	blockBytes int64 // the block size: slabs begin at multiples of this in the file
 	// urgent is set for a log that the broker cannot work without. It may exceed the memory budget.
 	urgent bool
 
-	slabs   []tailSlab
-	owned   int  // index of the first owned slab, which is also the number of parked ones
-	current bool // the last slab accepts more bytes
+	slabs      []tailSlab
+	firstOwned int  // index of the first owned slab, which is also the number of parked ones
+	hasCurrent bool // the last slab is current, so it accepts more bytes
 
-	// partial is the log's last, partial block while no slab is current (direct I/O only): bytes
-	// [alignDown(size), size) of the active segment.
-	partial []byte
+	// partialBlock holds the bytes of the active segment after its last block boundary, while no slab is current. Direct I/O
+	// writes whole blocks, so the next slab must begin with these bytes. Buffered I/O does not use it.
+	partialBlock []byte
 
-	class    slab.Class   // the size of the next slab
-	openedAt time.Time    // when the current slab was opened
-	spare    []*slab.Slab // reserved and not yet used
+	nextClass slab.Class   // the size of the next slab
+	openedAt  time.Time    // when the current slab was opened
+	reserved  []*slab.Slab // taken from the pool by reserve, and not yet used by write
 
 	// These decide whether the pool should keep new slabs in its cache; see cacheable.
-	following bool        // the last batch came from a leader
-	consumed  wait.Moment // the last read by a consumer; needs no lock
-	sparse    bool        // the last slab was parked when it was mostly empty
+	following         bool        // the log is a follower: its last batch came from a leader
+	lastConsumerRead  wait.Moment // the last read by a consumer; needs no lock
+	parkedMostlyEmpty bool        // the last slab was parked when it was mostly empty
 }
 
 // consumerTimeout is how long after a consumer's last read a follower still caches new data.
@@ -66,14 +69,14 @@ const consumerTimeout = time.Minute
 // are not worth caching. One is a follower without consumers, which is the usual follower. The other gets only a few bytes
 // now and then, and would fill the cache with mostly empty slabs.
 func (t *tail) cacheable(need int) bool {
-	hasReaders := !t.following || t.consumed.Age() < consumerTimeout
-	staysMostlyEmpty := t.sparse && need < slab.Small.Bytes()/4
+	hasReaders := !t.following || t.lastConsumerRead.Age() < consumerTimeout
+	staysMostlyEmpty := t.parkedMostlyEmpty && need < slab.Small.Bytes()/4
 	return hasReaders && !staysMostlyEmpty
 }
 
 // room returns the free bytes in the current slab.
 func (t *tail) room() int {
-	if !t.current {
+	if !t.hasCurrent {
 		return 0
 	}
 	last := &t.slabs[len(t.slabs)-1]
@@ -81,10 +84,10 @@ func (t *tail) room() int {
 }
 
 const (
-	// fastFill is the time within which a slab must fill up for the next one to be larger.
-	fastFill = time.Second
-	// slowFill is the time after which a slab has filled so slowly that the next one is smaller.
-	slowFill = 8 * fastFill
+	// fastFillTime is the time within which a slab must fill up for the next one to be larger.
+	fastFillTime = time.Second
+	// slowFillTime is the time after which a slab has filled so slowly that the next one is smaller.
+	slowFillTime = 8 * fastFillTime
 	// targetSlabsPerBatch is how many slabs a batch may span before a larger class is used. If it were 1, a log whose
 	// batches just exceed the smallest slab would use eight times as much memory as it has data.
 	targetSlabsPerBatch = 4
@@ -94,31 +97,31 @@ const (
 )
 
 // reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
-// is used up. Urgent bytes may exceed the budget.
+// is used up, or the bytes would take more than maxSlabsPerBatch slabs. If urgent is set, the slabs may exceed the budget.
 func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 	// Work out how many bytes need new slabs. When a slab fills up, adapt the size of the next one to the log's rate.
 	need := n
-	if t.current && t.slabs[len(t.slabs)-1].seg == seg {
+	if t.hasCurrent && t.slabs[len(t.slabs)-1].seg == seg {
 		need -= t.room()
 		if need <= 0 {
 			return true
 		}
-		t.sparse = false // this batch fills the current slab
+		t.parkedMostlyEmpty = false // this batch fills the current slab
 		fillTime := time.Since(t.openedAt)
 		switch {
-		case t.class > slab.Small && t.needsSmallerSlabs(fillTime):
-			t.class--
-		case t.class < slab.Large && fillTime < fastFill && t.pool.LowUsage():
-			t.class++
+		case t.nextClass > slab.Small && t.needsSmallerSlabs(fillTime):
+			t.nextClass--
+		case t.nextClass < slab.Large && fillTime < fastFillTime && t.pool.LowUsage():
+			t.nextClass++
 		}
 	} else {
-		need += int(seg.size % t.align) // a new slab begins with a copy of the last, partial block
+		need += int(seg.size % t.blockBytes) // a new slab begins with a copy of the last, partial block
 	}
-	for _, s := range t.spare {
+	for _, s := range t.reserved {
 		need -= len(s.Bytes())
 	}
 	// A large batch gets larger slabs, without changing the size for later batches.
-	class := t.class
+	class := t.nextClass
 	for class < slab.Large && targetSlabsPerBatch*class.Bytes() < need {
 		class++
 	}
@@ -126,13 +129,13 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 	for need > 0 {
 		s := t.get(class, urgent, cacheable)
 		if s == nil {
-			t.releaseSpare()
+			t.releaseReserved()
 			return false
 		}
-		t.spare = append(t.spare, s)
+		t.reserved = append(t.reserved, s)
 		need -= len(s.Bytes())
-		if len(t.spare) > maxSlabsPerBatch {
-			t.releaseSpare()
+		if len(t.reserved) > maxSlabsPerBatch {
+			t.releaseReserved()
 			return false
 		}
 	}
@@ -141,15 +144,15 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 
 // needsSmallerSlabs reports whether the current slab has filled slowly, or the pool has little memory to spare.
 func (t *tail) needsSmallerSlabs(fillTime time.Duration) bool {
-	return fillTime > slowFill || !t.pool.LowUsage()
+	return fillTime > slowFillTime || !t.pool.LowUsage()
 }
 
-// releaseSpare returns the reserved slabs to the pool.
-func (t *tail) releaseSpare() {
-	for _, s := range t.spare {
+// releaseReserved returns the reserved slabs to the pool.
+func (t *tail) releaseReserved() {
+	for _, s := range t.reserved {
 		s.Release()
 	}
-	t.spare = t.spare[:0]
+	t.reserved = t.reserved[:0]
 }
 
 // get takes a slab from the pool, or returns nil if there is no memory. The slab may be of another class than c.
@@ -166,11 +169,11 @@ func (t *tail) get(c slab.Class, urgent, cacheable bool) *slab.Slab {
 // write copies p to pos, which is the end of seg. The caller has called reserve.
 func (t *tail) write(seg *segment, pos int64, p []byte) {
 	for len(p) > 0 {
-		if t.current && t.slabs[len(t.slabs)-1].seg != seg {
-			t.close()
+		if t.hasCurrent && t.slabs[len(t.slabs)-1].seg != seg {
+			t.closeCurrent()
 		}
 		if t.room() == 0 {
-			t.next(seg, pos)
+			t.openNextSlab(seg, pos)
 		}
 		last := &t.slabs[len(t.slabs)-1]
 		n := copy(last.mem[last.used:], p)
@@ -180,40 +183,40 @@ func (t *tail) write(seg *segment, pos int64, p []byte) {
 	}
 }
 
-// next makes a reserved slab the current one. The slab starts at the beginning of the block that contains pos.
-func (t *tail) next(seg *segment, pos int64) {
-	s := t.spare[0]
-	copy(t.spare, t.spare[1:])
-	t.spare = t.spare[:len(t.spare)-1]
+// openNextSlab makes a reserved slab the current one. The slab starts at the beginning of the block that contains pos.
+func (t *tail) openNextSlab(seg *segment, pos int64) {
+	s := t.reserved[0]
+	copy(t.reserved, t.reserved[1:])
+	t.reserved = t.reserved[:len(t.reserved)-1]
 	if len(t.slabs) == cap(t.slabs) {
 		// Prune before the array grows. Then leave room for as many entries again, so that pruning stays rare.
 		t.prune()
 		t.slabs = slices.Grow(t.slabs, len(t.slabs))
 	}
-	ts := tailSlab{slab: s, gen: s.Generation(), seg: seg, pos: pos - pos%t.align, mem: s.Bytes()}
+	ts := tailSlab{slab: s, gen: s.Generation(), seg: seg, pos: pos - pos%t.blockBytes, mem: s.Bytes()}
 	if ts.pos < pos { // pos is inside a block, so the slab begins with that block's earlier bytes
-		ts.used = copy(ts.mem, t.partial)
+		ts.used = copy(ts.mem, t.partialBlock)
 	}
-	t.partial = nil
+	t.partialBlock = nil
 	t.slabs = append(t.slabs, ts)
-	t.current = true
+	t.hasCurrent = true
 	t.openedAt = time.Now()
 }
 
-// close stops appending to the current slab.
-func (t *tail) close() { t.current = false }
+// closeCurrent stops appending to the current slab.
+func (t *tail) closeCurrent() { t.hasCurrent = false }
 
 // prune removes the entries of parked slabs that the pool has recycled. It also removes those of deleted segments, and
 // tells the pool that their data is no longer needed.
 func (t *tail) prune() {
-	kept := slices.DeleteFunc(t.slabs[:t.owned], func(ts tailSlab) bool {
+	kept := slices.DeleteFunc(t.slabs[:t.firstOwned], func(ts tailSlab) bool {
 		if ts.seg.dropped {
 			t.pool.Drop(ts.slab, ts.gen)
 		}
 		return ts.seg.dropped || !ts.slab.Readable(ts.gen)
 	})
-	t.slabs = slices.Delete(t.slabs, len(kept), t.owned)
-	t.owned = len(kept)
+	t.slabs = slices.Delete(t.slabs, len(kept), t.firstOwned)
+	t.firstOwned = len(kept)
 	if len(t.slabs) < cap(t.slabs)/8 || len(t.slabs) == 0 { // free a mostly unused array
 		t.slabs = append([]tailSlab(nil), t.slabs...)
 	}
@@ -222,20 +225,20 @@ func (t *tail) prune() {
 // park hands owned slabs to the pool, oldest first. It stops at a slab that is still being filled, or has bytes that are
 // not in the file yet (segment.written).
 func (t *tail) park() {
-	for t.owned < len(t.slabs) {
-		ts := &t.slabs[t.owned]
-		isLast := t.owned == len(t.slabs)-1
-		if isLast && t.current && t.room() > 0 {
+	for t.firstOwned < len(t.slabs) {
+		ts := &t.slabs[t.firstOwned]
+		isLast := t.firstOwned == len(t.slabs)-1
+		if isLast && t.hasCurrent && t.room() > 0 {
 			return
 		}
 		if ts.end() > ts.seg.written {
 			return
 		}
 		if isLast {
-			t.current = false
+			t.hasCurrent = false
 		}
 		t.pool.Park(ts.slab)
-		t.owned++
+		t.firstOwned++
 	}
 }
 
@@ -243,17 +246,17 @@ func (t *tail) park() {
 // no reference of its own.
 func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		// Find the slab that holds the first such byte. It is near the end, so search backwards. A binary search would
-		// read entries that are not in the CPU cache.
+		// Find the slab that holds the first byte that is not durable. It is near the end, so search backwards. A binary
+		// search would read entries that are not in the CPU cache.
 		pos := seg.durablePos
 		i := len(t.slabs) - 1
-		for ; i >= t.owned; i-- {
+		for ; i >= t.firstOwned; i-- {
 			if t.slabs[i].seg == seg && t.slabs[i].pos <= pos {
 				break
 			}
 		}
 		for ; pos < seg.size; i++ {
-			if i < t.owned || t.slabs[i].seg != seg {
+			if i < t.firstOwned || t.slabs[i].seg != seg {
 				panic(fmt.Sprintf("segment: %s: uncommitted bytes at %d are not in memory", seg.path, pos))
 			}
 			ts := &t.slabs[i]
@@ -265,34 +268,34 @@ func (t *tail) uncommitted(seg *segment) iter.Seq[[]byte] {
 	}
 }
 
-// firstFull returns how many bytes of seg must be written back before the oldest owned slab can be parked. It returns
+// bytesToFreeSlab returns how many bytes of seg must be written back before the oldest owned slab can be parked. It returns
 // math.MaxInt64 if write-back would free no slab: the log owns none, or the oldest is still being filled or belongs to
 // another segment.
-func (t *tail) firstFull(seg *segment) int64 {
-	ownsNone := t.owned == len(t.slabs)
-	ownsOnlyCurrent := t.current && t.owned == len(t.slabs)-1
-	if ownsNone || ownsOnlyCurrent || t.slabs[t.owned].seg != seg {
+func (t *tail) bytesToFreeSlab(seg *segment) int64 {
+	ownsNone := t.firstOwned == len(t.slabs)
+	ownsOnlyCurrent := t.hasCurrent && t.firstOwned == len(t.slabs)-1
+	if ownsNone || ownsOnlyCurrent || t.slabs[t.firstOwned].seg != seg {
 		return math.MaxInt64
 	}
-	return t.slabs[t.owned].end() - seg.written
+	return t.slabs[t.firstOwned].end() - seg.written
 }
 
 // releaseIdle parks the current slab if it is the only owned one, is completely written, and was opened at least minAge
 // ago. The last, partial block is kept for the next append.
 func (t *tail) releaseIdle(minAge time.Duration) {
-	if !t.current || t.owned != len(t.slabs)-1 || time.Since(t.openedAt) < minAge {
+	if !t.hasCurrent || t.firstOwned != len(t.slabs)-1 || time.Since(t.openedAt) < minAge {
 		return
 	}
 	last := &t.slabs[len(t.slabs)-1]
 	if last.end() > last.seg.written {
 		return
 	}
-	if part := last.end() % t.align; part != 0 {
-		t.partial = append([]byte(nil), last.mem[last.used-int(part):last.used]...)
+	if part := last.end() % t.blockBytes; part != 0 {
+		t.partialBlock = append([]byte(nil), last.mem[last.used-int(part):last.used]...)
 	}
-	t.class = slab.Small
-	t.sparse = last.used < len(last.mem)/4
-	t.current = false
+	t.nextClass = slab.Small
+	t.parkedMostlyEmpty = last.used < len(last.mem)/4
+	t.hasCurrent = false
 	t.park()
 }
 
@@ -302,14 +305,14 @@ func (t *tail) parkAll() {
 	const anyAge = 0
 	t.releaseIdle(anyAge)
 	t.park()
-	t.partial = nil
+	t.partialBlock = nil
 	t.prune()
 }
 
 // drop releases all slabs when the log is deleted, truncated or closed. No write may be in flight.
 func (t *tail) drop() {
 	for i := range t.slabs {
-		if i < t.owned { // parked, so the pool has the reference
+		if i < t.firstOwned { // parked, so the pool has the reference
 			t.pool.Drop(t.slabs[i].slab, t.slabs[i].gen)
 		} else {
 			t.slabs[i].slab.Release()
@@ -317,14 +320,14 @@ func (t *tail) drop() {
 	}
 	clear(t.slabs)
 	t.slabs = t.slabs[:0]
-	t.owned = 0
-	t.current = false
-	t.partial = nil
+	t.firstOwned = 0
+	t.hasCurrent = false
+	t.partialBlock = nil
 }
 
-// holding returns the entry that covers position pos of seg, or nil. Its slab may have been recycled. next is the index
+// slabAt returns the entry that covers position pos of seg, or nil. Its slab may have been recycled. next is the index
 // of the first entry that begins after pos.
-func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
+func (t *tail) slabAt(seg *segment, pos int64) (ts *tailSlab, next int) {
 	i := t.search(seg, pos)
 	if i >= 0 && pos < t.slabs[i].end() && t.slabs[i].seg == seg {
 		ts = &t.slabs[i]
@@ -332,14 +335,14 @@ func (t *tail) holding(seg *segment, pos int64) (ts *tailSlab, next int) {
 	return ts, i + 1
 }
 
-// longScan is how many recycled slabs a read may have to skip before it prunes the list.
-const longScan = 32
+// maxSkippedSlabs is the most entries of recycled slabs that a read skips without pruning the list.
+const maxSkippedSlabs = 32
 
 // read returns up to n bytes at pos of seg from one slab. If they are not in memory, r.Mem is nil, and the caller must
 // read the file up to the position fileEnd. That is where the next readable slab of seg begins, or seg.size if there is
 // none.
 func (t *tail) read(seg *segment, pos, n int64) (r Range, fileEnd int64) {
-	ts, next := t.holding(seg, pos)
+	ts, next := t.slabAt(seg, pos)
 	if ts != nil {
 		from, to := int(pos-ts.pos), int(min(pos+n, ts.end())-ts.pos) // within the slab
 		if mem, ref, ok := ts.slab.Read(ts.gen, from, to); ok {
@@ -354,7 +357,7 @@ func (t *tail) read(seg *segment, pos, n int64) (r Range, fileEnd int64) {
 			break
 		}
 	}
-	if i-next > longScan {
+	if i-next > maxSkippedSlabs {
 		t.prune()
 	}
 	return Range{}, fileEnd
@@ -375,7 +378,7 @@ func (t *tail) search(seg *segment, pos int64) int {
 // copyOut copies the bytes at pos of seg to b, as far as they are in memory, and returns their number.
 func (t *tail) copyOut(seg *segment, pos int64, b []byte) (n int) {
 	for n < len(b) {
-		ts, _ := t.holding(seg, pos+int64(n))
+		ts, _ := t.slabAt(seg, pos+int64(n))
 		if ts == nil {
 			break
 		}
@@ -391,6 +394,7 @@ func (t *tail) copyOut(seg *segment, pos int64, b []byte) (n int) {
 
 // holds reports whether the bytes at pos of seg are in memory and equal to b.
 func (t *tail) holds(seg *segment, pos int64, b []byte) bool {
-	own := make([]byte, len(b))
-	return t.copyOut(seg, pos, own) == len(b) && bytes.Equal(own, b)
+	inMemory := make([]byte, len(b))
+	n := t.copyOut(seg, pos, inMemory)
+	return n == len(b) && bytes.Equal(inMemory, b)
 }

@@ -13,7 +13,7 @@ import (
 // starting point in the segment's time index, and reads batches from there. Timestamps come from clients, so they need
 // not rise with the offsets. A time index may be corrupt, so its entries are compared with the log before they are used.
 
-// errFound ends a walk over batches.
+// errFound ends an iteration over batches or records early, because the search has its result.
 var errFound = errors.New("found")
 
 // TimeSearch searches a log by time. Slot is the search's access to the node's limited memory for work on batches. The
@@ -47,21 +47,21 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		if s.maxTimestamp < ts {
 			continue
 		}
-		if s.next <= l.start.Load() {
+		if s.nextOffset <= l.start.Load() {
 			continue // the segment is about to be deleted
 		}
 		const block = true
-		x, err := l.indexesOf(s.seg, block)
+		idx, err := l.indexesOf(s.seg, block)
 		if err != nil && !errors.Is(err, errReplaced) {
 			return none, err
 		}
-		// x is nil if the segment has no indexes, or if compaction has replaced it (errReplaced). Then search the whole
+		// idx is nil if the segment has no indexes, or if compaction has replaced it (errReplaced). Then search the whole
 		// segment. The search reads by offset, so in the second case it reads the new segment.
 		from := s.seg.baseOffset
-		if x != nil {
-			from = l.searchStart(s.seg, x, ts)
+		if idx != nil {
+			from = l.searchStart(s.seg, idx, ts)
 		}
-		found, err := l.firstAtOrAfter(max(from, l.start.Load()), s.next, ts)
+		found, err := l.firstAtOrAfter(max(from, l.start.Load()), s.nextOffset, ts)
 		if err != nil || found.Offset >= 0 {
 			return found, err
 		}
@@ -69,10 +69,10 @@ func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 	return none, nil
 }
 
-// searchStart returns the offset of a segment from which to look for timestamp ts. It uses the time index only if the log
-// confirms its entry, because a wrong one would skip records.
-func (l TimeSearch) searchStart(seg *segment, x *indexes, ts int64) int64 {
-	entryTs, offset := x.times.Lookup(ts)
+// searchStart returns the offset in seg at which a search for timestamp ts begins. It uses an entry of the time index only if
+// the batch at the entry's offset has the entry's timestamp, because a wrong entry would make the search skip records.
+func (l TimeSearch) searchStart(seg *segment, idx *indexes, ts int64) int64 {
+	entryTs, offset := idx.times.Lookup(ts)
 	if entryTs < 0 || offset < l.start.Load() {
 		return seg.baseOffset
 	}
@@ -131,7 +131,7 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 		}
 		s := &segments[best]
 		start := l.start.Load()
-		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.next, s.maxTimestamp)
+		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.nextOffset, s.maxTimestamp)
 		if err != nil || found.Offset >= 0 {
 			return found, s.seg, err
 		}
@@ -143,7 +143,7 @@ func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 		// deleted records, and pick again.
 		s.searchFrom = start
 		s.recomputed = true
-		if s.maxTimestamp, err = l.maxTimestampFrom(start, s.next); err != nil {
+		if s.maxTimestamp, err = l.maxTimestampFrom(start, s.nextOffset); err != nil {
 			return none, nil, err
 		}
 	}
@@ -185,7 +185,7 @@ func (l TimeSearch) forEachRecord(b batch.Batch, f func(*batch.Record) error) er
 // segmentTime is a segment with its largest timestamp.
 type segmentTime struct {
 	seg          *segment
-	next         int64 // one past the segment's last offset
+	nextOffset   int64 // one past the segment's last offset
 	maxTimestamp int64
 	searchFrom   int64 // an offset in or before the batch with maxTimestamp
 	recomputed   bool  // maxTimestamp excludes records below the log start offset
@@ -214,7 +214,7 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 	l.mu.Unlock()
 	out := make([]segmentTime, 0, len(segments))
 	for _, s := range segments {
-		ts, at, err := l.largestTimestamp(s)
+		ts, maxAtOffset, err := l.largestTimestamp(s)
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			continue // deleted meanwhile
 		}
@@ -222,11 +222,12 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 			return nil, err
 		}
 		l.mu.Lock()
-		out = append(out, segmentTime{seg: s, next: s.nextOffset, maxTimestamp: ts, searchFrom: max(at, s.baseOffset)})
-		mayHoldAnswer := !s.timesKnown && s.nextOffset > l.start.Load()
+		out = append(out, segmentTime{seg: s, nextOffset: s.nextOffset, maxTimestamp: ts, searchFrom: max(maxAtOffset, s.baseOffset)})
+		mayHoldAnswer := !s.timestampsKnown && s.nextOffset > l.start.Load()
 		l.mu.Unlock()
-		// If the file of such a segment cannot be opened, the search fails. It goes on without the segment only if the
-		// records are lost for good: the file is gone, and no other replica can restore it.
+		// A segment whose timestamps are still unknown may hold the answer. If its file cannot be opened, the search fails.
+		// The search goes on without the segment only if the records are lost for good: the file is gone, and no other
+		// replica can restore it.
 		if failure := s.openFailure.Load(); mayHoldAnswer && failure != nil {
 			lostForGood := !l.replicated.Load() && failure.lost()
 			if !lostForGood {
@@ -266,8 +267,9 @@ func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset
 	}
 	err := l.forEachRecord(b, func(r *batch.Record) error {
 		timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
-		// In a queue's batch with hidden records, such as delayed messages, the header has the leader's time, which may
-		// be above that of every record. The last record stands for that time, so that a search for it finds something.
+		// A topic that is used as a queue can have batches with records that are hidden from consumers, such as delayed
+		// messages. The max timestamp of such a batch is the leader's time, which may be above that of every record. Treat
+		// the last record as having that timestamp, so that a search for it finds a record.
 		if b.HasHidden() && offset == b.LastOffset() {
 			timestamp = max(timestamp, b.MaxTimestamp())
 		}
@@ -285,46 +287,46 @@ func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset
 
 // largestTimestamp returns the segment's largest timestamp, or -1, and the last offset of the batch that has it. It may
 // wait for the disk. No lock may be held.
-func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
+func (l *Log) largestTimestamp(s *segment) (ts, offset int64, err error) {
 	l.mu.Lock()
-	if s.timesKnown {
+	if s.timestampsKnown {
 		defer l.mu.Unlock()
-		return s.maxTimestamp, s.maxTimestampAt, nil
+		return s.maxTimestamp, s.maxTimestampOffset, nil
 	}
 	l.mu.Unlock()
 	// The timestamp is the last entry of the time index, unless checkedTimeIndexes has had to scan the segment for it.
-	x, err := l.checkedTimeIndexes(s)
+	idx, err := l.checkedTimeIndexes(s)
 	if err != nil {
-		l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its segment becomes a corrupt range
+		l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its segment's offsets are recorded as corrupt
 		return 0, 0, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !s.timesKnown && x != nil {
-		if ts, at, ok := x.times.Last(); ok {
-			s.maxTimestamp, s.maxTimestampAt = ts, at
+	if !s.timestampsKnown && idx != nil {
+		if ts, offset, ok := idx.times.Last(); ok {
+			s.maxTimestamp, s.maxTimestampOffset = ts, offset
 		}
-		s.timesKnown = true
+		s.timestampsKnown = true
 	}
-	return s.maxTimestamp, s.maxTimestampAt, nil
+	return s.maxTimestamp, s.maxTimestampOffset, nil
 }
 
 // checkedTimeIndexes returns the indexes of s, or nil if it has none. It rebuilds them if the log does not confirm the last
 // entry of the time index. If the rebuild fails, it returns the wrong indexes, but first scans the segment for its largest
-// timestamp, which sets s.timesKnown.
+// timestamp, which sets s.timestampsKnown.
 func (l *Log) checkedTimeIndexes(s *segment) (*indexes, error) {
 	const block = true
-	x, err := l.indexesOf(s, block)
-	if err != nil || x == nil {
+	idx, err := l.indexesOf(s, block)
+	if err != nil || idx == nil {
 		return nil, err
 	}
-	matches, err := l.timeIndexMatches(s, x)
+	matches, err := l.timeIndexMatches(s, idx)
 	if err != nil || matches {
-		return x, err
+		return idx, err
 	}
 	l.rebuildBadIndexes(s)
 	rebuilt, err := l.indexesOf(s, block)
-	if err == nil && rebuilt == x { // the wrong indexes are still in place
+	if err == nil && rebuilt == idx { // the wrong indexes are still in place
 		err = l.scanTimestamps(s)
 	}
 	return rebuilt, err
@@ -343,8 +345,8 @@ func (l *Log) scanTimestamps(seg *segment) error {
 // timeIndexMatches reports whether the last entry of the time index holds the segment's largest timestamp, as far as
 // the log shows. Retention deletes the segment by that timestamp, so an index that is corrupt or truncated, or that cannot
 // be compared with the log, must not be trusted.
-func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
-	ts, entryOffset, ok := x.times.Last()
+func (l *Log) timeIndexMatches(seg *segment, idx *indexes) (bool, error) {
+	ts, entryOffset, ok := idx.times.Last()
 	if !ok {
 		return true, nil // no entry to check; an index that wrongly has none is rebuilt when it is loaded
 	}
@@ -356,7 +358,7 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 	// Follow the headers to the batch that contains entryOffset. minOffset is the lowest base offset that the batch at pos
 	// may have. BatchAt returns nil if there is no valid batch there.
 	const anyEpoch, headerOnly = math.MinInt32, false
-	pos, minOffset := seg.seek(sc, x, entryOffset)
+	pos, minOffset := seg.seek(sc, idx, entryOffset)
 	for {
 		b, err := sc.BatchAt(pos, minOffset, anyEpoch, headerOnly)
 		if err != nil {
@@ -369,7 +371,7 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 			if b.MaxTimestamp() != ts {
 				return false, nil
 			}
-			larger, err := seg.hasLargerTimestamp(sc, x, pos, ts)
+			larger, err := seg.hasLargerTimestamp(sc, idx, pos, ts)
 			return !larger, err
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
@@ -379,7 +381,7 @@ func (l *Log) timeIndexMatches(seg *segment, x *indexes) (bool, error) {
 // hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. A lookup by time must not read whole
 // logs, so only two parts of the segment are examined: the timestampScanBytes after pos, and the batches from the last
 // entry of the offset index on. If timestamps rise with the offsets, a larger timestamp would be in one of those parts.
-func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) (bool, error) {
+func (s *segment) hasLargerTimestamp(sc *scan.Scanner, idx *indexes, pos, ts int64) (bool, error) {
 	const anyEpoch, headerOnly = math.MinInt32, false
 	skipAfter := pos + timestampScanBytes
 	for {
@@ -393,7 +395,7 @@ func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64
 		pos += int64(b.Size())
 		if pos > skipAfter {
 			// Skip to the last index entry, by seeking the highest offset that a segment can have.
-			lastEntryPos, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)
+			lastEntryPos, _ := s.seek(sc, idx, s.baseOffset+math.MaxInt32)
 			pos = max(pos, lastEntryPos)
 			skipAfter = math.MaxInt64 // read on to the end of the segment
 		}

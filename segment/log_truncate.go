@@ -23,11 +23,14 @@ import (
 //     (truncation.apply). A failure takes the log dir offline.
 //
 // Restart (log_restart.go) shares the first two steps.
+//
+// The journal is the log dir's write-ahead log. A log is damaged if recovery has found that it may have lost records. A
+// truncation that removes the damaged part repairs the log.
 
 // Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs that
 // have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends wait,
 // and non-blocking reads return ErrWouldBlock. Concurrent calls for the logs of one log dir share their checkpoints. A
-// call that removes no records does no I/O, unless it ends the log's damage (see the package comment), which it then stores.
+// call that removes no records does no I/O, unless it repairs a damaged log. That change is then written to disk.
 //
 // A Range that Read returned earlier stays safe to use. If its records were removed it may end early, but it never holds
 // newer records.
@@ -35,7 +38,7 @@ import (
 // If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is intact
 // and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
-	repaired, err := l.truncateLocking(offset)
+	repaired, err := l.lockAndTruncate(offset)
 	// err may come from a segment file that cannot be opened. If so, this marks the segment as unopenable, and the next attempt
 	// removes or empties it without reading it.
 	l.integrity.checkFilesAfter(err)
@@ -46,9 +49,9 @@ func (l *Log) Truncate(offset int64) error {
 	return err
 }
 
-// truncateLocking is the part of Truncate that takes Log.mu. repaired reports that the log is no longer damaged, which the
+// lockAndTruncate is the part of Truncate that takes Log.mu. repaired reports that the log is no longer damaged, which the
 // caller must store in .millrace_damaged.
-func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
+func (l *Log) lockAndTruncate(offset int64) (repaired bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	removesRecords := func() bool { return l.start.Load() <= offset && offset < l.end.Load() }
@@ -56,10 +59,9 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 		return false, err
 	}
 	end := l.end.Load()
-	// There are no records to remove.
-	if offset >= end {
-		l.epochs.TruncateFromEnd(end)             // a leader that was deposed before its first write leaves an epoch there
-		repaired = l.integrity.endDamageFrom(end) // clears damage that begins at or above end
+	if offset >= end { // there are no records to remove
+		l.epochs.TruncateFromEnd(end)                    // a leader that was deposed before its first write leaves an epoch there
+		repaired = l.integrity.clearTruncatedDamage(end) // clears damage that begins at or above end
 		return repaired, nil
 	}
 	if offset < l.start.Load() {
@@ -69,7 +71,7 @@ func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	if err := l.whileCutting(func() error { return t.run(offset) }); err != nil {
 		return false, err
 	}
-	repaired = l.integrity.endDamageFrom(l.end.Load())
+	repaired = l.integrity.clearTruncatedDamage(l.end.Load())
 	// New records must not go into a file of which readers still hold ranges, so begin a new segment. An empty segment needs
 	// no roll, because changeFiles has replaced its file. The truncation itself has succeeded, so a failure is only logged.
 	if seg := l.segments.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
@@ -146,14 +148,14 @@ func (l *Log) whileCutting(cut func() error) error {
 
 // truncation holds the state of one call of Truncate, from the moment when nothing else uses the log's files.
 type truncation struct {
-	log       *Log
-	last      *segment   // becomes the last segment
-	removed   []*segment // the segments after last
-	pos       int64      // the new size of last
-	next      int64      // the offset that is appended next
-	snapshots []int64    // the offsets of all producer snapshots
-	repairs   bool       // the truncation removes all corruption of last
-	// beingRead is set if readers hold ranges of last's file. Nothing may be appended to that file again. Otherwise those
+	log             *Log
+	lastKept        *segment   // becomes the last segment
+	removed         []*segment // the segments after lastKept
+	cutPos          int64      // the size in bytes to which lastKept is cut
+	newEndOffset    int64      // the log end offset after the truncation
+	snapshotOffsets []int64    // the offsets of all producer snapshots
+	repairsSegment  bool       // the truncation removes all corruption of lastKept
+	// beingRead is set if readers hold ranges of lastKept's file. Nothing may be appended to that file again. Otherwise those
 	// readers would send the new records in place of the removed ones.
 	beingRead bool
 }
@@ -187,8 +189,8 @@ func (l *Log) awaitWritesInFlight() {
 // all logs at once. Log.mu must be held, and is released meanwhile.
 func (l *Log) evictFromJournal() (err error) {
 	// Journal files are numbered by generation. The journal holds data of the log as long as the last generation that the
-	// log has used is at or above Live, the oldest generation that has not been recycled.
-	for l.write.journalGeneration >= l.dir.journal.Live() || l.segments.firstUnwritten() != nil {
+	// log has used is at or above the oldest generation that has not been recycled.
+	for l.write.journalGeneration >= l.dir.journal.OldestLiveGeneration() || l.segments.firstUnwritten() != nil {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
@@ -197,7 +199,7 @@ func (l *Log) evictFromJournal() (err error) {
 		}
 		l.write.submit()
 		// If the journal is already free of the log's data, only writes to the segment files remain to be waited for.
-		if l.write.journalGeneration < l.dir.journal.Live() {
+		if l.write.journalGeneration < l.dir.journal.OldestLiveGeneration() {
 			l.changed.Wait()
 			continue
 		}
@@ -213,7 +215,7 @@ func (l *Log) evictFromJournal() (err error) {
 		if err == nil {
 			err = f.out.flush(l, f.seg.path)
 			if err == nil {
-				f.flushed()
+				f.markFlushed()
 			}
 		}
 		f.out.Release()
@@ -221,27 +223,27 @@ func (l *Log) evictFromJournal() (err error) {
 	return err
 }
 
-// prepare does the steps that leave the log usable if they fail.
+// prepare is step 3. It finds where to cut, and lowers the recovery point. If it fails, the log is still usable.
 func (t *truncation) prepare(offset int64) error {
 	l := t.log
 	l.mu.Lock()
 	i := l.segments.index(offset)
-	t.last = l.segments[i]
+	t.lastKept = l.segments[i]
 	t.removed = slices.Clone(l.segments[i+1:])
 	l.mu.Unlock()
 	if err := t.readFiles(offset); err != nil {
 		return err
 	}
-	// The truncation repairs t.last if the log is damaged, and all of the damage and of the segment's corrupt ranges lie in
+	// The truncation repairs t.lastKept if the log is damaged, and all of the damage and of the segment's corrupt ranges lie in
 	// the part that is removed.
-	firstBad, corrupt := t.last.badAt(0) // the first corrupt range at or after position 0
+	firstBad, corrupt := t.lastKept.badAt(0) // the first corrupt range at or after position 0
 	damagedAt, damaged := l.FirstDamagedOffset()
-	removesDamage := damaged && damagedAt >= t.next
-	keepsCorruptRange := corrupt && firstBad.From < t.pos
-	t.repairs = removesDamage && !keepsCorruptRange
+	removesDamage := damaged && damagedAt >= t.newEndOffset
+	keepsCorruptRange := corrupt && firstBad.From < t.cutPos
+	t.repairsSegment = removesDamage && !keepsCorruptRange
 	// Lower the recovery point before any file changes. After a crash, recovery would otherwise find the log ending below
 	// its recovery point, and report the removed records as lost.
-	return t.lowerRecoveryPoint(t.next)
+	return t.lowerRecoveryPoint(t.newEndOffset)
 }
 
 // readFiles finds where to cut, and lists the producer snapshots. It also writes the transaction indexes.
@@ -249,21 +251,21 @@ func (t *truncation) readFiles(offset int64) (err error) {
 	l := t.log
 	l.dir.truncationSlots <- struct{}{} // limits how many truncations of the log dir do I/O at once
 	defer func() { <-l.dir.truncationSlots }()
-	if t.pos, t.next, err = t.positionOf(offset); err != nil {
+	if t.cutPos, t.newEndOffset, err = t.positionOf(offset); err != nil {
 		return err
 	}
-	if t.snapshots, err = l.files.snapshotOffsets(); err != nil {
+	if t.snapshotOffsets, err = l.files.snapshotOffsets(); err != nil {
 		return err
 	}
 	// Step 4 reads the aborted transactions back from their files, so those that are only in memory must be written.
 	return l.aborts.write()
 }
 
-// positionOf returns the position in t.last at which to cut, which is that of the batch that contains offset. next is the
+// positionOf returns the position in t.lastKept at which to cut, which is that of the batch that contains offset. next is the
 // offset after the last batch that remains. The cut is earlier if an invalid header comes first, and at the start of the
 // segment if its file cannot be opened.
 func (t *truncation) positionOf(offset int64) (pos, next int64, err error) {
-	seg := t.last
+	seg := t.lastKept
 	if seg.openFailure.Load() != nil {
 		return 0, seg.baseOffset, nil
 	}
@@ -308,8 +310,8 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	// Write the checkpoint files even if nothing was lowered above: an earlier attempt may have lowered the offsets in
 	// memory and then failed to write them.
 	return l.dir.space.RetryWithReserve(func() error {
-		// saveOffsets writes the stored end offsets. With withHighWatermarks it would first collect the high watermark of every
-		// log. That is not needed: lowerStoredEnds has lowered this log's entry, and the last call here writes it.
+		// saveOffsets writes the stored end offsets. It could also collect and write the high watermarks of all logs, but only
+		// this log's has changed. lowerStoredEnds has already lowered that entry, and highWatermarks.Write stores it.
 		const withHighWatermarks = false
 		return errors.Join(
 			l.dir.recoveryPoints.Write(),
@@ -320,7 +322,7 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	})
 }
 
-// apply changes the files and then the state of the log. It cannot be undone, so if the process is out of file
+// apply is step 4. It changes the files and then the state of the log. It cannot be undone, so if the process is out of file
 // descriptors it waits and retries instead of failing.
 func (t *truncation) apply() error {
 	l := t.log
@@ -348,12 +350,12 @@ func (t *truncation) apply() error {
 	return nil
 }
 
-// detach takes t.removed out of the log, and closes the files of those segments and of t.last. It sets t.beingRead.
+// detach takes t.removed out of the log, and closes the files of those segments and of t.lastKept. It sets t.beingRead.
 func (t *truncation) detach() {
-	// Find out whether readers hold the file of t.last. Take a reference to the file, and let detachSegments drop the
+	// Find out whether readers hold the file of t.lastKept. Take a reference to the file, and let detachSegments drop the
 	// segment's own reference. If the file is then still shared, the other references belong to readers.
-	readFile := t.last.handle.Get() // nil if the file is not open for reading
-	t.log.detachSegments(len(t.removed)+1, t.last)
+	readFile := t.lastKept.handle.Get() // nil if the file is not open for reading
+	t.log.detachSegments(len(t.removed)+1, t.lastKept)
 	if readFile != nil {
 		t.beingRead = readFile.Shared()
 		readFile.Release()
@@ -368,7 +370,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
 	l.tail.drop()
-	l.write.marks, l.write.points = markQueue{}, pointRing{} // remembered batch boundaries, which may no longer exist
+	l.write.marks, l.write.points = markQueue{}, markRing{} // remembered batch boundaries, which may no longer exist
 	prepared := l.roller.takePrepared()
 	first := max(len(l.segments)-n, 0)
 	detached := slices.Clone(l.segments[first:])
@@ -380,7 +382,7 @@ func (l *Log) detachSegments(n int, kept *segment) {
 		s.dropped = true
 	}
 	if kept != nil {
-		first++
+		first++ // leaves kept in l.segments
 	}
 	l.segments = l.segments[:first]
 	l.mu.Unlock()
@@ -413,34 +415,34 @@ func (t *truncation) changeFiles() error {
 		}
 	}
 	// Remove the producer snapshots that include truncated batches.
-	for _, at := range t.snapshots {
-		if at <= t.next {
+	for _, at := range t.snapshotOffsets {
+		if at <= t.newEndOffset {
 			continue
 		}
 		if err := ignoreMissing(disk.Remove(t.log.files.snapshotPath(at))); err != nil {
 			return err
 		}
 	}
-	if t.repairs {
-		t.last.removeCorruptMarker(disk) // or the next start would have the segment scrubbed
+	if t.repairsSegment {
+		t.lastKept.removeCorruptMarker(disk) // otherwise the next start would scan the segment for corruption
 	}
 	// A file that readers hold must get no new records (see beingRead). Usually the log rolls to avoid that. An empty segment
 	// cannot roll, so it gets a new file, as does a segment whose file cannot be opened.
-	emptiedWhileRead := t.beingRead && t.pos == 0
-	if emptiedWhileRead || t.last.openFailure.Load() != nil {
-		removeDirectory(disk, t.last.path+logSuffix) // the file may be unopenable because a directory has its name
-		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
+	emptiedWhileRead := t.beingRead && t.cutPos == 0
+	if emptiedWhileRead || t.lastKept.openFailure.Load() != nil {
+		removeDirectory(disk, t.lastKept.path+logSuffix) // the file may be unopenable because a directory has its name
+		return vfs.WriteAtomic(disk, t.lastKept.path+logSuffix, nil)
 	}
 	// Make the removals durable, and then shorten the file.
 	if err := vfs.SyncDir(disk, dir); err != nil {
 		return err
 	}
-	fd, err := disk.Open(t.last.path+logSuffix, unix.O_RDWR)
+	fd, err := disk.Open(t.lastKept.path+logSuffix, unix.O_RDWR)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := disk.Truncate(fd, t.pos); err != nil {
+	if err := disk.Truncate(fd, t.cutPos); err != nil {
 		return err
 	}
 	return disk.Fsync(fd)
@@ -459,9 +461,9 @@ func (t *truncation) recover() (*logRecovery, error) {
 	l.mu.Unlock()
 	r.afterTruncation = true
 	i := len(r.segments) - 1
-	last := newSegment(r.path, t.last.baseOffset)
+	last := newSegment(r.path, t.lastKept.baseOffset)
 	r.segments[i] = last
-	err := r.recoverSegment(i, t.next) // with t.next as the recovery point, since all of the file is on disk
+	err := r.recoverSegment(i, t.newEndOffset) // with t.newEndOffset as the recovery point, since all of the file is on disk
 	if err == nil {
 		err = r.recoverProducers(max(last.nextOffset, r.start))
 	}
@@ -487,14 +489,14 @@ func (t *truncation) install(r *logRecovery) {
 	l.setProducers(r.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
 	// Record the damage that the recovery has found. Each of these offsets is notDamaged if there is none.
-	l.integrity.noteDamage(min(r.damagedAt, r.txnDamage(l.start.Load())))
-	// If the recovery has skipped a corrupt batch, at offset unreadFrom, request a scrub. That marks the log as Corrupt, and so
+	l.integrity.noteDamage(min(r.damagedAt, r.txnDamageOffset(l.start.Load())))
+	// If the recovery has skipped a corrupt batch, at offset firstSkippedOffset, request a scrub. That marks the log as Corrupt, and so
 	// informs its owner.
-	if r.unread {
-		l.dir.scrubber.suspect(l, l.segments.at(r.unreadFrom))
+	if r.skippedCorrupt {
+		l.dir.scrubber.requestScrub(l, l.segments.at(r.firstSkippedOffset))
 	}
-	for _, b := range last.bad {
-		l.integrity.noteDamage(damageOf(b, l.start.Load()))
+	for _, b := range last.badAtRecovery {
+		l.integrity.noteDamage(firstDamagedOffset(b, l.start.Load()))
 	}
 	l.checkpoint.snapshotPath = r.checkpoint.snapshotPath
 	l.checkpoint.bytesSinceSnapshot = r.checkpoint.bytesSinceSnapshot

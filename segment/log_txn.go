@@ -18,44 +18,46 @@ import (
 // when the segment is sealed, at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery
 // point and rebuilds the others.
 //
-// The entries of a rolled segment leave memory once they are written, and are loaded again when a reader needs them. The
-// load rebuilds the index from the log (log_txn_rebuild.go) in two cases: the index does not match its checksum file, or
-// the index is missing although the producer state shows that the segment may hold an abort marker.
+// A segment is rolled once a newer segment exists. The entries of a rolled segment leave memory once they are written, and
+// are loaded again when a reader needs them. The load rebuilds the index from the log (log_txn_rebuild.go) in two cases:
+//
+//   - The index does not match its checksum file.
+//   - The index is missing, although the producer state shows that the segment may hold an abort marker.
 
 // abortIndex finds and stores the aborted transactions of one log, and owns the segmentAborts of its segments.
 type abortIndex struct {
-	log     *Log
-	end     atomic.Int64 // no abort marker is at or above this offset, so later reads skip the search
-	writeMu sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
-	loadMu  sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
+	log       *Log
+	abortsEnd atomic.Int64 // no abort marker is at or above this offset, so later reads skip the search
+	writeMu   sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
+	loadMu    sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
 	// replacements counts the segments that compaction has replaced. Written under Log.mu.
 	replacements atomic.Int64
 	anyCached    bool // some segment may have cached entries for evictUnused to free; guarded by Log.mu
 }
 
-// abortsUnknown is the value of abortIndex.end until findEnd has searched the indexes or an abort marker is appended. It
-// means that there may be aborted transactions anywhere.
+// abortsUnknown is the value of abortIndex.abortsEnd until findAbortsEnd has searched the indexes or an abort marker is
+// appended. It means that there may be aborted transactions anywhere.
 const abortsUnknown = math.MaxInt64
 
 // segmentAborts is the aborted transactions of one segment. Guarded by Log.mu.
 type segmentAborts struct {
 	// txns has all entries of the segment if segment.abortsInMemory is true. Otherwise they must be read from the file.
 	// Entries never change, so a copy of the slice may be read without the lock.
-	txns   index.Txns
-	dirty  bool  // the file on disk may differ from txns
-	cached bool  // the segment is rolled, and txns is complete and kept in memory for readers
-	usedMs int64 // when a reader last needed the cached entries
+	txns       index.Txns
+	dirty      bool  // the file on disk may differ from txns
+	cached     bool  // the segment is rolled, and txns is complete and kept in memory for readers
+	lastUsedMs int64 // when a reader last needed the cached entries
 }
 
 // add records an aborted transaction. producers is the state just after its marker.
 func (a *segmentAborts) add(t producer.CompletedTxn, producers *producer.State) {
 	// As in Kafka, each entry has the last stable offset after its marker. That lets a search stop early.
-	stable, open := producers.FirstOpenOffset()
-	if !open {
-		stable = t.LastOffset + 1
+	lastStableOffset, anyOpen := producers.FirstOpenOffset()
+	if !anyOpen {
+		lastStableOffset = t.LastOffset + 1
 	}
 	a.txns = append(a.txns, AbortedTxn{
-		ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: t.LastOffset, LastStableOffset: stable,
+		ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: t.LastOffset, LastStableOffset: lastStableOffset,
 	})
 	a.dirty = true
 }
@@ -63,7 +65,7 @@ func (a *segmentAborts) add(t producer.CompletedTxn, producers *producer.State) 
 // record records a transaction whose abort marker was just appended to seg. Log.mu must be held.
 func (x *abortIndex) record(seg *segment, t producer.CompletedTxn) {
 	seg.aborts.add(t, x.log.producers)
-	x.end.Store(t.LastOffset + 1)
+	x.abortsEnd.Store(t.LastOffset + 1)
 }
 
 // write makes the aborted transactions recorded so far durable, and frees the memory of those in rolled
@@ -122,7 +124,7 @@ func (x *abortIndex) evictUnused(nowMs int64) {
 		switch a := &s.aborts; {
 		case !a.cached || len(a.txns) == 0:
 			// Nothing to free. An empty list stays cached, which saves reading the file again.
-		case elapsedMs(&a.usedMs, nowMs) > abortsIdleMs:
+		case elapsedMs(&a.lastUsedMs, nowMs) > abortsIdleMs:
 			a.cached = false
 			s.evictAborts()
 		default:
@@ -149,18 +151,18 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		if err := l.readable(block); err != nil {
 			return dst, err
 		}
-		if len(l.segments) == 0 || from >= min(l.aborts.end.Load(), l.segments.last().nextOffset) {
+		if len(l.segments) == 0 || from >= min(l.aborts.abortsEnd.Load(), l.segments.last().nextOffset) {
 			break
 		}
 		i := l.segments.index(from)
 		seg := l.segments[i]
 		if !seg.abortsInMemory() {
-			if err := l.aborts.cache(seg, block); err != nil {
+			if err := l.aborts.loadIntoCache(seg, block); err != nil {
 				return dst, err
 			}
-			continue // cache has released Log.mu, so look the segment up again
+			continue // loadIntoCache has released Log.mu, so look the segment up again
 		}
-		seg.aborts.usedMs = now
+		seg.aborts.lastUsedMs = now
 		var complete bool
 		found, complete = seg.aborts.txns.Collect(found, from, upTo)
 		if complete || i == len(l.segments)-1 {
@@ -177,10 +179,10 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 	return found, nil
 }
 
-// cache reads the transaction index of a rolled segment into memory. Log.mu must be held, and is released meanwhile. If
-// the segment is removed, replaced or truncated in that time, cache returns nil without having cached anything. The
-// caller must therefore look the segment up again.
-func (x *abortIndex) cache(seg *segment, block bool) error {
+// loadIntoCache reads the transaction index of a rolled segment into memory. Log.mu must be held, and is released
+// meanwhile. If the segment is removed, replaced or truncated in that time, loadIntoCache returns nil without having cached
+// anything. The caller must therefore look the segment up again.
+func (x *abortIndex) loadIntoCache(seg *segment, block bool) error {
 	l := x.log
 	if !block {
 		return ErrWouldBlock
@@ -204,7 +206,7 @@ func (x *abortIndex) cache(seg *segment, block bool) error {
 		return nil
 	}
 	if err == nil {
-		seg.aborts = segmentAborts{txns: txns, cached: true, usedMs: l.dir.nowMs()}
+		seg.aborts = segmentAborts{txns: txns, cached: true, lastUsedMs: l.dir.nowMs()}
 		x.anyCached = true
 	}
 	return err
@@ -217,28 +219,28 @@ func (x *abortIndex) forgetCached() {
 		s.aborts.cached = false
 		s.evictAborts()
 	}
-	x.end.Store(abortsUnknown)
+	x.abortsEnd.Store(abortsUnknown)
 }
 
 // hasAbortsFrom reports whether the log may have an abort marker at or after offset.
 func (x *abortIndex) hasAbortsFrom(offset int64, block bool) (bool, error) {
-	if x.end.Load() == abortsUnknown {
-		if err := x.findEnd(block); err != nil {
+	if x.abortsEnd.Load() == abortsUnknown {
+		if err := x.findAbortsEnd(block); err != nil {
 			return false, err
 		}
 	}
-	return offset < x.end.Load(), nil
+	return offset < x.abortsEnd.Load(), nil
 }
 
-// findEnd searches the segments, newest first, for the last abort marker. It sets abortIndex.end to the offset after that
-// marker, or to 0 if there is none. If an append has set abortIndex.end meanwhile, that value stays.
-func (x *abortIndex) findEnd(block bool) error {
+// findAbortsEnd searches the segments, newest first, for the last abort marker. It sets abortIndex.abortsEnd to the offset
+// after that marker, or to 0 if there is none. If an append has set abortIndex.abortsEnd meanwhile, that value stays.
+func (x *abortIndex) findAbortsEnd(block bool) error {
 	l := x.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var end int64
 	// The segments from searchedFrom on have no abort marker. The loop advances by offset instead of by index, because
-	// cache releases Log.mu.
+	// loadIntoCache releases Log.mu.
 	searchedFrom := int64(math.MaxInt64)
 	for end == 0 {
 		if err := l.readable(block); err != nil {
@@ -249,7 +251,7 @@ func (x *abortIndex) findEnd(block bool) error {
 		}
 		seg := l.segments.at(searchedFrom - 1)
 		if !seg.abortsInMemory() {
-			if err := x.cache(seg, block); err != nil {
+			if err := x.loadIntoCache(seg, block); err != nil {
 				return err
 			}
 			continue // look the segment up again
@@ -257,6 +259,6 @@ func (x *abortIndex) findEnd(block bool) error {
 		end = seg.aborts.txns.EndOffset() // 0 if the segment has no abort marker
 		searchedFrom = seg.baseOffset
 	}
-	x.end.CompareAndSwap(abortsUnknown, end)
+	x.abortsEnd.CompareAndSwap(abortsUnknown, end)
 	return nil
 }

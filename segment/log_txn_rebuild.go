@@ -41,17 +41,19 @@ func (e *undecidedError) Error() string {
 
 func (e *undecidedError) Unwrap() error { return ErrCorrupt }
 
-// addUndecided adds an undecided entry if the transactions that are open in producers may have ended in the corrupt range
-// r. producers is the state of a replay that has reached r.
-func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) {
-	first, open := producers.FirstOpenOffset()
-	mayEndInRange := open && first <= r.offset && r.mayHoldMarker
+// addUndecided is called when a replay skips a corrupt range. It adds an undecided entry if an open transaction may have
+// ended in that range. producers is the state of the replay at the start of the range.
+func (a *segmentAborts) addUndecided(skipped skippedRange, producers *producer.State) {
+	firstOpen, anyOpen := producers.FirstOpenOffset()
+	mayEndInRange := anyOpen && firstOpen <= skipped.offset && skipped.mayHoldMarker
 	// The entries must stay in the order of their LastOffset. This also skips a range that has an entry already.
-	followsEntries := r.offset >= a.txns.EndOffset()
+	followsEntries := skipped.offset >= a.txns.EndOffset()
 	if mayEndInRange && followsEntries {
 		infos := producers.Producers()
-		i := slices.IndexFunc(infos, func(p producer.Info) bool { return p.CurrentTxnStartOffset == first })
-		a.txns = append(a.txns, AbortedTxn{ProducerID: infos[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
+		i := slices.IndexFunc(infos, func(p producer.Info) bool { return p.CurrentTxnStartOffset == firstOpen })
+		a.txns = append(a.txns, AbortedTxn{
+			ProducerID: infos[i].ProducerID, FirstOffset: firstOpen, LastOffset: skipped.offset, LastStableOffset: undecided,
+		})
 		a.dirty = true
 	}
 }
@@ -63,7 +65,8 @@ func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) 
 //   - corrupt: the index is invalid, or does not match its checksum file.
 //   - mayBeLost: neither file exists, but the producer state shows that the segment may hold an abort marker.
 //
-// It returns errReplaced if the log has changed meanwhile. No lock may be held but abortIndex.loadMu.
+// It returns errReplaced if a segment that it needs has left the log meanwhile. The caller must hold no lock other than
+// abortIndex.loadMu.
 func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	l := x.log
 	var stored index.Txns
@@ -111,13 +114,13 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 func (x *abortIndex) mayHaveAborts(seg *segment) bool {
 	x.log.mu.Lock()
 	abortsEnd := x.log.producers.AbortsEnd()
-	next := seg.nextOffset
+	segmentEnd := seg.nextOffset
 	x.log.mu.Unlock()
 	if abortsEnd <= seg.baseOffset {
 		return false
 	}
 	atEnd := producer.New(0) // the expiration time of producers does not matter here
-	err := atEnd.ReadSnapshot(x.log.files.snapshotPath(next))
+	err := atEnd.ReadSnapshot(x.log.files.snapshotPath(segmentEnd))
 	return err != nil || atEnd.AbortsEnd() > seg.baseOffset
 }
 
@@ -131,12 +134,12 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	i := slices.Index(l.segments, seg)         // -1 if seg has left the log
 	segments := slices.Clone(l.segments[:i+1]) // seg and all before it
 	gapsBelow := l.compaction.gapsBelow        // below this offset, a gap between segments comes from Kafka's compaction
-	written := seg.written == seg.size
+	fullyWritten := seg.written == seg.size
 	l.mu.Unlock()
 	if i < 0 {
 		return nil, false, errReplaced
 	}
-	if !written {
+	if !fullyWritten {
 		return nil, false, ErrBusy
 	}
 	// A transaction may begin in an earlier segment than its marker. So start from the newest producer snapshot at or
@@ -145,18 +148,18 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	if err != nil {
 		return nil, false, err
 	}
-	producers, from := l.files.producersAt(snapshots, segments[0].baseOffset, seg.baseOffset, l.Config().ProducerExpirationMs)
+	producers, replayFrom := l.files.producersAt(snapshots, segments[0].baseOffset, seg.baseOffset, l.Config().ProducerExpirationMs)
 	var found segmentAborts
 	complete = true
 	replay := batchReplay{
-		batch: func(b batch.Batch) {
+		onBatch: func(b batch.Batch) {
 			const nowMs = 0 // these producers are discarded after the replay, so their age does not matter
 			t, ended := producers.Update(b, b.BaseOffset(), nowMs)
 			if ended && t.Aborted && t.LastOffset >= seg.baseOffset {
 				found.add(t, producers)
 			}
 		},
-		skipped: func(r skippedRange) {
+		onSkipped: func(r skippedRange) {
 			complete = false
 			if r.offset >= seg.baseOffset {
 				found.addUndecided(r, producers)
@@ -165,13 +168,13 @@ func (x *abortIndex) derive(seg *segment) (txns index.Txns, complete bool, err e
 	}
 	// Replay from the snapshot to the end of seg. Holding openMu keeps compaction from renaming a segment's files.
 	for _, s := range segments {
-		if s.nextOffset <= from {
+		if s.nextOffset <= replayFrom {
 			continue
 		}
 		s.openMu.Lock()
 		err := s.checkPathValid()
 		if err == nil {
-			err = l.files.replayBatchesOf(s, from, gapsBelow, replay)
+			err = l.files.replayBatchesOf(s, replayFrom, gapsBelow, replay)
 		}
 		s.openMu.Unlock()
 		if errors.Is(err, fs.ErrNotExist) && errors.Is(l.explainOpenError(s, err), ErrOffsetOutOfRange) {

@@ -38,13 +38,13 @@ const (
 // mode but ForBroker. A read that has to verify returns ErrWouldBlock unless Block is set. SetReplicated takes no lock.
 func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
 
-// verifyRanges checks ranges, the result of a read at offset. at is the location of their first batch. It does nothing if
-// the log has no other replicas, or if all ranges are in memory.
-func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification) error {
+// verifyRanges checks the ranges that a read at offset has returned, which begin with firstBatch. It does nothing if the log
+// has no other replicas, or if all ranges are in memory.
+func (r reader) verifyRanges(ranges []Range, offset int64, firstBatch batchLocation, v verification) error {
 	if !r.log.replicated.Load() || !slices.ContainsFunc(ranges, func(part Range) bool { return part.Mem == nil }) {
 		return nil
 	}
-	seg, pos, minOffset := at.seg, at.pos, min(offset, at.base)
+	seg, pos, minOffset := firstBatch.seg, firstBatch.pos, min(offset, firstBatch.baseOffset)
 	// The ranges are consecutive bytes of the log, and may span segments. Each iteration checks the part in one segment.
 	left := int64(BytesIn(ranges))
 	for {
@@ -67,29 +67,29 @@ func (r reader) verifyRanges(ranges []Range, offset int64, at batchLocation, v v
 	}
 }
 
-// hasOwnEpoch reports whether the leader epoch in a batch's header is the one that the log's epoch cache has for the
+// hasExpectedEpoch reports whether the leader epoch in a batch's header is the one that the log's epoch cache has for the
 // batch's offsets. It also returns true if the two cannot be compared: the cache has no epoch for the offsets, the batch
 // has no epoch (-1), or the batch is empty. An empty batch, which compaction leaves, may span several epochs.
-func (l *Log) hasOwnEpoch(b batch.Batch) bool {
-	own := l.EpochForOffset(b.LastOffset())
-	return own == b.LeaderEpoch() || own < 0 || b.LeaderEpoch() == -1 || b.Count() == 0
+func (l *Log) hasExpectedEpoch(b batch.Batch) bool {
+	expected := l.EpochForOffset(b.LastOffset())
+	return expected == b.LeaderEpoch() || expected < 0 || b.LeaderEpoch() == -1 || b.Count() == 0
 }
 
 // segmentCheck verifies a part of one segment file.
 type segmentCheck struct {
 	reader
 	seg              *segment
-	size, nextOffset int64 // of seg
+	size, nextOffset int64 // copies of seg's fields, taken under Log.mu
 	verification     verification
 	window           fileWindow
-	// good is the last batch boundary below which walk has checked both headers and CRCs. It stays zero with verifyHeaders.
-	good filecache.Boundary
+	// verifiedTo is the last batch boundary below which walk has checked both headers and CRCs. It stays zero with verifyHeaders.
+	verifiedTo filecache.Boundary
 }
 
-// run verifies the batches between the positions pos and end. It stops at written, because the bytes from there on are
-// not in the file yet and are served from memory. It also stops at a corrupt range that is already known.
-func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
-	readableEnd := written
+// run verifies the batches between the positions pos and end. It stops at the position writtenEnd, because the bytes from
+// there on are not in the file yet and are served from memory. It also stops at a corrupt range that is already known.
+func (c *segmentCheck) run(pos, end, writtenEnd, minOffset int64) error {
+	readableEnd := writtenEnd
 	if bad, ok := c.seg.badAt(pos); ok { // the first corrupt range at or after pos
 		readableEnd = min(readableEnd, bad.From)
 	}
@@ -122,24 +122,24 @@ func (c *segmentCheck) run(pos, end, written, minOffset int64) error {
 	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
 	defer verifyBuffers.Put(buf)
 	// The window includes one header beyond end, because walk may need it to confirm the base offset of the last batch.
-	c.window = fileWindow{file: f, buf: buf[:], limit: min(readableEnd, end+headerSize), reach: len(buf)}
+	c.window = fileWindow{file: f, buf: buf[:], limit: min(readableEnd, end+headerSize), readBytes: len(buf)}
 	if end-pos >= verifyBufferBytes { // a reader that is catching up
 		f.Prefetch(end)
 	}
 	from := pos
 	pos, minOffset, err = c.walk(pos, end, minOffset)
-	if err == nil && c.good.Pos > from {
-		f.MarkVerified(from, c.good) // lets a later read with verifyCRCsOnce skip this part
+	if err == nil && c.verifiedTo.Pos > from {
+		f.MarkVerified(from, c.verifiedTo) // lets a later read with verifyCRCsOnce skip this part
 	}
-	// Where the corruption ends is not known, so report the rest of the segment. That requests a scrub, which finds the
-	// exact range.
+	// Where the corruption ends is not known, so report the rest of the segment. That requests a scrub, a background
+	// check of the segment, which finds the exact range.
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
-		return c.log.integrity.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: minOffset, ToOffset: c.nextOffset})
+		return c.log.integrity.reportCorruptRead(c.seg, badRange{From: pos, To: c.size, FromOffset: minOffset, ToOffset: c.nextOffset})
 	}
 	return err
 }
 
-// walk checks the batches from pos to end, and advances c.good. It returns the position and the offset that it has
+// walk checks the batches from pos to end, and advances c.verifiedTo. It returns the position and the offset that it has
 // reached. After an error, those are where the bad batch begins.
 func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 	// afterGap is set if the previous batch began above the expected offset. For example, offset 100 is expected and the
@@ -147,53 +147,53 @@ func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 	// header decides: if that batch begins at 110, the 164 was corrupt. A batch after a gap therefore counts as good only
 	// once the next header has passed, even if that header lies at end.
 	afterGap := false
-	checkedEpoch := int32(-1) // of the previous batch; hasOwnEpoch is called only when the epoch changes
+	checkedEpoch := int32(-1) // of the previous batch; hasExpectedEpoch is called only when the epoch changes
 	for pos+headerSize <= c.window.limit {
 		isNeeded := pos < end || pos == end && afterGap
 		if !isNeeded {
 			break
 		}
 		// Check the header.
-		h, err := c.window.at(pos, headerSize)
+		h, err := c.window.bytesAt(pos, headerSize)
 		if err != nil {
 			return pos, minOffset, err
 		}
 		b := batch.Batch(h)
-		p, ok := c.seg.parseHeader(h, pos, minOffset, c.size)
-		if !ok || p.last >= c.nextOffset {
+		loc, ok := c.seg.parseHeader(h, pos, minOffset, c.size)
+		if !ok || loc.lastOffset >= c.nextOffset {
 			return pos, minOffset, batch.ErrCorrupt
 		}
-		if b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
+		if b.LeaderEpoch() != checkedEpoch && !c.log.hasExpectedEpoch(b) {
 			return pos, minOffset, batch.ErrCorrupt
 		}
 		// The header has passed, so a gap before the previous batch is real, and that batch is good.
 		if afterGap && c.verification != verifyHeaders {
-			c.good = filecache.Boundary{Pos: pos, NextOffset: minOffset}
+			c.verifiedTo = filecache.Boundary{Pos: pos, NextOffset: minOffset}
 		}
 		checkedEpoch = b.LeaderEpoch()
-		afterGap = p.base > minOffset
+		afterGap = loc.baseOffset > minOffset
 		// Check the CRC, but only of a whole batch. Clients drop a partial one.
-		isWhole := pos+p.size <= min(end, c.window.limit)
+		isWhole := pos+loc.size <= min(end, c.window.limit)
 		if c.verification == verifyHeaders {
-			c.window.aimAtHeaders(p.size)
+			c.window.sizeReadsForHeaders(loc.size)
 		} else if isWhole {
-			if err := c.checkCRC(p, b.CRC()); err != nil {
+			if err := c.checkCRC(loc, b.CRC()); err != nil {
 				return pos, minOffset, err
 			}
 			if !afterGap {
-				c.good = filecache.Boundary{Pos: pos + p.size, NextOffset: p.last + 1}
+				c.verifiedTo = filecache.Boundary{Pos: pos + loc.size, NextOffset: loc.lastOffset + 1}
 			}
 		}
-		pos, minOffset = pos+p.size, p.last+1
+		pos, minOffset = pos+loc.size, loc.lastOffset+1
 	}
 	return pos, minOffset, nil
 }
 
-// checkCRC returns batch.ErrCorrupt unless the batch at p has the CRC want. The batch may be larger than the window.
-func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
+// checkCRC returns batch.ErrCorrupt unless the CRC of the batch at loc is wantCRC. The batch may be larger than the window.
+func (c *segmentCheck) checkCRC(loc batchLocation, wantCRC uint32) error {
 	var sum uint32
-	for pos, end := p.pos+batch.CRCStart, p.pos+p.size; pos < end; {
-		piece, err := c.window.at(pos, 1) // as much as the window holds, and at least one byte
+	for pos, end := loc.pos+batch.CRCStart, loc.pos+loc.size; pos < end; {
+		piece, err := c.window.bytesAt(pos, 1) // as much as the window holds, and at least one byte
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
 		sum = batch.UpdateCRC(sum, piece)
 		pos += int64(len(piece))
 	}
-	if sum != want {
+	if sum != wantCRC {
 		return batch.ErrCorrupt
 	}
 	return nil
@@ -214,69 +214,71 @@ var verifyBuffers = sync.Pool{New: func() any { return new([verifyBufferBytes]by
 
 // fileWindow reads a file from front to back through the page cache.
 type fileWindow struct {
-	file  *filecache.File
-	buf   []byte
-	limit int64 // nothing is read from this position on
-	reach int   // how many bytes the next read of the file asks for
+	file      *filecache.File
+	buf       []byte
+	limit     int64 // nothing is read from this position on
+	readBytes int   // how many bytes the next read of the file asks for
 
-	from int64 // the position of buf[0]
-	have int   // the number of valid bytes in buf
+	bufPos     int64 // the file position of buf[0]
+	validBytes int   // the number of valid bytes in buf
 }
 
-// aimAtHeaders sets the size of the next read for a caller that needs only headers, and has just seen a batch of
+// sizeReadsForHeaders sets the size of the next read for a caller that needs only headers, and has just seen a batch of
 // batchBytes. After a large batch, only the next header is read. After a small one, one read gets many headers.
-func (w *fileWindow) aimAtHeaders(batchBytes int64) {
-	const largeBatchBytes = int64(len(headerWindow{}.b))
+func (w *fileWindow) sizeReadsForHeaders(batchBytes int64) {
+	const largeBatchBytes = int64(len(headerWindow{}.b)) // 16 KiB, the buffer in which lookups read headers
 	if batchBytes >= largeBatchBytes {
-		w.reach = headerSize
+		w.readBytes = headerSize
 	} else {
-		w.reach = len(w.buf)
+		w.readBytes = len(w.buf)
 	}
 }
 
-// at returns at least n bytes from pos on. It returns batch.ErrCorrupt if the file is too short.
-func (w *fileWindow) at(pos int64, n int) (_ []byte, err error) {
-	if pos+int64(n) > w.from+int64(w.have) {
-		b := w.buf[:min(int64(w.reach), w.limit-pos)]
-		w.from = pos
+// bytesAt returns at least n bytes from pos on, and reads the file if buf does not have them. It returns
+// batch.ErrCorrupt if the file is too short.
+func (w *fileWindow) bytesAt(pos int64, n int) (_ []byte, err error) {
+	if pos+int64(n) > w.bufPos+int64(w.validBytes) {
+		b := w.buf[:min(int64(w.readBytes), w.limit-pos)]
+		w.bufPos = pos
 		const block = true
-		w.have, err = w.file.ReadAtLeast(b, pos, n, block)
+		w.validBytes, err = w.file.ReadAtLeast(b, pos, n, block)
 		if err != nil {
 			return nil, err
 		}
-		if w.have < n {
+		if w.validBytes < n {
 			return nil, batch.ErrCorrupt
 		}
 	}
-	return w.buf[pos-w.from : w.have], nil
+	return w.buf[pos-w.bufPos : w.validBytes], nil
 }
 
-// verifyBatch checks the CRC of the batch at p. Reads call it for a suspect segment, one that is believed to have corrupt
+// verifyBatch checks the CRC of the batch at loc. Reads call it for a suspect segment, one that is believed to have corrupt
 // ranges which the scrubber has not located yet. Such a segment is served one checked batch at a time.
-func (r reader) verifyBatch(p batchLocation) error {
+func (r reader) verifyBatch(loc batchLocation) error {
 	r.log.mu.Lock()
-	written := p.seg.written
+	written := loc.seg.written
 	r.log.mu.Unlock()
-	if p.pos+p.size > written {
+	if loc.pos+loc.size > written {
 		return nil // the batch is still in memory, and was checked when it was appended
 	}
 	if !r.block {
 		return ErrWouldBlock
 	}
-	f, err := r.openToRead(p.seg)
+	f, err := r.openToRead(loc.seg)
 	if err != nil {
 		return err
 	}
 	defer f.Release()
-	scan, err := newScanner(f.Fd, p.pos+p.size)
+	scan, err := newScanner(f.Fd, loc.pos+loc.size)
 	if err != nil {
 		return err
 	}
 	defer scan.Close()
-	valid, err := scan.CheckCRC(p.pos, p.size)
+	valid, err := scan.CheckCRC(loc.pos, loc.size)
 	wrongCRC := err == nil && !valid
 	if errors.Is(err, unix.EIO) || wrongCRC {
-		return r.log.integrity.corrupt(p.seg, badRange{From: p.pos, To: p.pos + p.size, FromOffset: p.base, ToOffset: p.last + 1})
+		bad := badRange{From: loc.pos, To: loc.pos + loc.size, FromOffset: loc.baseOffset, ToOffset: loc.lastOffset + 1}
+		return r.log.integrity.reportCorruptRead(loc.seg, bad)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ const (
 	Async                        // written like Flush, but acknowledged from the leader's memory
 )
 
-// DirOptions configures one log dir. A zero value selects the default, which the field's comment gives in parentheses.
+// DirOptions configures one log dir. A zero value selects the default that the field's comment gives.
 type DirOptions struct {
 	Path      string
 	NodeID    int32
@@ -32,19 +32,19 @@ type DirOptions struct {
 	Engine string
 	// IO is "direct" (O_DIRECT), "buffered" (through the page cache), or "auto" to probe the file system.
 	IO string
-	// Commit is where a log's new bytes are made durable: "direct" in their segment, in the "journal", or "auto" to choose by
-	// their size (auto).
+	// Commit is where a log's new bytes are made durable: "direct" (in their segment file), "journal" (in the log dir's
+	// journal), or "auto" to choose by their size. Default: "auto".
 	Commit string
 
-	SlabBytes    int64 // memory for write buffers and the hot tail, the newest data of each log (256 MiB)
-	JournalBytes int64 // size of the largest journal file (128 MiB, less on a small file system)
-	// CheckpointBytes is how many bytes may be appended to one log before a checkpoint is due (64 MiB). The limit for all
-	// logs together is at least twice as high.
+	SlabBytes    int64 // memory for write buffers and the hot tail, the newest data of each log; default 256 MiB
+	JournalBytes int64 // size of the largest journal file; default 128 MiB, less on a small file system
+	// CheckpointBytes is how many bytes may be appended to one log before a checkpoint is due. The limit for all logs
+	// together is at least twice as high. Default: 64 MiB.
 	CheckpointBytes int64
-	// CopierBytes lets the writer go on while a separate goroutine copies a commit group into the journal's buffer. That
-	// applies to groups of at least this size (no group).
+	// CopierBytes is the size at or above which a separate goroutine copies a commit group into the journal's buffer, so
+	// that the writer can go on meanwhile. Default: the writer copies every group itself.
 	CopierBytes int
-	// Cache keeps data that has left the hot tail. The log dirs of a node share it (none).
+	// Cache keeps data that has left the hot tail. The log dirs of a node share it. Default: no cache.
 	Cache *slab.Cache
 
 	EmergencyReserve bool // keep .reserve-emergency, a second reserve of disk space; see package space
@@ -53,42 +53,47 @@ type DirOptions struct {
 	// list matters if the partition directory is a symbolic link: only files with known names are then deleted with the log.
 	SideFilePrefixes []string
 
-	Device *Device // the log dir's file system, as Devices returns it (a Device that no other log dir shares)
+	Device *Device // the log dir's file system, as Devices returns it; default: one that no other log dir shares
 
-	Dirs            int // number of log dirs that share the process's limit of open files (1)
-	MaxOpenLogs     int // logs whose active segment may be open at once (derived from the limit of open files)
-	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
+	Dirs            int // number of log dirs that share the process's limit of open files; default 1
+	MaxOpenLogs     int // logs whose active segment may be open at once; default: derived from the limit of open files
+	RecoveryThreads int // logs with much to read that are recovered at once; default: the number of CPUs
 	// NewSlot returns a batch.Slot, which bounds the memory that the node uses to copy and decompress stored batches for
-	// its own purposes (batch.Unlimited).
+	// its own purposes. Default: batch.Unlimited.
 	NewSlot func() batch.Slot
 
-	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
-	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)
-	ScrubInterval          time.Duration // between the starts of two scrub passes (7 days)
-	ScrubBytesPerSecond    int64         // rate of those passes (no passes; only segments suspected of corruption are scrubbed)
-	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second (5 s).
+	RetentionCheckInterval time.Duration // negative disables retention; default 5 minutes
+	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled; default 5 s
+	// ScrubInterval is the time between the starts of two scrub passes, which reread the segments to find corruption.
+	// Default: 7 days.
+	ScrubInterval time.Duration
+	// ScrubBytesPerSecond is the read rate of a scrub pass. Default: there are no passes, and only the segments that are
+	// suspected of corruption are scrubbed.
+	ScrubBytesPerSecond int64
+	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second. Default: 5 s.
 	HighWatermarkCheckpointInterval time.Duration
 
-	Now      func() time.Time // (time.Now)
-	ExpiryMs func() int64     // the clock by which records and producers expire (Now)
+	Now      func() time.Time // default time.Now
+	ExpiryMs func() int64     // the clock by which records and producers expire; default Now
 
-	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember (no limit)
+	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember; default: no limit
 	// MaxSegments is a soft limit on the segments of the log dir. Once it is reached, logs postpone rolling small segments;
-	// see log_roll_limit.go (no limit).
+	// see log_roll_limit.go. Default: no limit.
 	MaxSegments int64
-	// AgeMs returns the age of the timestamp ms by the clock of ExpiryMs, which is negative for the future (ExpiryMs() - ms).
+	// AgeMs returns the age of the timestamp ms by the clock of ExpiryMs. A timestamp in the future has a negative age.
+	// Default: ExpiryMs() - ms.
 	AgeMs func(ms int64) int64
-	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).
+	// FileTimeMs converts a file's modification time to the clock of Now. Default: no conversion.
 	FileTimeMs func(time.Time) int64
-	// RetentionScope says which retention limits apply to a log at the moment. It is called with no lock held (size and
-	// age).
+	// RetentionScope says which retention limits apply to a log at the moment. It is called with no lock held.
+	// Default: always RetentionBySizeAndAge.
 	RetentionScope func(*Log) RetentionScope
 
 	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
 	// any goroutine.
 	OnOffline func(error)
 
-	Disk Disk // for tests (the real file system)
+	Disk Disk // for tests; default: the real file system
 }
 
 func (o DirOptions) withDefaults() DirOptions {
@@ -113,7 +118,7 @@ func (o DirOptions) withDefaults() DirOptions {
 		o.RetentionScope = func(*Log) RetentionScope { return RetentionBySizeAndAge }
 	}
 	o.Logger = LimitDiskFaults(cmp.Or(o.Logger, slog.Default()))
-	o.RetentionCheckInterval = cmp.Or(o.RetentionCheckInterval, defaultRetentionCheck)
+	o.RetentionCheckInterval = cmp.Or(o.RetentionCheckInterval, defaultRetentionCheckInterval)
 	if o.HighWatermarkCheckpointInterval <= 0 {
 		o.HighWatermarkCheckpointInterval = defaultHighWatermarkCheckpointInterval
 	}
@@ -131,8 +136,10 @@ func (o DirOptions) withDefaults() DirOptions {
 }
 
 // LogConfig is the part of a topic's configuration that the log acts on. Most fields are Kafka's topic configs of a
-// similar name, such as segment.bytes. The others serve Millrace's queues, mirrors and tiering; see "Hooks" in the
-// package documentation.
+// similar name, such as segment.bytes. The others serve three features of Millrace; see "Hooks" in the package documentation:
+//   - A queue is a topic that deletes its records once they are consumed, and that may delay messages.
+//   - A mirrored topic is a copy of a topic in another cluster.
+//   - Tiering uploads segments to a remote store.
 type LogConfig struct {
 	SegmentBytes       int32
 	SegmentMs          int64
@@ -150,7 +157,7 @@ type LogConfig struct {
 	CompressionLevels  [5]int // by codec, for recompression; see batch.DefaultLevel
 	FlushMessages      int64  // flush.messages: with Async, an append waits for the disk after so many records; 0: never
 	FileDeleteDelayMs  int64
-	Preallocate        bool           // preallocate whole segments instead of steps
+	Preallocate        bool           // allocate a segment's full size at once, instead of in steps
 	SpacePriority      space.Priority // how much of the disk space reserve the log may use on a full disk
 	// CopiesRecords is set if the broker appends copies of a queue's delayed messages to the log. DeadLetters is set if it
 	// appends dead letters. Both kinds of append may use the headroom, which is disk space that producers must leave free.
@@ -163,7 +170,7 @@ type LogConfig struct {
 	Recreated       bool
 	AppendLimit     AppendLimit // the size at which a queue refuses appends: queue.max.bytes
 	UnusedSideFiles string      // recovery removes files with this suffix, such as a queue's obsolete key indexes
-	Holds           string      // space-separated names of the holds that restrain retention; see Log.RaiseHold
+	Holds           string      // space-separated names of holds, which keep retention from deleting records; see Log.RaiseHold
 	Refusal         Refusal     // set for mirrored topics and read-only topics
 	// AwaitsLimit is set by tiering. It makes retention delete nothing until Log.LimitRetention has set a limit.
 	AwaitsLimit bool

@@ -20,20 +20,20 @@ func EachHeader(ranges []Range, block bool, f func(header batch.Batch) bool) err
 	w := headerWindows.Get().(*headerWindow) // a buffer into which a part of the ranges is copied
 	defer headerWindows.Put(w)
 	total := BytesIn(ranges)
-	from, have := 0, 0 // the window holds the bytes [from, from+have) of the ranges
+	windowPos, windowLen := 0, 0 // the window holds windowLen bytes of the ranges, starting at windowPos
 	for pos, size := 0, 0; pos+headerSize <= total; pos += size {
-		if pos+headerSize > from+have {
+		if pos+headerSize > windowPos+windowLen {
 			// size is that of the previous batch, or 0 before the first. After a small batch, fill the window, which then
-			// holds many headers. Otherwise the next batch may be large, so read only its header.
-			from, have = pos, headerSize
+			// probably holds several headers. Otherwise the next batch may be large, so read only its header.
+			windowPos, windowLen = pos, headerSize
 			if afterSmallBatch := size > 0 && size < len(w.b)/4; afterSmallBatch {
-				have = min(len(w.b), total-pos)
+				windowLen = min(len(w.b), total-pos)
 			}
-			if err := readRangesAt(ranges, w.b[:have], pos, block); err != nil {
+			if err := readRangesAt(ranges, w.b[:windowLen], pos, block); err != nil {
 				return err
 			}
 		}
-		h := batch.Batch(w.b[pos-from:][:headerSize])
+		h := batch.Batch(w.b[pos-windowPos:][:headerSize])
 		size = h.Size()
 		if size < headerSize || h.Magic() != 2 || h.LastOffsetDelta() < 0 {
 			return fmt.Errorf("%w: invalid batch header with base offset %d", ErrCorrupt, h.BaseOffset())
@@ -89,7 +89,7 @@ func readOneRangeAt(r Range, b []byte, pos int, block bool) error {
 		err = fmt.Errorf("unexpected end of file: %w", ErrCorrupt)
 	}
 	if err != nil {
-		// Mark the file, so that the next Log.Read of it has the segment scrubbed.
+		// Mark the file, so that the next Log.Read of it has the scrubber verify the whole segment.
 		f.Unreadable()
 		return fmt.Errorf("read %d bytes at %d: %w", len(b), off, err)
 	}
@@ -99,9 +99,10 @@ func readOneRangeAt(r Range, b []byte, pos int, block bool) error {
 // Trim reduces ranges to the bytes at the positions [from, to), and returns the result. It overwrites the slice, and
 // releases each range that has no byte left.
 func Trim(ranges []Range, from, to int) []Range {
-	kept, pos := ranges[:0], 0
+	kept := ranges[:0]
+	pos := 0 // the position at which the next range begins
 	for _, r := range ranges {
-		lo, hi := max(from-pos, 0), min(to-pos, r.Len)
+		lo, hi := max(from-pos, 0), min(to-pos, r.Len) // the part to keep, relative to the start of r
 		pos += r.Len
 		if lo >= hi {
 			r.Ref.Release()

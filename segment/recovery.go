@@ -16,7 +16,7 @@ import (
 )
 
 // This file recovers one log from its partition directory; logRecovery.recover has the steps. The main rule concerns the
-// recovery point (rp), below which everything is known to have been on disk. Segments wholly below it are trusted without
+// recovery point, below which everything is known to have been on disk. Segments wholly below it are trusted without
 // being read. The others are scanned (recovery_segment.go). Invalid data there is truncated if it can be a write that the
 // crash interrupted. Otherwise it is kept as a corrupt range, and the log is marked as damaged.
 
@@ -29,7 +29,7 @@ import (
 //   - Until pending.needsSync is cleared, what lies above the recovery point may not be on disk.
 type recoveredLog struct {
 	start, end int64 // the log start offset and the log end offset
-	plainFrom  int64 // from here on no batch is empty or resets the producer state; see Log.PlainFrom
+	plainFrom  int64 // no batch at or above this offset is empty or resets the producer state; see Log.PlainFrom
 	gapsBelow  int64 // up to this offset, Kafka's compaction may have left gaps between segments
 	damagedAt  int64 // records may be missing from this offset on; notDamaged if none are
 	directory  partitionDirectory
@@ -48,14 +48,14 @@ type logRecovery struct {
 	recoveredLog
 	cfg             LogConfig
 	afterTruncation bool  // a truncation runs this recovery, not a startup, so nothing is rewritten and no flush is deferred
-	replayedTo      int64 // before the crash, the log had records on disk up to this offset
+	endBeforeCrash  int64 // before the crash, the log had records on disk up to this offset
 
-	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
-	abortsFrom    int64
-	unindexed     []*segment // recovered segments that begin below the recovery point, and have no transaction index
+	abortsMissing     bool // the transaction indexes may lack the abort markers from offset abortsMissingFrom on
+	abortsMissingFrom int64
+	withoutTxnIndex   []*segment // recovered segments that begin below the recovery point, and have no transaction index
 
-	unread     bool  // a corrupt batch could not be read when the producer state was rebuilt from the batches
-	unreadFrom int64 // the offset of the first such batch
+	skippedCorrupt     bool  // a corrupt batch was skipped when the producer state was rebuilt from the batches
+	firstSkippedOffset int64 // the offset of the first such batch
 
 	lostSnapshot bool // the oldest producer snapshot, the only record of the producers of deleted segments, was corrupt
 }
@@ -77,35 +77,35 @@ func (r *logRecovery) resetProducers() {
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
 // point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
 // does not fall. It is idempotent, so a crash during recovery does no harm. The caller has set r.start to the stored log
-// start offset, and has set r.replayedTo.
+// start offset, and has set r.endBeforeCrash.
 func (r *logRecovery) recover() error {
 	var err error
 	// Read the leader epochs, clean up after the crash, and list the segments.
 	if r.epochs, err = epoch.ReadFile(r.epochPath()); err != nil {
 		r.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
-	bases, err := r.cleanDirectory()
+	baseOffsets, err := r.cleanDirectory()
 	if err != nil {
 		return err
 	}
-	epochsOnDisk := r.epochs.Format()                       // to tell later whether recovery has changed the epochs
-	rp, _ := r.dir.recoveryPoints.Get(r.topic, r.partition) // 0 if the log has none
-	r.checkpoint.recoveryPoint = rp
-	for _, base := range bases {
+	epochsOnDisk := r.epochs.Format()                                  // to tell later whether recovery has changed the epochs
+	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition) // 0 if the log has none
+	r.checkpoint.recoveryPoint = recoveryPoint
+	for _, base := range baseOffsets {
 		r.segments = append(r.segments, newSegment(r.path, base))
 	}
-	if n := len(bases); n > 0 {
-		r.gapsBelow = r.legalGapsBelow(bases[n-1])
+	if n := len(baseOffsets); n > 0 {
+		r.gapsBelow = r.legalGapsBelow(baseOffsets[n-1])
 	}
 
 	// Recover the segments. The list may shrink during the loop.
 	for i := 0; i < len(r.segments); i++ {
-		if err := r.recoverSegment(i, rp); err != nil {
+		if err := r.recoverSegment(i, recoveryPoint); err != nil {
 			return err
 		}
 	}
 
-	r.findStartAndEnd(rp)
+	r.findStartAndEnd(recoveryPoint)
 
 	// Drop the leader epochs that start beyond the end, and check the others. One that starts exactly at the end is kept:
 	// it has no batch yet.
@@ -117,8 +117,8 @@ func (r *logRecovery) recover() error {
 
 	// The log is damaged from its first corrupt range on, unless that is below the log start offset.
 	for _, s := range r.segments {
-		for _, b := range s.bad {
-			r.noteDamage(damageOf(b, r.start))
+		for _, b := range s.badAtRecovery {
+			r.noteDamage(firstDamagedOffset(b, r.start))
 		}
 	}
 
@@ -126,36 +126,36 @@ func (r *logRecovery) recover() error {
 	if err := r.recoverProducers(r.segmentsEndOffset()); err != nil {
 		return err
 	}
-	r.noteDamage(r.txnDamage(r.start))
+	r.noteDamage(r.txnDamageOffset(r.start))
 	// Batches that are lost or corrupt below the log start offset do not make the log damaged, but the producer state
 	// lacks them. Log.LostProducers reports that.
-	corruptBelowStart := r.unread && r.unreadFrom < r.start
+	corruptBelowStart := r.skippedCorrupt && r.firstSkippedOffset < r.start
 	lostBelowStart := r.segmentsEndOffset() < r.end
 	r.pending.lostProducers = r.lostSnapshot || corruptBelowStart || lostBelowStart
 	if lostBelowStart {
-		// The sequence numbers are unknown. Treat every producer as new.
+		// Without the lost batches, the producers' sequence numbers are unknown. Treat every producer as new.
 		r.producers.SetBudget(nil) // the discarded producers no longer count against the limit
 		r.resetProducers()
 	}
 
-	// The recovery point stays at rp until what was found above it has been flushed.
-	r.pending.needsSync = r.end > rp || len(r.segments.unsyncedRecoveredFiles()) > 0
-	r.pending.recoveredTo = rp
-	r.saveDerivedState(epochsOnDisk, rp)
+	// The recovery point does not move until what was found above it has been flushed.
+	r.pending.needsSync = r.end > recoveryPoint || len(r.segments.unsyncedRecoveredFiles()) > 0
+	r.pending.recoveredTo = recoveryPoint
+	r.saveDerivedState(epochsOnDisk, recoveryPoint)
 	return nil
 }
 
-// findStartAndEnd sets the log start offset and the log end offset, once the segments are recovered. rp is the recovery point.
-func (r *logRecovery) findStartAndEnd(rp int64) {
+// findStartAndEnd sets the log start offset and the log end offset, once the segments are recovered.
+func (r *logRecovery) findStartAndEnd(recoveryPoint int64) {
 	end := r.start
 	if n := len(r.segments); n > 0 {
 		end = r.segments[n-1].nextOffset
 		r.start = max(r.start, r.segments[0].baseOffset)
-	} else if reached := max(rp, r.replayedTo); reached > end {
-		// The log once had records up to reached. It continues there, so that no offset is used twice.
-		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", reached)
+	} else if formerEnd := max(recoveryPoint, r.endBeforeCrash); formerEnd > end {
+		// No segment is left, but the log once had records. It continues at its former end, so that no offset is used twice.
+		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", r.path, "offset", formerEnd)
 		r.noteDamage(end)
-		end = reached
+		end = formerEnd
 		r.start = end
 	}
 	// The segments can end below the log start offset, if the crash has lost records that were already deleted.
@@ -164,14 +164,14 @@ func (r *logRecovery) findStartAndEnd(rp int64) {
 }
 
 // saveDerivedState writes what recovery has derived from the batches: the leader epochs, the transaction indexes and
-// perhaps a producer snapshot. onDisk and rp are the leader epochs and the recovery point that recovery began with.
+// perhaps a producer snapshot. epochsOnDisk and recoveryPoint are the values that recovery began with.
 //
 // The log opens even if a write fails. But the next recovery point, pending.recoveredTo, is raised only if the epochs and the
 // transaction indexes have both been written. The next recovery derives them only above the recovery point, and would miss
 // those that were not written.
-func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
-	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
-		r.epochFile.set(epochsWriteFailed)
+func (r *logRecovery) saveDerivedState(epochsOnDisk []byte, recoveryPoint int64) {
+	if err := r.saveRecoveredEpochs(epochsOnDisk, recoveryPoint); err != nil {
+		r.epochFile.setState(epochsNeedDurableWrite)
 		r.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", r.path, "err", err)
 		return
 	}
@@ -180,11 +180,12 @@ func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 		return
 	}
 	if !r.pending.needsSync {
-		return // recovery has found nothing above rp
+		return // recovery has found nothing above the recovery point
 	}
 	r.pending.recoveredTo = min(r.end, r.segmentsEndOffset())
 	if !r.checkpoint.snapshotDue(r.producers) {
-		return // the next start rereads the few batches since the last snapshot, which is cheaper than a snapshot for every log
+		// The next start rereads the few batches since the last snapshot, which is cheaper than a snapshot for every log.
+		return
 	}
 	path := r.snapshotPath(r.end)
 	if err := r.replaceSnapshot(path, r.producers.AppendSnapshot(nil)); err != nil {
@@ -195,15 +196,15 @@ func (r *logRecovery) saveDerivedState(onDisk []byte, rp int64) {
 	}
 }
 
-// saveRecoveredEpochs writes leader-epoch-checkpoint durably if recovery has changed the epochs. onDisk is the content
+// saveRecoveredEpochs writes leader-epoch-checkpoint durably if recovery has changed the epochs. epochsOnDisk is the content
 // that recovery began with.
-func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
+func (r *logRecovery) saveRecoveredEpochs(epochsOnDisk []byte, recoveryPoint int64) error {
 	content := r.epochs.Format()
 	path := r.epochPath()
-	if !bytes.Equal(content, onDisk) {
+	if !bytes.Equal(content, epochsOnDisk) {
 		return vfs.WriteAtomic(r.dir.disk, path, content)
 	}
-	if r.dir.clean || rp > 0 { // a clean shutdown or a checkpoint has flushed the file
+	if r.dir.wasClean || recoveryPoint > 0 { // a clean shutdown or a checkpoint has flushed the file
 		return nil
 	}
 	// The process crashed before the log's first checkpoint, which flushes this file. The content may thus be only in the
@@ -224,7 +225,7 @@ func (r *logRecovery) segmentsEndOffset() int64 {
 
 // cleanDirectory removes the temporary and orphaned files that a crash left, and returns the segments' base offsets.
 // Some of those files are the evidence that segments were lost, so it records such losses first.
-func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
+func (r *logRecovery) cleanDirectory() (baseOffsets []int64, err error) {
 	entries, err := os.ReadDir(r.path)
 	if err != nil {
 		return nil, err
@@ -249,6 +250,7 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 	for _, e := range entries {
 		name := e.Name()
 		temporary := strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix)
+		// A side file is one that a feature keeps beside the log, such as the key index of a queue.
 		unusedSideFile := r.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, r.cfg.UnusedSideFiles)
 		if temporary || unusedSideFile {
 			_ = r.dir.disk.Remove(filepath.Join(r.path, name)) // after a failure, the next recovery tries again
@@ -260,11 +262,11 @@ func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
 // removeOrphanedIndexes removes the indexes and corruption markers whose segment is gone. The removal must be durable
 // before the .log.deleted files are removed: after a crash, a time index alone would mean a lost segment (recovery_lostfiles.go).
 func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
-	bases := offsetsIn(entries, logSuffix)
+	baseOffsets := offsetsIn(entries, logSuffix)
 	removed := false
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		for _, base := range offsetsIn(entries, suffix) {
-			if _, found := slices.BinarySearch(bases, base); !found {
+			if _, found := slices.BinarySearch(baseOffsets, base); !found {
 				_ = r.dir.disk.Remove(filepath.Join(r.path, baseName(base)+suffix)) // a failure does not stop the recovery
 				removed = true
 			}
@@ -276,21 +278,21 @@ func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	return vfs.SyncDir(r.dir.disk, r.path)
 }
 
-// recoverSegment recovers segment i, given recovery point rp. It may remove later segments that hold no valid batch.
-func (r *logRecovery) recoverSegment(i int, rp int64) error {
+// recoverSegment recovers segment i. It may remove later segments that hold no valid batch.
+func (r *logRecovery) recoverSegment(i int, recoveryPoint int64) error {
 	seg := r.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
 	if err != nil {
 		return err
 	}
-	last := i == len(r.segments)-1
-	seg.suspect.Store(seg.hasCorruptMarker()) // an earlier run has found corruption in it
+	isLast := i == len(r.segments)-1
+	seg.suspect.Store(seg.hasCorruptMarker()) // the marker says that an earlier run has found corruption in the segment
 	// Trust a sealed segment without reading it. A recovery point above the next segment's base offset was set after this
 	// segment was sealed. A recovery point equal to that base offset is not enough: it may be older than the roll, so
 	// this file may still have its preallocated tail.
-	if !last && r.segments[i+1].baseOffset < rp {
+	if !isLast && r.segments[i+1].baseOffset < recoveryPoint {
 		if i > 0 && fi.Size() == 0 {
-			return r.dropEmptySegment(i, rp)
+			return r.dropEmptySegment(i, recoveryPoint)
 		}
 		seg.size = fi.Size()
 		seg.nextOffset = r.segments[i+1].baseOffset
@@ -306,43 +308,44 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 		return err
 	}
 	// The next segment may have had acknowledged records even if its first batch is corrupt.
-	nextHadRecords := !last && r.replayedTo > r.segments[i+1].baseOffset
+	nextHadRecords := !isLast && r.endBeforeCrash > r.segments[i+1].baseOffset
 	const logEndsHere = -1
-	next := int64(logEndsHere) // the next segment's base offset, if the log continues there
+	nextBase := int64(logEndsHere) // the next segment's base offset, if the log continues there
 	if laterHasBatch || nextHadRecords {
-		next = r.segments[i+1].baseOffset
+		nextBase = r.segments[i+1].baseOffset
 	}
 
 	// Scan the segment.
-	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next}
+	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: recoveryPoint, nextSegmentBase: nextBase}
 	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
-	r.dir.stats.RecoveredBytes.Add(sr.read)
-	// sr.epoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended.
-	if len(seg.bad) == 0 {
-		if dropped := r.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset); dropped {
-			r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.epoch)
+	r.dir.stats.RecoveredBytes.Add(sr.scannedBytes)
+	// sr.epoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended, so
+	// drop any entry of leader-epoch-checkpoint that claims so.
+	if len(seg.badAtRecovery) == 0 { // the segment has no corrupt range
+		if dropped := r.epochs.DropContradicted(sr.lastEpoch, seg.nextOffset, seg.baseOffset); dropped {
+			r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.lastEpoch)
 		}
 	}
 
-	// nextHadRecords is only an inference. For example, with replayedTo 120 and a next segment at 100, the records 100 to
+	// nextHadRecords is only an inference. For example, with endBeforeCrash 120 and a next segment at 100, the records 100 to
 	// 119 were expected in the next segment. If the scan has found them in this one, the two segments overlap. That is
 	// harmless if nothing was ever written to the later files.
-	if nextHadRecords && !laterHasBatch && seg.nextOffset > next {
+	if nextHadRecords && !laterHasBatch && seg.nextOffset > nextBase {
 		blank, err := r.allUnwritten(r.segments[i+1:])
 		if err != nil {
 			return err
 		}
 		if blank {
-			next = logEndsHere // the next file was created, but the log continued without it
+			nextBase = logEndsHere // the next file was created, but the log continued without it
 		}
 	}
-	if next == logEndsHere {
+	if nextBase == logEndsHere {
 		if err := r.dropSegmentsAfter(i); err != nil {
 			return err
 		}
-	} else if seg.nextOffset > next {
+	} else if seg.nextOffset > nextBase {
 		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 	}
 	seg.markRecoveredSealed()
@@ -357,25 +360,25 @@ func (r *logRecovery) recoverSegment(i int, rp int64) error {
 // place. If the segment ends at or below gapsBelow, it assumes that Kafka's cleaner has emptied the file. Otherwise the file
 // does not belong to the log, or its content is lost. The log is then marked as damaged, and reads of lost offsets report
 // that the previous segment ends too early.
-func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
+func (r *logRecovery) dropEmptySegment(i int, recoveryPoint int64) error {
 	seg := r.segments[i]
 	if r.segments[i+1].baseOffset > r.gapsBelow {
 		r.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
-		r.noteDamage(damageOf(badRange{FromOffset: seg.baseOffset, ToOffset: r.segments[i+1].baseOffset}, r.start))
+		r.noteDamage(firstDamagedOffset(badRange{FromOffset: seg.baseOffset, ToOffset: r.segments[i+1].baseOffset}, r.start))
 	}
 	if err := removeSegmentFiles(r.dir.disk, seg.path); err != nil {
 		return err
 	}
 	r.segments = append(r.segments[:i], r.segments[i+1:]...)
 	r.segments[i-1].nextOffset = r.segments[i].baseOffset
-	return r.recoverSegment(i, rp)
+	return r.recoverSegment(i, recoveryPoint)
 }
 
 // markRecoveredSealed marks a segment as sealed, with all of its size written and on disk. It takes no lock, so the
 // segment must not be in use yet.
 func (s *segment) markRecoveredSealed() {
 	s.state = segmentSealed
-	s.named = true // the file has its final name
+	s.hasFinalName = true // the file has its final name
 	s.durablePos, s.written, s.flushed, s.allocated = s.size, s.size, s.size, s.size
 	s.durableOffset, s.writtenOffset = s.nextOffset, s.nextOffset
 }

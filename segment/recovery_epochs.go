@@ -50,26 +50,26 @@ func (r *logRecovery) checkEpochs() error {
 func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 	const anyEpoch = math.MinInt32
 	const checkCRC = false // BatchAt then reads only the header
-	s, err := r.dir.scanFile(seg)
+	scanner, err := r.dir.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
-	defer s.Close()
-	x := seg.indexes.Load()
-	if x == nil { // the segment's indexes are not open
+	defer scanner.Close()
+	idx := seg.indexes.Load()
+	if idx == nil { // the segment's indexes are not open
 		const trimFiles = false
-		x, _ = openIndexes(seg.path, seg.baseOffset, trimFiles) // after an error, seek returns the first batch
-		defer x.release()
+		idx, _ = openIndexes(seg.path, seg.baseOffset, trimFiles) // after an error, seek returns the first batch
+		defer idx.release()
 	}
 	pos, minOffset := int64(0), seg.baseOffset // minOffset is the lowest base offset that the batch at pos may have
 	for _, offset := range offsets {
 		// Skip ahead with the index if that helps, and then read headers up to the first batch with records at or after
 		// offset.
-		if at, base := seg.seek(s, x, offset); at > pos {
-			pos, minOffset = at, base
+		if indexedPos, indexedOffset := seg.seek(scanner, idx, offset); indexedPos > pos {
+			pos, minOffset = indexedPos, indexedOffset
 		}
 		for {
-			b, err := s.BatchAt(pos, minOffset, anyEpoch, checkCRC)
+			b, err := scanner.BatchAt(pos, minOffset, anyEpoch, checkCRC)
 			nextBad, ok := seg.badAt(pos) // the first corrupt range at or after pos
 			inCorruptRange := ok && pos >= nextBad.From
 			if err != nil || b == nil || inCorruptRange {
@@ -97,9 +97,9 @@ func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() >
 func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
 	start := r.start
-	batches := 0 // how many batches have been read since the last entry began, including its first
+	batchesInEntry := 0 // how many batches have been read since the last entry began, including its first
 	ignoreCorruption := func(skippedRange) {}
-	err := r.replayBatches(start, batchReplay{skipped: ignoreCorruption, batch: func(b batch.Batch) {
+	err := r.replayBatches(start, batchReplay{onSkipped: ignoreCorruption, onBatch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
 		}
@@ -108,18 +108,18 @@ func (r *logRecovery) rebuildEpochs() error {
 		switch {
 		case n == 0 || e.Epoch > entries[n-1].Epoch:
 			entries = append(entries, e)
-			batches = 0
+			batchesInEntry = 0
 		case e.Epoch == entries[n-1].Epoch: // the epoch continues
 
 		// In the remaining cases the epoch falls. Each example lists the epochs of consecutive batches, ending with b.
-		case batches > 1: // 5 5 3: the 3 is wrong, and is ignored
+		case batchesInEntry > 1: // 5 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch < entries[n-2].Epoch: // 4 5 3: the 3 is wrong, and is ignored
 		case n > 1 && e.Epoch == entries[n-2].Epoch: // 4 9 4: the 9 is wrong, and is removed
 			entries = entries[:n-1]
 		default: // 4 9 5: the 9 is wrong, and is replaced with 5
 			entries[n-1].Epoch = e.Epoch
 		}
-		batches++
+		batchesInEntry++
 	}})
 	if err != nil {
 		return err

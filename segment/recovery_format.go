@@ -15,8 +15,11 @@ import (
 // messages are valid for Apache Kafka, so they must not be truncated or marked as corrupt. The broker refuses to start.
 var ErrOldMessageFormat = errors.New("only format v2 (Kafka 0.11 and later) is supported")
 
-// checkMessageFormats looks for old messages in all logs of the log dir, unless Millrace was the last to use the log dir.
-// OpenDir calls it before creating the journal, so the next start repeats a check that was interrupted.
+// checkMessageFormats returns an error if any log of the log dir has messages in an old format. Only Kafka writes such
+// messages, so the check is skipped if Millrace was the last to use the log dir.
+//
+// A journal counts as a sign of Millrace. OpenDir therefore creates the journal only after the check, so that the next start
+// repeats a check that was interrupted.
 func (d *Dir) checkMessageFormats() error {
 	// After a crash Millrace leaves a journal, and after a clean shutdown a manifest (.millrace_stopped).
 	_, err := os.Lstat(filepath.Join(d.opts.Path, journalDir))
@@ -32,7 +35,7 @@ func (d *Dir) checkMessageFormats() error {
 	errs := make([]error, len(entries))
 	_ = vfs.Parallel(len(entries), func(i int) error {
 		if NamesPartition(entries[i].Name()) {
-			errs[i] = d.checkMessageFormat(filepath.Join(d.opts.Path, entries[i].Name()))
+			errs[i] = d.checkPartitionFormat(filepath.Join(d.opts.Path, entries[i].Name()))
 		}
 		return nil
 	})
@@ -43,10 +46,10 @@ func (d *Dir) checkMessageFormats() error {
 	return errors.Join(errs...)
 }
 
-// checkMessageFormat looks at the first message of each segment in a partition directory, and changes nothing. The first
+// checkPartitionFormat looks at the first message of each segment in a partition directory, and changes nothing. The first
 // message is enough: if the format of a topic was upgraded, the old messages come before the new ones. Files that cannot
 // be read are left for recovery and readers to report.
-func (d *Dir) checkMessageFormat(dir string) error {
+func (d *Dir) checkPartitionFormat(dir string) error {
 	bases, _ := listOffsets(dir, logSuffix)
 	for _, base := range bases {
 		if err := d.checkFirstMessage(filepath.Join(dir, baseName(base)+logSuffix)); errors.Is(err, ErrOldMessageFormat) {
@@ -56,6 +59,7 @@ func (d *Dir) checkMessageFormat(dir string) error {
 	return nil
 }
 
+// checkFirstMessage returns an error if the segment file at path cannot be opened, or begins with a message in an old format.
 func (d *Dir) checkFirstMessage(path string) error {
 	s, err := d.scanPath(path)
 	if err != nil {

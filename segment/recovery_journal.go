@@ -23,9 +23,9 @@ import (
 	"millrace/segment/vfs"
 )
 
-// After a crash, the journal may hold acknowledged records that were not yet written back to their segments. Each journal
-// entry is a range of bytes of one segment file. Before any log is opened, this file replays the entries by writing them
-// to their positions, and then discards the journal.
+// The journal is the write-ahead log that all logs of a log dir share. After a crash, it may hold acknowledged records that were
+// not yet written back to their segments. Each journal entry is a range of bytes of one segment file. Before any log is opened,
+// this file replays the entries by writing them to their positions, and then discards the journal.
 //
 // A commit group is one write to the journal. If a group is corrupt, its entries are Suspect, and only their valid
 // batches are replayed. Dir.replayed (replayedOffsets, below) then tells the recovery of each log which records may have been
@@ -86,7 +86,7 @@ func (d *Dir) openJournal() error {
 	if found.Missing > 0 || len(lost) > 0 || savedByEarlierStartup {
 		d.replayed.persist(d)
 	}
-	// .millrace_ends lists the journal's files. Take them off that list, or the next start would report them as lost.
+	// The file .millrace_ends lists the journal's files. Take them off that list, or the next start would report them as lost.
 	if err := d.unlistJournal(); err != nil {
 		return err
 	}
@@ -106,14 +106,14 @@ func (d *Dir) openJournal() error {
 
 // createJournalDir durably creates the directory of the journal, unless that has been done.
 func (d *Dir) createJournalDir() error {
-	if d.preallocator.hasDir {
+	if d.preallocator.journalDirDurable {
 		return nil
 	}
 	err := d.disk.Mkdir(filepath.Join(d.opts.Path, journalDir))
 	if err == nil || errors.Is(err, fs.ErrExist) {
 		err = vfs.SyncDir(d.disk, d.opts.Path)
 	}
-	d.preallocator.hasDir = err == nil
+	d.preallocator.journalDirDurable = err == nil
 	return err
 }
 
@@ -121,10 +121,10 @@ const (
 	// defaultJournalBytes is the size of the largest journal file. Recovery reads each file that is in use completely.
 	defaultJournalBytes = 128 << 20
 	minJournalBytes     = 1 << 20
-	// journalFiles is the largest number of files that the journal may have. Each checkpoint frees files for reuse. With
-	// thousands of busy logs, checkpoints are expensive and therefore rare (checkpointShare), and only then are all the files
-	// needed. Recovery accepts any number and size of files.
-	journalFiles = 8
+	// maxJournalFiles is the largest number of files that the journal may have. Each checkpoint frees files for reuse. With
+	// thousands of busy logs, checkpoints are expensive and therefore rare (see perLogCheckpointDivisor), and only then are all
+	// the files needed. Recovery accepts any number and size of files.
+	maxJournalFiles = 8
 	// replayWriteBytes is the size up to which adjacent entries are joined for replay.
 	replayWriteBytes = 1 << 20
 )
@@ -134,13 +134,14 @@ const (
 // But each journal gets at least journal.MinFiles files of minJournalBytes.
 func (d *Dir) journalSize() (bytes int64, files int) {
 	diskBytes, _ := d.Usage()
-	share := diskBytes / 16 / max(d.opts.Device.dirs, 1) // for this log dir's journal
+	share := diskBytes / 16 / max(d.opts.Device.numDirs, 1) // for this log dir's journal
 	if d.opts.JournalBytes > 0 {
 		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}
 	// Make the files as large as possible for journal.MinFiles of them. If the share is larger than that, allow more files.
 	bytes = alignUp(max(min(share/journal.MinFiles, defaultJournalBytes), minJournalBytes), blockSize)
-	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
+	files = int(max(min(share/bytes, maxJournalFiles), journal.MinFiles))
+	return bytes, files
 }
 
 // replay writes the entries to their segment files, for several logs in parallel, and flushes the files.
@@ -151,12 +152,12 @@ func (d *Dir) replay(entries []journal.Entry) error {
 	}
 	names := slices.Collect(maps.Keys(byName))
 	flush := d.disk.Fsync
-	together := vfs.PreferSyncfs(d.disk, len(names)) // one syncfs replaces the flushes of all files
-	if together {
+	useSyncfs := vfs.PreferSyncfs(d.disk, len(names)) // one syncfs replaces the flushes of all files
+	if useSyncfs {
 		flush = func(int) error { return nil }
 	}
 	err := vfs.Parallel(len(names), func(i int) error { return d.replayLog(names[i], byName[names[i]], flush) })
-	if err == nil && together {
+	if err == nil && useSyncfs {
 		err = d.syncfs()
 	}
 	return err
@@ -240,7 +241,7 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recoveryPoint int64, entrie
 	for len(entries) > 0 {
 		var e journal.Entry
 		e, entries = joinAdjacent(entries)
-		for at, b := range replayable(&e) {
+		for at, b := range replayableParts(&e) {
 			// A batch from a corrupt group may have a wrong base offset or leader epoch, so prefer the segment's own
 			// copy.
 			if e.Suspect && containsBatch(fd, e.Position+at, b) {
@@ -300,9 +301,9 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	return !torn
 }
 
-// replayable yields the parts of an entry to replay, with their positions in the entry. An intact entry is one part. A suspect entry
-// yields only its valid batches, because the segment may have an intact copy of the other bytes.
-func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
+// replayableParts yields the parts of an entry to replay, with their positions in the entry. An intact entry is one part. A suspect
+// entry yields only its valid batches, because the segment may have an intact copy of the other bytes.
+func replayableParts(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		if !e.Suspect {
 			yield(0, e.Data)
@@ -322,7 +323,8 @@ func replayable(e *journal.Entry) iter.Seq2[int64, []byte] {
 			if !yield(int64(at), b[:size]) {
 				return
 			}
-			at, minOffset = at+int(size), b.NextOffset()
+			at += int(size)
+			minOffset = b.NextOffset()
 		}
 	}
 }
@@ -357,23 +359,23 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 	return err
 }
 
-// A checkpoint file maps a topic and a partition number to an offset. In replayedFile the topic is the name of a
-// partition directory, and the partition number is one of these kinds. For the last two, only the presence of the entry
-// matters.
+// replayedFile reuses the format of a checkpoint file, which maps a topic and a partition number to an offset. The topic field
+// holds the name of a partition directory, and the partition field holds one of these kinds of entry. For the last two kinds,
+// only the presence of the entry matters.
 const (
 	replayedEnd      = 0 // the offset up to which the journal held records
 	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
 	replayedFileLost = 2 // a lost file of the journal may have held later records
 )
 
-// markAll notes that every log with a directory may have lost its newest records. why is replayedSuspect or replayedFileLost.
-func (r *replayedOffsets) markAll(d *Dir, why int32) error {
+// markAll notes that every log with a directory may have lost its newest records. kind is replayedSuspect or replayedFileLost.
+func (r *replayedOffsets) markAll(d *Dir, kind int32) error {
 	entries, err := os.ReadDir(d.opts.Path) // even with an error, mark the entries that were read
 	for _, e := range entries {
 		_, _, isPartition := dirmeta.ParsePartition(e.Name())
 		_, isFuture := dirmeta.ParseFuture(e.Name()) // a replica that is being moved to this log dir
 		if isPartition || isFuture {
-			r.Set(e.Name(), why, 0) // the offset is unused
+			r.Set(e.Name(), kind, 0) // the offset is unused
 		}
 	}
 	return err
@@ -382,7 +384,7 @@ func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 // mayHaveHeld reports whether a corrupt or incomplete journal may have held records of a log at or after offset.
 //
 // A lost journal file does not count for the metadata log. Marking that log as damaged stops the node, although the lost
-// file may have been unused. If the metadata log did lose records, the end offset stored in endsFile reveals the loss.
+// file may have been unused. If the metadata log did lose records, the end offset stored in .millrace_ends reveals the loss.
 func (r *replayedOffsets) mayHaveHeld(l *logFiles, offset int64) bool {
 	_, suspect := r.Get(l.name, replayedSuspect)
 	_, fileLost := r.Get(l.name, replayedFileLost)
@@ -424,7 +426,8 @@ func (r *replayedOffsets) persist(d *Dir) {
 // prune removes the entries of the opened logs from replayedFile, and removes the file once it is empty. An opened log may
 // later be truncated or re-created, and then end below its entry. The next recovery would take that for a loss.
 //
-// Recovery has derived the damage and the recovery points from the entries, so prune writes those two files first.
+// Recovery has derived the list of damaged logs and the recovery points from the entries. prune writes the files of both first,
+// so that a crash cannot lose what the entries have shown.
 func (r *replayedOffsets) prune(d *Dir) {
 	if !r.persisted.Load() {
 		return

@@ -32,12 +32,13 @@ func lostSegments(entries []os.DirEntry) (bases []int64) {
 func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 	bases := offsetsIn(entries, logSuffix)
 	recoveryPoint, _ := r.dir.recoveryPoints.Get(r.topic, r.partition)
-	for _, lost := range lostSegments(entries) {
-		i, _ := slices.BinarySearch(bases, lost) // bases[i] is the first existing segment after the lost one
+	for _, lostBase := range lostSegments(entries) {
+		i, _ := slices.BinarySearch(bases, lostBase) // bases[i] is the first existing segment after the lost one
 		if i == len(bases) {
 			continue // the last segment is lost, which recovery detects by the recovery point
 		}
-		if bases[i] <= max(r.start, r.legalGapsBelow(bases[len(bases)-1])) {
+		lastBase := bases[len(bases)-1]
+		if bases[i] <= max(r.start, r.legalGapsBelow(lastBase)) {
 			continue // the lost offsets are below the log start offset, or where Kafka's compaction may have left a gap
 		}
 		if hasPrevious := i > 0; hasPrevious {
@@ -50,8 +51,8 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 			if err != nil {
 				return err
 			}
-			if end > lost {
-				continue // compaction has merged the two
+			if end > lostBase {
+				continue // compaction has merged the missing segment into the previous one, so nothing is lost
 			}
 			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum file matches
 			// no index, so it makes the log rebuild the transaction index of the previous segment.
@@ -59,8 +60,9 @@ func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
 				return err
 			}
 		}
-		r.dir.log.Error("a segment file is missing, and its records are lost", "dir", r.path, "from_offset", lost, "to_offset", bases[i])
-		r.noteDamage(max(lost, r.start))
+		r.dir.log.Error("a segment file is missing, and its records are lost", "dir", r.path,
+			"from_offset", lostBase, "to_offset", bases[i])
+		r.noteDamage(max(lostBase, r.start))
 		r.dir.saveDamage()
 	}
 	return nil
@@ -81,14 +83,16 @@ func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
 	if len(bases) == 0 || len(epochs) == 0 || r.cfg.SpacePriority == space.Metadata {
 		return nil
 	}
-	began := max(epochs[0].StartOffset, r.start)
-	if began >= bases[0] {
+	expectedStart := max(epochs[0].StartOffset, r.start)
+	if expectedStart >= bases[0] {
 		return nil
 	}
 	deleted := offsetsIn(entries, logSuffix+deletedSuffix)
-	if deletionInterrupted := len(deleted) > 0 && deleted[0] < bases[0]; !deletionInterrupted {
-		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", r.path, "from_offset", began, "to_offset", bases[0])
-		r.noteDamage(began)
+	deletionInterrupted := len(deleted) > 0 && deleted[0] < bases[0]
+	if !deletionInterrupted {
+		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", r.path,
+			"from_offset", expectedStart, "to_offset", bases[0])
+		r.noteDamage(expectedStart)
 		r.dir.saveDamage()
 	}
 	// In both cases the log now starts at its first segment. Store that before the caller removes the .log.deleted files,

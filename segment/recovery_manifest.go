@@ -34,7 +34,7 @@ import (
 // left out.
 const maxManifestSnapshotBytes = 64 << 10
 
-// manifestCache holds the entries of the logs that have not been opened yet.
+// manifestCache holds the manifest's entries for the logs that have not been opened yet.
 type manifestCache struct {
 	mu   sync.Mutex
 	logs map[topicPartition]*manifest.Entry
@@ -43,9 +43,9 @@ type manifestCache struct {
 // loaded reports whether the last shutdown was a clean one of Millrace that left a usable manifest.
 func (s *manifestCache) loaded() bool { return s.logs != nil }
 
-// forget removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It returns nil
+// take removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It returns nil
 // if there is no entry.
-func (s *manifestCache) forget(tp topicPartition) *manifest.Entry {
+func (s *manifestCache) take(tp topicPartition) *manifest.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := s.logs[tp]
@@ -74,10 +74,10 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		entry.Segments = append(entry.Segments, manifest.Segment{BaseOffset: seg.baseOffset, Size: seg.size})
 	}
 	last := l.segments[n-1]
-	// openFromManifest makes the last segment idle, trusts its timestamps and indexes, and derives the log end offset
-	// from it. Leave out a log for which any of that would be wrong.
+	// openFromManifest makes the last segment idle (closed, but ready for appends), trusts its timestamps and indexes, and
+	// derives the log end offset from it. Leave out a log for which any of that would be wrong.
 	canBeIdle := !last.rolled()
-	isTrusted := last.timesKnown && len(last.pendingEntries) == 0
+	isTrusted := last.timestampsKnown && len(last.pendingEntries) == 0
 	givesLogEnd := l.end.Load() == max(last.nextOffset, l.start.Load())
 	if !canBeIdle || !isTrusted || !givesLogEnd {
 		return nil
@@ -86,14 +86,14 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 		return nil // the active segment needs its aborted transactions in memory, and only recovery loads them
 	}
 	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
-		// openFromManifest would restore lastEpoch from l.epochs, and so set it too low. That happens if all batches of
-		// lastEpoch are below the log start offset.
+		// openFromManifest would restore lastEpoch from l.epochs, and so set it too low. l.epochs lacks lastEpoch if
+		// all batches of that epoch are below the log start offset.
 		return nil
 	}
 	entry.NextOffset = last.nextOffset
-	entry.PlainFrom = l.PlainFrom()
+	entry.PlainFrom = l.PlainFrom() // from this offset on, no batch is empty or resets the producer state
 	entry.FirstTimestamp = last.firstTimestamp
-	entry.MaxTimestamp, entry.MaxTimestampAt = last.maxTimestamp, last.maxTimestampAt
+	entry.MaxTimestamp, entry.MaxTimestampAt = last.maxTimestamp, last.maxTimestampOffset
 	// The producer snapshot also records where the last abort marker is, so it may be needed even without producers.
 	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		entry.Producers = l.producers.AppendSnapshot(nil)
@@ -120,12 +120,15 @@ func mtimeNs(path string) int64 {
 // topicID returns the topic ID of a partition directory, if the directory is unchanged since the shutdown.
 func (s *manifestCache) topicID(topic string, partition int32, path string) (id [16]byte, ok bool) {
 	s.mu.Lock()
-	found := s.logs[topicPartition{topic, partition}]
+	entry := s.logs[topicPartition{topic, partition}]
 	s.mu.Unlock()
-	if found == nil || mtimeNs(path) != found.DirMtimeNs || mtimeNs(filepath.Join(path, dirmeta.PartitionFile)) != found.MetadataMtimeNs {
+	if entry == nil {
 		return id, false
 	}
-	return found.TopicID, true
+	if mtimeNs(path) != entry.DirMtimeNs || mtimeNs(filepath.Join(path, dirmeta.PartitionFile)) != entry.MetadataMtimeNs {
+		return id, false
+	}
+	return entry.TopicID, true
 }
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
@@ -148,7 +151,8 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != listed.Size {
 			return false
 		}
-		seg.size, seg.nextOffset = listed.Size, entry.NextOffset
+		seg.size = listed.Size
+		seg.nextOffset = entry.NextOffset
 		if i < len(segments)-1 {
 			seg.nextOffset = entry.Segments[i+1].BaseOffset
 			seg.endUnverified = true // the segment is not read, so its end is only assumed
@@ -168,15 +172,16 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
 	last.createdMs = r.dir.nowMs()
-	last.timesKnown = true
+	last.timestampsKnown = true
 	last.firstTimestamp = entry.FirstTimestamp
-	last.maxTimestamp, last.maxTimestampAt = entry.MaxTimestamp, entry.MaxTimestampAt
+	last.maxTimestamp, last.maxTimestampOffset = entry.MaxTimestamp, entry.MaxTimestampAt
 	r.segments = segments
 	r.epochs = epoch.NewCache(entry.Epochs)
 	last.lastEpoch = r.epochs.Latest()
 	r.epochs.TruncateFromEnd(end + 1) // drops the epochs that start beyond the end
 	// leader-epoch-checkpoint and the manifest may disagree about epochs that have no records. The file must therefore be
-	// written again once the log has been appended to. Leaving r.epochFile.newest unset causes that.
+	// written again once the log has been appended to. r.epochFile.newest is deliberately left unset, which causes that write.
+
 	r.start = start
 	r.plainFrom = entry.PlainFrom
 	r.end = end
@@ -260,8 +265,8 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, manifestPath)
 	}
-	// Refuse a log dir with old message formats before removing anything, so that Kafka finds its clean-shutdown marker
-	// again.
+	// Refuse a log dir with old message formats before removing anything. If the operator then goes back to Kafka, Kafka still
+	// finds its clean-shutdown marker.
 	if err := d.checkMessageFormats(); err != nil {
 		return clean, err
 	}

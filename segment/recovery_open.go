@@ -21,9 +21,8 @@ func (r *logRecovery) open() error {
 		return err
 	}
 	r.directory.set(directoryCreated)
-	// After a clean shutdown, use the log's entry in the manifest if the files still match it. forget returns the entry,
-	// and removes it from the manifest.
-	entry := r.dir.manifest.forget(topicPartition{r.topic, r.partition})
+	// After a clean shutdown, use the log's entry in the manifest if the files still match it.
+	entry := r.dir.manifest.take(topicPartition{r.topic, r.partition})
 	if entry != nil && r.openFromManifest(entry) {
 		r.directory.set(directoryDurable)
 		r.loadDamage()
@@ -33,7 +32,7 @@ func (r *logRecovery) open() error {
 	// The log must be recovered from its files. If there is a manifest, OpenDir has skipped its check for old message
 	// formats. Do that check here, because this log's files may have changed since the shutdown.
 	if r.dir.manifest.loaded() {
-		if err := r.dir.checkMessageFormat(r.path); err != nil {
+		if err := r.dir.checkPartitionFormat(r.path); err != nil {
 			return err
 		}
 	}
@@ -45,8 +44,8 @@ func (r *logRecovery) open() error {
 	}
 	r.loadDamage()
 	r.start, _ = r.dir.startOffsets.Get(r.topic, r.partition)
-	// Both the journal and the stored end offset show how far the log was on disk before the crash.
-	r.replayedTo = max(r.dir.replayed.end(r.name), r.acknowledgedEnd())
+	// Both the journal (the log dir's write-ahead log) and the stored end offset show how far the log was on disk before the crash.
+	r.endBeforeCrash = max(r.dir.replayed.end(r.name), r.acknowledgedEnd())
 	if err := r.recover(); err != nil {
 		return err
 	}
@@ -56,7 +55,7 @@ func (r *logRecovery) open() error {
 	}
 	if len(r.segments) > 0 {
 		r.directory.set(directoryDurable)
-	} else if !r.dir.clean {
+	} else if !r.dir.wasClean {
 		// The last shutdown was unclean, and the directory has no segment. The cause may be a failed flush of
 		// partition.metadata. Flushing that file again would write nothing, so rewrite it (recovery_rewrite.go).
 		meta := r.metadataPath()
@@ -82,9 +81,9 @@ func (r *logRecovery) dropEmptyFirstSegment() error {
 	return removeSegmentFiles(r.dir.disk, s.path)
 }
 
-// openWithoutDirectory opens a log that has no directory. Usually the log is new. If the checkpoint files know offsets
-// of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
-// two different records at one offset.
+// openWithoutDirectory opens a log that has no directory. Usually the log is new. But if the checkpoint files show that
+// the log had records, someone else has removed the directory. The log then continues after the recorded offsets, because
+// consumers must never see two different records at one offset.
 func (r *logRecovery) openWithoutDirectory() error {
 	recordedEnd, _ := r.dir.RecordedEnd(r.topic, r.partition) // the higher of the recovery point and the stored end offset
 	oldStart, _ := r.dir.startOffsets.Get(r.topic, r.partition)
@@ -128,7 +127,7 @@ func (r *logRecovery) recoverRestart() error {
 }
 
 // acknowledgedEnd returns an offset that the log had reached on disk before the crash. The offsets below it must not be
-// assigned again, even if their records are lost: recovery makes those a corrupt range.
+// assigned again, even if their records are lost: recovery marks lost offsets as a corrupt range.
 //
 // For internal topics it returns 0, so that lost offsets are assigned again. The broker must be able to read every offset
 // of such a topic, and no client remembers them.
@@ -151,8 +150,8 @@ func (r *logRecovery) loadDamage() {
 // checkRecoveredEnd marks the log as damaged at its end if the stored offsets or the journal show that the log was once longer.
 func (r *logRecovery) checkRecoveredEnd() {
 	end := r.end
-	// Only with Flush durability is the high watermark taken as evidence. The other modes acknowledge records from
-	// memory.
+	// The high watermark proves a loss only with Flush durability. The other modes acknowledge records from memory, so their
+	// high watermark may be ahead of what was on disk.
 	if stored, _ := r.dir.highWatermarks.Get(r.topic, r.partition); end < stored && r.cfg.Durability == Flush {
 		r.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
 			"dir", r.path, "end_offset", end, "high_watermark", stored)
@@ -187,12 +186,12 @@ func (r *logRecovery) noteDamage(offset int64) {
 	}
 }
 
-// damageOf returns the offset from which a log is damaged because of the corrupt range b. start is the log start offset, and
-// the result is notDamaged if all of b is below it. Everything after b counts as damaged too, because recovery derives the
-// leader epochs and the producer state from the batches, so both may be wrong from b on.
-func damageOf(b badRange, start int64) int64 {
-	if b.FromOffset >= start || b.ToOffset > start {
-		return max(b.FromOffset, start)
+// firstDamagedOffset returns the offset from which a corrupt range makes a log damaged. The result is notDamaged if the whole
+// range is below logStart. Everything after the range counts as damaged too: recovery derives the leader epochs and the
+// producer state from the batches, so both may be wrong from there on.
+func firstDamagedOffset(corrupt badRange, logStart int64) int64 {
+	if corrupt.FromOffset >= logStart || corrupt.ToOffset > logStart {
+		return max(corrupt.FromOffset, logStart)
 	}
 	return notDamaged
 }

@@ -22,7 +22,7 @@ func (r *logRecovery) recoverProducers(end int64) error {
 		return err
 	}
 
-	from, err := r.loadNewestSnapshot(snapshots, end)
+	replayFrom, err := r.loadNewestSnapshot(snapshots, end)
 	if err != nil {
 		return err
 	}
@@ -33,10 +33,11 @@ func (r *logRecovery) recoverProducers(end int64) error {
 	highWatermark, _ := r.dir.highWatermarks.Get(r.topic, r.partition)
 	r.producers.FirstUnstable(highWatermark)
 	r.checkpoint.bytesSinceSnapshot = 0
-	err = r.replayBatches(from, batchReplay{
-		batch: func(b batch.Batch) {
+	err = r.replayBatches(replayFrom, batchReplay{
+		onBatch: func(b batch.Batch) {
 			r.checkpoint.bytesSinceSnapshot += int64(b.Size())
-			// A reset marker has no producer ID. It makes the state forget all producers.
+			// A reset marker makes the state forget all producers. The broker appends one after batches that come from
+			// another cluster or from tiered storage. It has no producer ID, so it needs a test of its own.
 			if b.HasProducer() || b.IsResetMarker() {
 				r.producers.Update(b, b.BaseOffset(), now)
 			}
@@ -44,7 +45,7 @@ func (r *logRecovery) recoverProducers(end int64) error {
 				r.producers.FirstUnstable(highWatermark)
 			}
 		},
-		skipped: func(s skippedRange) { r.noteUnread(s.offset) },
+		onSkipped: func(s skippedRange) { r.noteSkippedBatch(s.offset) },
 	})
 	if err != nil {
 		return err
@@ -58,28 +59,29 @@ func (r *logRecovery) recoverProducers(end int64) error {
 //
 // It removes the snapshots that are corrupt or outside the log. Of those older than the loaded one, it keeps only the
 // snapshots at the base offsets of segments.
-func (r *logRecovery) loadNewestSnapshot(snapshots []int64, end int64) (from int64, err error) {
-	first := r.start // the first offset in the segments
+func (r *logRecovery) loadNewestSnapshot(snapshots []int64, end int64) (replayFrom int64, err error) {
+	firstOffset := r.start // the first offset in the segments
 	if len(r.segments) > 0 {
-		first = r.segments[0].baseOffset
+		firstOffset = r.segments[0].baseOffset
 	}
-	from = first
+	replayFrom = firstOffset
 	loaded := false
 	removedAboveEnd := false
-	for _, at := range snapshots {
-		path := r.snapshotPath(at)
+	for _, offset := range snapshots {
+		path := r.snapshotPath(offset)
 		switch {
-		case at > end: // it describes truncated batches
+		case offset > end: // it describes truncated batches
 			_ = r.dir.disk.Remove(path)
 			removedAboveEnd = true
 			continue
-		case at < first:
-			// Retention has deleted batches that follow this snapshot. With it, their producers would be told that their next
-			// batch is out of order. Forgetting them is better: an unknown producer may begin with any sequence number.
+		case offset < firstOffset:
+			// Retention has deleted batches that follow this snapshot. If it were loaded, the state would lack those
+			// batches, and their producers would be told that their next batch is out of order. Forgetting the producers is
+			// better: an unknown producer may begin with any sequence number.
 			_ = r.dir.disk.Remove(path)
 			continue
-		case loaded:
-			if !r.isSegmentBase(at) {
+		case loaded: // it is older than the loaded snapshot
+			if !r.isSegmentBase(offset) {
 				_ = r.dir.disk.Remove(path)
 			}
 			continue
@@ -88,15 +90,15 @@ func (r *logRecovery) loadNewestSnapshot(snapshots []int64, end int64) (from int
 		case errors.Is(err, producer.ErrCorrupt) || errors.Is(err, unix.EIO):
 			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
 			_ = r.dir.disk.Remove(path)
-			// The snapshot at the start of the first segment is the only record of the batches that retention has
-			// deleted.
-			r.lostSnapshot = at == first && first > 0
+			// The snapshot at the start of the first segment is the only record of the producers whose batches
+			// retention has deleted. Note if that is the one which was lost.
+			r.lostSnapshot = offset == firstOffset && firstOffset > 0
 		case err != nil:
 			// Fail instead of removing the file. It may be intact, and the only record of producers whose batches were deleted.
 			return 0, err
 		default:
 			r.checkpoint.snapshotPath = path
-			from, loaded = at, true
+			replayFrom, loaded = offset, true
 		}
 	}
 	if removedAboveEnd {
@@ -106,7 +108,7 @@ func (r *logRecovery) loadNewestSnapshot(snapshots []int64, end int64) (from int
 			return 0, err
 		}
 	}
-	return from, nil
+	return replayFrom, nil
 }
 
 // isSegmentBase reports whether a segment begins at offset.

@@ -9,18 +9,19 @@ import (
 )
 
 // A replay reads the batches of segment files in order, to derive the producer state, the aborted transactions or the
-// leader epochs from them. It is unrelated to the replay of the journal. A replay does not fail on corruption: it reports
-// the corrupt range to its caller, and continues after the range.
+// leader epochs from them. It is unrelated to the replay of the journal, the log dir's write-ahead log.
+//
+// A replay does not fail on corruption: it reports the corrupt range to its caller, and continues after the range.
 //
 // In this file, minOffset is the lowest base offset that the batch at position pos may have.
 
 // batchReplay receives the content of a log, to derive state from it.
 type batchReplay struct {
-	// batch is called with each batch. A batch with a producer ID is complete and has a valid CRC. Of any other batch, only
-	// the header may be used.
-	batch func(batch.Batch)
-	// skipped is called for each corrupt or lost range, in its place between the batches.
-	skipped func(skippedRange)
+	// onBatch is called with each batch. A batch with a producer ID is complete and has a valid CRC. Of any other batch,
+	// only the header may be used.
+	onBatch func(batch.Batch)
+	// onSkipped is called for each corrupt or lost range, in its place between the batches.
+	onSkipped func(skippedRange)
 }
 
 // skippedRange is a corrupt or lost part of a log.
@@ -56,20 +57,20 @@ func (lf *logFiles) replayBatchesOf(seg *segment, fromOffset, gapsBelow int64, r
 	defer s.Close()
 	noRateLimit := func(int64) bool { return true }
 	s.SkipUnreadableBlocks(noRateLimit) // treat an unreadable sector as corruption
-	x := seg.indexes.Load()
-	if x == nil && fromOffset > seg.baseOffset {
-		// The indexes are released after this scan, because most segments are never read. If they cannot be opened, x is
-		// nil and the scan begins at the first batch.
+	segIndexes := seg.indexes.Load()
+	if segIndexes == nil && fromOffset > seg.baseOffset {
+		// Open the indexes to find fromOffset. They are released after this scan, because most segments are never read. If
+		// they cannot be opened, segIndexes is nil and the scan begins at the first batch.
 		const trimFiles = false
-		x, _ = openIndexes(seg.path, seg.baseOffset, trimFiles)
-		defer x.release()
+		segIndexes, _ = openIndexes(seg.path, seg.baseOffset, trimFiles)
+		defer segIndexes.release()
 	}
-	pos, minOffset := seg.seek(s, x, fromOffset)
+	pos, minOffset := seg.seek(s, segIndexes, fromOffset)
 	// skipTo reports the corrupt range that begins at pos, and continues after it.
 	skipTo := func(nextPos, nextOffset int64) {
 		if nextOffset > fromOffset {
 			mayHoldMarker := !isOneDataBatch(s, pos, minOffset, nextOffset)
-			replay.skipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: mayHoldMarker})
+			replay.onSkipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: mayHoldMarker})
 		}
 		pos, minOffset = nextPos, nextOffset
 	}
@@ -79,7 +80,7 @@ func (lf *logFiles) replayBatchesOf(seg *segment, fromOffset, gapsBelow int64, r
 			skipTo(bad.To, bad.ToOffset)
 			continue
 		}
-		b, err := replayedBatch(s, seg, pos, minOffset, fromOffset)
+		b, err := readBatchForReplay(s, seg, pos, minOffset, fromOffset)
 		if err != nil {
 			return err
 		}
@@ -97,18 +98,20 @@ func (lf *logFiles) replayBatchesOf(seg *segment, fromOffset, gapsBelow int64, r
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 		if b.NextOffset() > fromOffset {
-			replay.batch(b)
+			replay.onBatch(b)
 		}
 	}
-	if minOffset < seg.nextOffset && seg.nextOffset > gapsBelow { // the file is too short, or the next one is lost
-		replay.skipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: true})
+	endsEarly := minOffset < seg.nextOffset
+	gapIsLegal := seg.nextOffset <= gapsBelow
+	if endsEarly && !gapIsLegal { // the file is too short, or the next segment's file is lost
+		replay.onSkipped(skippedRange{offset: max(minOffset, fromOffset), mayHoldMarker: true})
 	}
 	return nil
 }
 
-// replayedBatch returns the batch at pos, or nil if it is corrupt. It reads the whole batch and checks its CRC only if
-// the batch has offsets at or after fromOffset and may affect the producer state. Otherwise it returns only the header.
-func replayedBatch(s *scan.Scanner, seg *segment, pos, minOffset, fromOffset int64) (batch.Batch, error) {
+// readBatchForReplay returns the batch at pos, or nil if it is corrupt. It reads the whole batch and checks its CRC only
+// if the batch has offsets at or after fromOffset and may affect the producer state. Otherwise it returns only the header.
+func readBatchForReplay(s *scan.Scanner, seg *segment, pos, minOffset, fromOffset int64) (batch.Batch, error) {
 	const anyEpoch, headerOnly, withCRC = math.MinInt32, false, true
 	b, err := s.BatchAt(pos, minOffset, anyEpoch, headerOnly)
 	switch {
@@ -125,11 +128,11 @@ func affectsProducers(b batch.Batch) bool {
 	return b.HasProducer() || b.IsTransactional() || b.IsControl()
 }
 
-// isOneDataBatch reports whether the corrupt range at pos, which has the offsets [minOffset, next), is a single batch of
+// isOneDataBatch reports whether the corrupt range at pos, which has the offsets [minOffset, nextOffset), is a single batch of
 // ordinary records, and so cannot hide a transaction marker. The control bit may be what is corrupt, so the batch must
 // not have the size of a marker either.
-func isOneDataBatch(s *scan.Scanner, pos, minOffset, next int64) bool {
+func isOneDataBatch(s *scan.Scanner, pos, minOffset, nextOffset int64) bool {
 	const anyEpoch, headerOnly = math.MinInt32, false
 	b, _ := s.BatchAt(pos, minOffset, anyEpoch, headerOnly) // b is nil after an error
-	return b != nil && b.BaseOffset() == minOffset && b.NextOffset() == next && !b.IsControl() && b.Size() != markerBytes
+	return b != nil && b.BaseOffset() == minOffset && b.NextOffset() == nextOffset && !b.IsControl() && b.Size() != markerBytes
 }

@@ -20,10 +20,10 @@ import (
 // bytes to the same positions, so a crash during the rewrite changes nothing. The pages are flushed with the rest of the
 // recovery (recovery_sync.go).
 
-// mustRewrite reports whether this is a startup after an unclean shutdown. Recovery also runs after Log.Truncate, and
-// rewrites nothing then.
+// mustRewrite reports whether recovery has to write the batches again, which is so at a startup after an unclean shutdown.
+// Recovery also runs after Log.Truncate, and rewrites nothing then.
 func (r *segmentRecovery) mustRewrite() bool {
-	return !r.afterTruncation && !r.dir.clean
+	return !r.afterTruncation && !r.dir.wasClean
 }
 
 // markForRewrite extends the range to rewrite by a batch at the positions [from, to). It is called in order for each
@@ -40,7 +40,8 @@ func (r *segmentRecovery) markForRewrite(from, to int64) {
 // If setSize is true, it also truncates the file to the size that it has already. The previous process may have truncated
 // the file and then failed to flush it, so the size on disk may differ.
 func (r *segmentRecovery) rewrite(setSize bool) error {
-	d, path := r.dir, r.seg.path+logSuffix
+	d := r.dir
+	path := r.seg.path + logSuffix
 	before, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -50,16 +51,16 @@ func (r *segmentRecovery) rewrite(setSize bool) error {
 		err = r.rewriteBatches()
 	}
 	if err == nil && setSize {
-		err = d.disk.Truncate(r.scan.Fd(), before.Size())
+		err = d.disk.Truncate(r.scanner.Fd(), before.Size())
 	}
 	// Restore the modification time, which retention uses if the records' timestamps are unusable. A failure here only
 	// makes retention keep the segment longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
-	return d.rewriteResult(path, err)
+	return d.checkRewriteError(path, err)
 }
 
-// rewriteIndexes writes the indexes of a rolled segment again. Recovery scans such a segment only if it may not have been
-// sealed, and a failed flush of its indexes may be the reason.
+// rewriteIndexes writes the indexes of a rolled segment again. Recovery scans a rolled segment only if the previous process
+// may not have finished sealing it. Sealing flushes the indexes, and that flush may be the step that failed.
 func (r *segmentRecovery) rewriteIndexes() error {
 	if !r.mustRewrite() || r.seg == r.segments.last() { // the last segment is not rolled
 		return nil
@@ -71,11 +72,11 @@ func (r *segmentRecovery) rewriteIndexes() error {
 func (r *segmentRecovery) rewriteBatches() error {
 	const step = scan.WindowBytes - blockSize // fits the scanner's buffer even from an unaligned position
 	for pos := r.rewriteFrom; pos < r.rewriteTo; pos += step {
-		b, err := r.scan.Bytes(pos, int(min(r.rewriteTo-pos, step)))
+		b, err := r.scanner.Bytes(pos, int(min(r.rewriteTo-pos, step)))
 		if err != nil {
 			return err
 		}
-		if err := r.dir.disk.WriteAt(r.scan.Fd(), b, pos); err != nil {
+		if err := r.dir.disk.WriteAt(r.scanner.Fd(), b, pos); err != nil {
 			return err
 		}
 	}
@@ -93,12 +94,13 @@ func (d *Dir) rewriteFile(path string) error {
 		return err
 	}
 	defer unix.Close(fd)
-	return d.rewriteResult(path, d.disk.WriteAt(fd, content, 0))
+	return d.checkRewriteError(path, d.disk.WriteAt(fd, content, 0))
 }
 
-// rewriteResult returns err, the result of rewriting the file at path. If err is lack of space, it only logs it. A
-// copy-on-write file system needs space to overwrite a file, and a full disk must not keep the broker from starting.
-func (d *Dir) rewriteResult(path string, err error) error {
+// checkRewriteError adds the path to the error of a rewrite, if there is one. If the error is lack of space, it logs the error
+// and returns nil. A copy-on-write file system needs space to overwrite a file, and a full disk must not keep the broker from
+// starting.
+func (d *Dir) checkRewriteError(path string, err error) error {
 	if vfs.IsNoSpace(err) {
 		d.log.Warn("no disk space to rewrite a recovered file; continuing without the rewrite", "file", path, "err", err)
 		return nil

@@ -24,34 +24,38 @@ import (
 // The scan reads batches with scan.Scanner.BatchAt. That returns nil for an invalid batch, and for one whose base offset or
 // leader epoch is below the given minimum. Its result is valid only until the next call of the scanner.
 
-// largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads.
+// largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads, the limit
+// on concurrent recoveries.
 const largeRecoveryBytes = 1 << 20
 
 // segmentRecovery finds the end of one segment and rebuilds the missing part of its indexes. In its methods, minOffset
 // is the offset at which the segment ends so far, and so the lowest base offset that the batch at position pos may have.
 type segmentRecovery struct {
 	*logRecovery
-	seg           *segment
-	recoveryPoint int64 // everything below it was on disk, so missing or invalid data there is corruption
-	next          int64 // base offset of the next segment if any later segment has batches; otherwise -1
-	read          int64 // bytes scanned
+	seg             *segment
+	recoveryPoint   int64 // everything below it was on disk, so missing or invalid data there is corruption
+	nextSegmentBase int64 // base offset of the next segment if any later segment has batches; otherwise -1
+	scannedBytes    int64 // bytes scanned
 
-	scan  *scan.Scanner
-	x     *indexes // the segment's offset index and time index; nil if there is no disk space for them
-	epoch int32    // leader epoch of the last accepted batch
+	scanner    *scan.Scanner
+	segIndexes *indexes // the segment's offset index and time index; nil if there is no disk space for them
+	lastEpoch  int32    // leader epoch of the last accepted batch
 	// The batches between these positions may be only in the page cache (recovery_rewrite.go).
 	rewriteFrom, rewriteTo int64
 }
 
+// isLastSegment reports whether the log ends in this segment, because no later segment has batches.
+func (r *segmentRecovery) isLastSegment() bool { return r.nextSegmentBase < 0 }
+
 // run recovers the segment, whose file has fileSize bytes. It fills in r.seg, and truncates the file to the segment's
 // end.
 func (r *segmentRecovery) run(fileSize int64) (err error) {
-	if r.scan, err = r.dir.scanFile(r.seg); err != nil {
+	if r.scanner, err = r.dir.scanFile(r.seg); err != nil {
 		return err
 	}
-	defer r.scan.Close()
+	defer r.scanner.Close()
 	// Refuse a file that begins in an old message format, before its indexes are replaced.
-	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, 0); err != nil {
+	if err := refuseOldMessage(r.scanner, r.seg.path+logSuffix, 0); err != nil {
 		return err
 	}
 
@@ -60,20 +64,20 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	if err != nil {
 		return err
 	}
-	begin := pos
+	startPos := pos
 	if fileSize-pos > largeRecoveryBytes {
 		r.dir.recoverySlots <- struct{}{} // waits while RecoveryThreads other large recoveries are running
 		defer func() { <-r.dir.recoverySlots }()
 	}
-	pos, minOffset, err = r.walk(pos, minOffset, fileSize)
+	pos, minOffset, err = r.scanBatches(pos, minOffset, fileSize)
 	if err != nil {
 		return err
 	}
-	r.read = pos - begin
+	r.scannedBytes = pos - startPos
 	seg := r.seg
 	seg.size, seg.nextOffset = pos, minOffset
-	seg.lastEpoch = r.epoch
-	seg.timesKnown = true
+	seg.lastEpoch = r.lastEpoch
+	seg.timestampsKnown = true
 	seg.createdMs = r.dir.nowMs()
 	if err := r.loadAborts(); err != nil {
 		return err
@@ -83,23 +87,23 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 
 	// Complete the indexes. If there was no disk space for them, the last segment keeps its entries in memory.
-	if r.x == nil {
-		if isLast := r.next < 0; !isLast {
+	if r.segIndexes == nil {
+		if !r.isLastSegment() {
 			seg.pendingEntries = nil // the first lookup that finds disk space rebuilds the indexes
 		}
 		return nil
 	}
 	// End the time index with the largest timestamp, as sealing does. The last segment needs this entry too, because it
 	// may get no further append before the next clean shutdown.
-	if err := r.x.addLargestTimestamp(seg); err != nil {
+	if err := r.segIndexes.addLargestTimestamp(seg); err != nil {
 		r.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
 	}
-	if err := r.sealIndexes(seg, r.x); err != nil {
+	if err := r.sealIndexes(seg, r.segIndexes); err != nil {
 		return err
 	}
-	seg.indexes.Store(r.x)
-	keptOldIndexes := begin > 0
-	if keptOldIndexes { // their flush before the crash may have failed
+	seg.indexes.Store(r.segIndexes)
+	keptOldIndexes := startPos > 0
+	if keptOldIndexes { // write them again, because their flush before the crash may have failed
 		return r.rewriteIndexes()
 	}
 	return nil
@@ -126,7 +130,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		return nil
 	}
 	if end < fileSize {
-		if err := r.dir.disk.Truncate(r.scan.Fd(), end); err != nil {
+		if err := r.dir.disk.Truncate(r.scanner.Fd(), end); err != nil {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
@@ -135,7 +139,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		r.pending.modified = r.pending.modified || changed
 		return nil
 	}
-	if err := r.dir.disk.Fsync(r.scan.Fd()); err != nil {
+	if err := r.dir.disk.Fsync(r.scanner.Fd()); err != nil {
 		return fmt.Errorf("fsync: %w", err)
 	}
 	return nil
@@ -148,28 +152,28 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, minOffset int64, err
 	seg := r.seg
 	// Size the offset index for the most entries that a file of this size can need, with two to spare.
 	entries := fileSize/r.cfg.IndexStride() + 2
-	bytes := min(int(entries*offsetIndexEntryBytes), maxIndexBytes(&r.cfg))
+	indexBytes := min(int(entries*offsetIndexEntryBytes), maxIndexBytes(&r.cfg))
 	// Read the first timestamp, which lastTrustedEntry needs. An unreadable first batch is left for readers to report.
-	if first, err := r.scan.BatchAt(0, seg.baseOffset, anyEpoch, headerOnly); err == nil && first != nil {
+	if first, err := r.scanner.BatchAt(0, seg.baseOffset, anyEpoch, headerOnly); err == nil && first != nil {
 		seg.firstTimestamp = first.MaxTimestamp()
 	}
 	// Keep the existing indexes if they can be trusted.
-	if x, err := reopenIndexes(seg.path, seg.baseOffset, bytes); err == nil {
-		if pos, minOffset, ok := r.lastTrustedEntry(x); ok {
-			r.x = x
+	if existing, err := reopenIndexes(seg.path, seg.baseOffset, indexBytes); err == nil {
+		if pos, minOffset, ok := r.lastTrustedEntry(existing); ok {
+			r.segIndexes = existing
 			return pos, minOffset, nil
 		}
-		if x.offsets.Entries() == 0 && x.times.Entries() == 0 {
-			r.x = x // the indexes of a small log are empty, so they cannot be wrong
+		if existing.offsets.Entries() == 0 && existing.times.Entries() == 0 {
+			r.segIndexes = existing // the indexes of a small log are empty, so they cannot be wrong
 			return 0, seg.baseOffset, nil
 		}
-		x.release()
+		existing.release()
 	}
 	// Otherwise replace them with empty ones, and scan the whole segment. If the disk is nearly full, only remove them, and
 	// continue as if creating new ones had failed.
-	if r.dir.canRebuildIndexes(bytes) {
+	if r.dir.canRebuildIndexes(indexBytes) {
 		const noTempSuffix = ""
-		r.x, err = createIndexes(seg.path, noTempSuffix, seg.baseOffset, bytes)
+		r.segIndexes, err = createIndexes(seg.path, noTempSuffix, seg.baseOffset, indexBytes)
 	} else {
 		err = removeFiles(r.dir.disk, seg.path, offsetSuffix, timeSuffix)
 		if err == nil {
@@ -188,84 +192,88 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, minOffset int64, err
 // lastTrustedEntry finds the last index entry below the recovery point, checks it against the log, and drops the entries
 // after it. It returns the position and the base offset of that entry's batch, and sets the segment's largest timestamp
 // so far. ok is false if there is no such entry or the indexes cannot be trusted.
-func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, minOffset int64, ok bool) {
+func (r *segmentRecovery) lastTrustedEntry(existing *indexes) (pos, minOffset int64, ok bool) {
 	const anyEpoch, headerOnly = math.MinInt32, false
 	seg := r.seg
-	lastOffset, at := x.offsets.Lookup(r.recoveryPoint - 1)            // at is the batch's position, or 0 if there is no entry
-	timeIndexLost := x.times.Entries() == 0 && seg.firstTimestamp >= 0 // the records have timestamps, but the index has none
-	if at == 0 || r.recoveryPoint <= seg.baseOffset || timeIndexLost {
+	// An entry has the last offset and the position of a batch. entryPos is 0 if there is no entry.
+	lastOffset, entryPos := existing.offsets.Lookup(r.recoveryPoint - 1)
+	// The time index is lost if it is empty although the records have timestamps.
+	timeIndexLost := existing.times.Entries() == 0 && seg.firstTimestamp >= 0
+	if entryPos == 0 || r.recoveryPoint <= seg.baseOffset || timeIndexLost {
 		return 0, 0, false
 	}
-	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, anyEpoch, headerOnly)
+	b, err := r.scanner.BatchAt(int64(entryPos), seg.baseOffset, anyEpoch, headerOnly)
 	if err != nil || b == nil || b.LastOffset() != lastOffset {
 		return 0, 0, false
 	}
 	minOffset = b.BaseOffset()
-	if x.offsets.Truncate(lastOffset+1) != nil || x.times.Truncate(lastOffset+1) != nil {
+	if existing.offsets.Truncate(lastOffset+1) != nil || existing.times.Truncate(lastOffset+1) != nil {
 		return 0, 0, false
 	}
-	if ts, offset, found := x.times.Last(); found {
-		seg.maxTimestamp, seg.maxTimestampAt = ts, offset
+	if ts, offset, found := existing.times.Last(); found {
+		seg.maxTimestamp, seg.maxTimestampOffset = ts, offset
 	}
 	// If both indexes end with the same batch, the time index is up to date. Otherwise it may lack its last entries.
-	if seg.maxTimestampAt != lastOffset {
-		r.scanRecentTimestamps(x, int64(at))
+	if seg.maxTimestampOffset != lastOffset {
+		r.scanRecentTimestamps(existing, int64(entryPos))
 	}
-	return int64(at), minOffset, true
+	return int64(entryPos), minOffset, true
 }
 
 // scanRecentTimestamps looks for a larger timestamp than the time index has, because that index may have reached the disk
-// later than the offset index. It scans about timestampScanBytes of the log, up to position at. It stops at anything it
+// later than the offset index. It scans about timestampScanBytes of the log, up to endPos. It stops at anything it
 // cannot read, which is left for readers to report.
-func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
+func (r *segmentRecovery) scanRecentTimestamps(existing *indexes, endPos int64) {
 	const anyEpoch, withCRC = math.MinInt32, true
 	seg := r.seg
-	// Begin at an entry of the offset index, or at position 0. lastOffset is what that entry says of the batch at from.
-	lastOffset, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
-	for pos, minOffset := int64(from), seg.baseOffset; pos < at; {
-		b, err := r.scan.BatchAt(pos, minOffset, anyEpoch, withCRC)
+	// Begin at an entry of the offset index, or at position 0. indexedLastOffset is what that entry says of the batch
+	// at startPos.
+	indexedLastOffset, startPos := existing.offsets.LookupPosition(uint32(max(endPos, timestampScanBytes) - timestampScanBytes))
+	for pos, minOffset := int64(startPos), seg.baseOffset; pos < endPos; {
+		b, err := r.scanner.BatchAt(pos, minOffset, anyEpoch, withCRC)
 		if err != nil || b == nil || b.NextOffset() > r.recoveryPoint {
 			return
 		}
-		atIndexEntry := pos == int64(from) && from > 0
-		if atIndexEntry && b.LastOffset() != lastOffset {
+		atIndexEntry := pos == int64(startPos) && startPos > 0
+		if atIndexEntry && b.LastOffset() != indexedLastOffset {
 			return // the offset index is wrong
 		}
 		if seg.countTimestamp(b) {
-			seg.timesAt = pos
+			seg.maxTimestampPos = pos
 		}
 		pos, minOffset = pos+int64(b.Size()), b.NextOffset()
 	}
 }
 
-// walk accepts batches from pos on, and returns the position and offset at which the segment ends.
-func (r *segmentRecovery) walk(pos, minOffset, fileSize int64) (endPos, endOffset int64, err error) {
+// scanBatches accepts batches from pos on, and returns the position and offset at which the segment ends.
+func (r *segmentRecovery) scanBatches(pos, minOffset, fileSize int64) (endPos, endOffset int64, err error) {
 	const headerOnly, withCRC = false, true
-	r.epoch = math.MinInt32 // below any epoch, so that the first batch begins a new one and goes through checkJump
+	r.lastEpoch = math.MinInt32 // below any epoch, so that the first batch begins a new one and goes through checkJump
 	for pos < fileSize {
-		// Read the header. The CRC is checked only for a batch that reaches the recovery point.
-		b, err := r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly)
+		// Read the header. The CRC is checked only for a batch that reaches the recovery point, because earlier batches
+		// were on disk before the crash, and so cannot be torn.
+		b, err := r.scanner.BatchAt(pos, minOffset, r.lastEpoch, headerOnly)
 		if err != nil {
 			return 0, 0, err
 		}
 		if b != nil && b.LastOffset() >= r.recoveryPoint {
-			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, withCRC); err != nil {
+			if b, err = r.scanner.BatchAt(pos, minOffset, r.lastEpoch, withCRC); err != nil {
 				return 0, 0, err
 			}
 		}
 		// A jump of the offset or the epoch may be real, or may be a corrupt header.
 		if b != nil && r.hasJump(b, minOffset) {
-			to, offset, corrupt, err := r.checkJump(b, pos, minOffset)
+			toPos, toOffset, corrupt, err := r.checkJump(b, pos, minOffset)
 			if err != nil {
 				return 0, 0, err
 			}
 			if corrupt {
-				r.recordCorrupt(badRange{From: pos, To: to, FromOffset: minOffset, ToOffset: offset})
-				pos, minOffset = to, offset
+				r.recordCorrupt(badRange{From: pos, To: toPos, FromOffset: minOffset, ToOffset: toOffset})
+				pos, minOffset = toPos, toOffset
 				continue
 			}
 			// Read the header again, because checkJump has used the scanner.
-			if b, err = r.scan.BatchAt(pos, minOffset, r.epoch, headerOnly); err != nil {
+			if b, err = r.scanner.BatchAt(pos, minOffset, r.lastEpoch, headerOnly); err != nil {
 				return 0, 0, err
 			}
 		}
@@ -274,17 +282,17 @@ func (r *segmentRecovery) walk(pos, minOffset, fileSize int64) (endPos, endOffse
 			continue
 		}
 		// There is no valid batch at pos. Either the segment ends here, or the scan continues after a corrupt range.
-		to, offset, corrupt, err := r.classifyInvalid(pos, minOffset, fileSize)
+		toPos, toOffset, corrupt, err := r.classifyInvalid(pos, minOffset, fileSize)
 		if err != nil {
 			return 0, 0, err
 		}
 		if !corrupt {
 			return pos, minOffset, nil
 		}
-		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: minOffset, ToOffset: offset})
-		pos, minOffset = to, offset
+		r.recordCorrupt(badRange{From: pos, To: toPos, FromOffset: minOffset, ToOffset: toOffset})
+		pos, minOffset = toPos, toOffset
 	}
-	gapIsLegal := r.next >= 0 && r.next <= r.gapsBelow // Kafka's compaction leaves gaps between segments
+	gapIsLegal := !r.isLastSegment() && r.nextSegmentBase <= r.gapsBelow // Kafka's compaction leaves gaps between segments
 	if r.endsEarly(minOffset) && !gapIsLegal {
 		// Every batch in the file is valid, but the file is too short. Record the lost offsets as a corrupt range of one
 		// byte beyond the end of the file, so that the segment still ends at the required offset.
@@ -306,58 +314,60 @@ func (r *segmentRecovery) recordCorrupt(b badRange) {
 // addBadRange adds a corrupt range to the segment, and leaves a marker file for later startups, which may not scan the
 // segment. The range may hide transaction markers, so the aborted transactions are rebuilt from there on.
 func (r *segmentRecovery) addBadRange(b badRange) {
-	r.seg.bad = append(r.seg.bad, b)
-	r.replayAbortsFrom(b.FromOffset)
+	r.seg.badAtRecovery = append(r.seg.badAtRecovery, b)
+	r.noteAbortsMissing(b.FromOffset)
 	r.seg.writeCorruptMarker(r.dir.disk)
 	r.dir.stats.CorruptRanges.Add(1)
 }
 
 // hasJump reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
 func (r *segmentRecovery) hasJump(b batch.Batch, minOffset int64) bool {
-	return b.BaseOffset() != minOffset || b.LeaderEpoch() > r.epoch
+	return b.BaseOffset() != minOffset || b.LeaderEpoch() > r.lastEpoch
 }
 
 // These bound how far the leader epoch of a segment's last batch may exceed the newest epoch in the file
 // leader-epoch-checkpoint. A batch with a higher epoch counts as corrupt.
 const (
-	// maxEpochJump applies below the recovery point, where the file was flushed after the batch.
+	// maxEpochJump applies below the recovery point, where leader-epoch-checkpoint was flushed after the batch.
 	maxEpochJump = 1000
-	// maxUnflushedEpochJump applies above the recovery point, where the file may be stale. A new replica of an old partition
-	// skips many epochs. This many take ten years at one election every five minutes.
+	// maxUnflushedEpochJump applies above the recovery point, where leader-epoch-checkpoint may be stale. The bound is high
+	// because a new replica of an old partition skips many epochs. It allows for ten years of one election every five minutes.
 	maxUnflushedEpochJump = 1 << 20
 )
 
 // plausibleEpoch reports whether the batch that ends just before endOffset can have this leader epoch. If the log has no
 // epochs yet, any epoch is plausible.
 func (r *segmentRecovery) plausibleEpoch(epoch int32, endOffset int64) bool {
-	known, limit := int64(r.epochs.Latest()), int64(maxEpochJump)
+	latestKnown := int64(r.epochs.Latest())
+	maxJump := int64(maxEpochJump)
 	if endOffset > r.recoveryPoint {
-		limit = maxUnflushedEpochJump
+		maxJump = maxUnflushedEpochJump
 	}
-	return known < 0 || int64(epoch) <= known+limit
+	return latestKnown < 0 || int64(epoch) <= latestKnown+maxJump
 }
 
 // checkJump decides whether the header of b, a batch at pos for which hasJump is true, is corrupt. Accepting a corrupt
 // offset or epoch would make all later batches look like a torn write. The header is corrupt if the following batch
 // contradicts it or, when none follows, if its offset or epoch is impossible. In that case the corrupt range ends at
-// position to, and offset is the first offset after it.
-func (r *segmentRecovery) checkJump(b batch.Batch, pos, minOffset int64) (to, offset int64, corrupt bool, err error) {
+// position toPos, and toOffset is the first offset after it.
+func (r *segmentRecovery) checkJump(b batch.Batch, pos, minOffset int64) (toPos, toOffset int64, corrupt bool, err error) {
 	const withCRC = true
 	claimedEnd, epoch := b.NextOffset(), b.LeaderEpoch()
 	flipped := r.hasFlippedOffset(b, minOffset)
-	to, offset = pos+int64(b.Size()), minOffset+int64(b.LastOffsetDelta())+1 // where b would end without the jump
-	following, err := r.scan.BatchAt(to, minOffset, r.epoch, withCRC)        // invalidates b
+	toPos = pos + int64(b.Size())
+	toOffset = minOffset + int64(b.LastOffsetDelta()) + 1                       // where b would end without the jump
+	following, err := r.scanner.BatchAt(toPos, minOffset, r.lastEpoch, withCRC) // invalidates b
 	if err != nil {
 		return 0, 0, false, err
 	}
 	if following == nil {
-		overlapsNextSegment := r.next >= 0 && claimedEnd > r.next
-		flippedAtLogEnd := r.next < 0 && flipped
-		corrupt = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, offset)
-		return to, offset, corrupt, nil
+		overlapsNextSegment := !r.isLastSegment() && claimedEnd > r.nextSegmentBase
+		flippedAtLogEnd := r.isLastSegment() && flipped
+		corrupt = overlapsNextSegment || flippedAtLogEnd || !r.plausibleEpoch(epoch, toOffset)
+		return toPos, toOffset, corrupt, nil
 	}
 	corrupt = following.BaseOffset() < claimedEnd || following.LeaderEpoch() < epoch
-	return to, following.BaseOffset(), corrupt, nil
+	return toPos, following.BaseOffset(), corrupt, nil
 }
 
 // hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b. All of these must hold:
@@ -377,14 +387,14 @@ func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, minOffset int64) bool 
 // requiredEnd returns the offset that this segment is known to have reached. That is the base offset of the next segment.
 // For the last segment, it is the offset up to which the log is known to have been on disk.
 func (r *segmentRecovery) requiredEnd() int64 {
-	if r.next >= 0 {
-		return r.next
+	if !r.isLastSegment() {
+		return r.nextSegmentBase
 	}
-	return max(r.recoveryPoint, r.replayedTo)
+	return max(r.recoveryPoint, r.endBeforeCrash)
 }
 
 // endsEarly reports whether a segment that ends at endOffset has lost records. It returns false if all missing records
-// are below the log start offset, because an Async log may never have written records that were deleted.
+// are below the log start offset, because a log with the durability Async may delete records that it has never written.
 func (r *segmentRecovery) endsEarly(endOffset int64) bool {
 	return endOffset < r.requiredEnd() && r.start < r.requiredEnd()
 }
@@ -392,19 +402,19 @@ func (r *segmentRecovery) endsEarly(endOffset int64) bool {
 // classifyInvalid decides whether invalid data at pos is corruption or a torn write. If corrupt is true, the data had
 // been acknowledged, and the corrupt range ends at position toPos and offset toOffset. Otherwise the log ends at pos.
 //
-// Only one write is in flight at a time, and it is at most maxWrite long unless it is a single batch. Its blocks may reach
-// the disk in any order. A valid batch within maxWrite after pos may therefore belong to the same unacknowledged write, and
+// Only one write is in flight at a time, and it is at most maxDirectCommitBytes long unless it is a single batch. Its blocks may reach
+// the disk in any order. A valid batch within maxDirectCommitBytes after pos may therefore belong to the same unacknowledged write, and
 // does not prove that the data at pos was ever complete. The data counts as corrupt in three cases:
 //
 //  1. The segment is known to have reached a later offset.
 //  2. A valid batch lies further away than one write, so the write at pos had completed.
 //  3. The invalid batch is intact except for one bit (diagnoseInvalid).
 func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos, toOffset int64, corrupt bool, err error) {
-	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
+	if err := refuseOldMessage(r.scanner, r.seg.path+logSuffix, pos); err != nil {
 		return 0, 0, false, err
 	}
 	// Search for the next valid batch.
-	validPos, validFollows, restIsZeros, err := r.scan.Next(pos+1, minOffset, r.epoch)
+	validPos, validFollows, restIsZeros, err := r.scanner.Next(pos+1, minOffset, r.lastEpoch)
 	if err != nil {
 		return 0, 0, false, err
 	}
@@ -427,7 +437,7 @@ func (r *segmentRecovery) classifyInvalid(pos, minOffset, fileSize int64) (toPos
 // is the base offset of that batch.
 func (r *segmentRecovery) classifyBeforeBatch(pos, minOffset, validPos int64) (validOffset int64, corrupt bool, err error) {
 	const headerOnly = false
-	b, err := r.scan.BatchAt(validPos, minOffset, r.epoch, headerOnly)
+	b, err := r.scanner.BatchAt(validPos, minOffset, r.lastEpoch, headerOnly)
 	if err != nil {
 		return 0, false, err
 	}
@@ -448,11 +458,11 @@ func (r *segmentRecovery) classifyBeforeBatch(pos, minOffset, validPos int64) (v
 	}
 
 	// Case 2: the batch at validPos, or a later one, lies further away than one write.
-	endOfWrite := pos + maxWrite + blockSize
+	endOfWrite := pos + maxDirectCommitBytes + blockSize
 	if validPos > endOfWrite {
 		return validOffset, true, nil
 	}
-	_, foundLater, _, err := r.scan.Next(endOfWrite, validOffset, r.epoch)
+	_, foundLater, _, err := r.scanner.Next(endOfWrite, validOffset, r.lastEpoch)
 	if err != nil {
 		return 0, false, err
 	}
@@ -466,15 +476,15 @@ func (r *segmentRecovery) classifyBeforeBatch(pos, minOffset, validPos int64) (v
 }
 
 // diagnoseInvalid examines the invalid batch at pos. If the batch was written completely and has only a flipped bit, complete
-// is true and next is the offset after it. Otherwise the log ends at pos. diagnoseInvalid then logs the truncation, and marks
+// is true and nextOffset is the offset after it. Otherwise the log ends at pos. diagnoseInvalid then logs the truncation, and marks
 // the log as damaged unless an incomplete write explains the batch.
-func (r *segmentRecovery) diagnoseInvalid(pos, minOffset int64) (next int64, complete bool, err error) {
-	cause, next, err := r.scan.Diagnose(pos, minOffset)
+func (r *segmentRecovery) diagnoseInvalid(pos, minOffset int64) (nextOffset int64, complete bool, err error) {
+	cause, nextOffset, err := r.scanner.Diagnose(pos, minOffset)
 	switch {
 	case err != nil:
 		return 0, false, err
-	case cause == scan.FlippedBit && next > minOffset:
-		return next, true, nil
+	case cause == scan.FlippedBit && nextOffset > minOffset:
+		return nextOffset, true, nil
 	case cause == scan.Changed: // all sectors of the batch were written, so a torn write does not explain it
 		r.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
 			"file", r.seg.path+logSuffix, "position", pos, "offset", minOffset)
@@ -489,29 +499,29 @@ func (r *segmentRecovery) diagnoseInvalid(pos, minOffset int64) (next int64, com
 // accept adds a batch to the segment and returns the position and offset after it.
 func (r *segmentRecovery) accept(b batch.Batch, pos int64) (nextPos, nextOffset int64) {
 	seg := r.seg
-	r.epoch = b.LeaderEpoch()
-	last := b.LastOffset()
-	if last >= r.recoveryPoint {
+	r.lastEpoch = b.LeaderEpoch()
+	lastOffset := b.LastOffset()
+	if lastOffset >= r.recoveryPoint {
 		r.markForRewrite(pos, pos+int64(b.Size()))
 		// Above the recovery point, the transaction index may lack this marker.
 		if b.IsControl() {
-			r.replayAbortsFrom(b.BaseOffset())
+			r.noteAbortsMissing(b.BaseOffset())
 		}
 	}
 	if seg.countTimestamp(b) {
-		seg.timesAt = pos
+		seg.maxTimestampPos = pos
 	}
-	// addIndexEntry finds the indexes in the segment. If r.x is nil, it collects the entries in seg.pendingEntries.
-	seg.indexes.Store(r.x)
-	seg.addIndexEntry(last, pos, b.Size(), r.cfg.IndexIntervalBytes)
+	// addIndexEntry finds the indexes in the segment. If r.segIndexes is nil, it collects the entries in seg.pendingEntries.
+	seg.indexes.Store(r.segIndexes)
+	seg.addIndexEntry(lastOffset, pos, b.Size(), r.cfg.IndexIntervalBytes)
 	// Make the leader epochs agree with the batch. leader-epoch-checkpoint may predate a truncation, and then has newer
 	// epochs that must be dropped.
-	if last >= r.recoveryPoint && r.epoch >= 0 {
-		r.epochs.DropNewer(r.epoch, last+1)
+	if lastOffset >= r.recoveryPoint && r.lastEpoch >= 0 {
+		r.epochs.DropNewer(r.lastEpoch, lastOffset+1)
 	}
 	// The file may also be older than the batch, and then lacks its epoch.
-	if e := b.LeaderEpoch(); last >= r.start && e > r.epochs.At(last) {
+	if e := b.LeaderEpoch(); lastOffset >= r.start && e > r.epochs.At(lastOffset) {
 		r.epochs.Assign(e, b.BaseOffset())
 	}
-	return pos + int64(b.Size()), last + 1
+	return pos + int64(b.Size()), lastOffset + 1
 }

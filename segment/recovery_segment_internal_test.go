@@ -36,7 +36,7 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		}
 		return unix.Pread(fd, b, off)
 	}
-	r := &segmentRecovery{logRecovery: newRecovery(l.files, l.Config()), seg: newSegment(l.path, 0), recoveryPoint: l.LogEndOffset(), next: -1, scan: scan}
+	r := &segmentRecovery{logRecovery: newRecovery(l.files, l.Config()), seg: newSegment(l.path, 0), recoveryPoint: l.LogEndOffset(), nextSegmentBase: -1, scanner: scan}
 	if pos, _, ok := r.lastTrustedEntry(seg.indexes.Load()); !ok || pos != int64(at) {
 		t.Errorf("it begins at %d, want %d: %v", pos, at, ok)
 	}

@@ -8,10 +8,12 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Batches that recovery found above the recovery point may be only in the page cache, and the truncations that recovery
-// made may not be on disk yet. Flushing each log as it is opened would take several thousand flushes for a thousand logs.
-// So all logs of a startup are flushed together, in SyncRecovered. Until then a log's recovery point does not move, and a
-// log that is appended to flushes its own files first (syncBeforeAppend).
+// A log's recovery point is the offset below which it is known to be on disk. Batches that recovery found above the recovery
+// point may be only in the page cache, and the truncations that recovery made may not be on disk yet.
+//
+// Flushing each log as it is opened would take several thousand flushes for a thousand logs. So all logs of a startup are
+// flushed together, in SyncRecovered. Until then a log's recovery point does not move, and a log that is appended to flushes
+// its own files first (syncBeforeAppend).
 
 // recoveryState is what a log knows about its recovery until the result is on disk. Guarded by Log.mu.
 type recoveryState struct {
@@ -24,19 +26,19 @@ type recoveryState struct {
 
 // unsyncedLogs collects the recovered logs that wait for SyncRecovered.
 type unsyncedLogs struct {
-	mu      sync.Mutex
-	logs    []*Log
-	started bool // SyncRecovered was called, so logs opened from now on are synced at once
+	mu          sync.Mutex
+	logs        []*Log
+	syncStarted bool // SyncRecovered was called, so logs opened from now on are synced at once
 }
 
 // add registers a recovered log, or reports that the caller must sync it now.
 func (u *unsyncedLogs) add(l *Log) (syncNow bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.started {
+	if !u.syncStarted {
 		u.logs = append(u.logs, l)
 	}
-	return u.started
+	return u.syncStarted
 }
 
 // SyncRecovered makes the recovery of the logs opened so far durable, so that the next startup need not repeat it. Call
@@ -45,10 +47,12 @@ func (d *Dir) SyncRecovered() error {
 	d.unsyncedLogs.mu.Lock()
 	logs := d.unsyncedLogs.logs
 	d.unsyncedLogs.logs = nil
-	d.unsyncedLogs.started = true
+	d.unsyncedLogs.syncStarted = true
 	d.unsyncedLogs.mu.Unlock()
 	if len(logs) == 0 {
-		d.replayed.prune(d) // the opened logs no longer need their entries in .millrace_replayed
+		// The file .millrace_replayed keeps offsets from the replay of a corrupt journal until the recovered logs are on disk.
+		// Nothing waits for a flush, so the opened logs no longer need their entries.
+		d.replayed.prune(d)
 		return nil
 	}
 	return d.syncRecovered(logs)
@@ -66,15 +70,16 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		// Skip a log that syncBeforeAppend has flushed, and one that is closed or being truncated.
 		if l.recovery.needsSync && l.canModify() {
 			l.recovery.needsSync = false
-			// The leader epochs of everything below a recovery point must be in leader-epoch-checkpoint.
-			if !l.epochFile.writeFailed() {
+			// The leader epochs of everything below a recovery point must be in leader-epoch-checkpoint. If that file could not
+			// be written, the recovery point therefore stays where it is.
+			if !l.epochFile.needsDurableWrite() {
 				l.advanceRecoveryPoint(l.recovery.recoveredTo)
 			}
 		}
 		l.mu.Unlock()
 	}
 	d.replayed.prune(d)
-	// The file worker writes the recovery points whenever it runs out of jobs, so an empty job has them written.
+	// The file worker writes the recovery points to disk whenever it runs out of jobs. Submit an empty job to trigger that.
 	d.fileWorker.Submit(func() {})
 	return nil
 }
@@ -82,13 +87,14 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 // flushRecoveredLogs flushes the logs. Usually it leaves that to flushAll, which flushes a few logs one by one, and many with
 // a single syncfs.
 //
-// On a kernel whose syncfs does not report every failure, flushAll flushes any number of logs one by one. If many logs are
-// unmodified, those are covered by a syncfs nevertheless, and flushAll gets only the modified ones. An unmodified log was idle
-// at the crash, and recovery has only set its file size again (recovery_rewrite.go).
+// On a kernel whose syncfs does not report every failure, flushAll always flushes one by one, which is slow for many logs. If
+// many logs are unmodified, flushRecoveredLogs therefore covers those with one syncfs, and passes only the modified ones to
+// flushAll. An unmodified log has no new batches that an unreported failure could lose: it was idle at the crash, and recovery
+// has only set its file size again (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
-	unmodified := len(logs) - len(modified)
-	if !d.disk.SyncfsReportsErrors() && unmodified > vfs.MaxSingleSyncs {
+	numUnmodified := len(logs) - len(modified)
+	if !d.disk.SyncfsReportsErrors() && numUnmodified > vfs.MaxSingleSyncs {
 		if err := d.syncAll(); err != nil {
 			return err
 		}

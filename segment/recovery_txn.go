@@ -10,30 +10,33 @@ import (
 
 // This file recovers the aborted transactions of the segments that recovery scans. A segment's transaction index is
 // complete only below the recovery point. So the scan loads those entries (loadAborts), and notes the first offset from
-// which entries may be missing (replayAbortsFrom). After the scan, rebuildAborts derives the missing entries from the
+// which entries may be missing (noteAbortsMissing). After the scan, rebuildAborts derives the missing entries from the
 // batches, and writeTxnIndexes stores them.
 
-// replayAbortsFrom notes that the transaction indexes may lack the abort markers at or after offset.
-func (r *logRecovery) replayAbortsFrom(offset int64) {
-	if !r.abortsMissing || offset < r.abortsFrom {
-		r.abortsMissing, r.abortsFrom = true, offset
+// noteAbortsMissing notes that the transaction indexes may lack the abort markers at or after offset. It keeps the lowest
+// such offset.
+func (r *logRecovery) noteAbortsMissing(offset int64) {
+	if !r.abortsMissing || offset < r.abortsMissingFrom {
+		r.abortsMissing, r.abortsMissingFrom = true, offset
 	}
 }
 
-// noteUnread notes that a replay of the batches has skipped the corrupt batch at offset. It keeps the lowest such offset.
-func (r *logRecovery) noteUnread(offset int64) {
-	if !r.unread || offset < r.unreadFrom {
-		r.unread, r.unreadFrom = true, offset
+// noteSkippedBatch notes that a replay of the batches has skipped the corrupt batch at offset. It keeps the lowest such offset.
+func (r *logRecovery) noteSkippedBatch(offset int64) {
+	if !r.skippedCorrupt || offset < r.firstSkippedOffset {
+		r.skippedCorrupt, r.firstSkippedOffset = true, offset
 	}
 }
 
-// txnDamage returns the offset from which the log is damaged because the state of its transactions is unknown, or
-// notDamaged. start is the log start offset. The state is unknown if the log has transactions and a replay has skipped a
-// corrupt batch, which may have begun or ended one. Patching the batch from another replica would restore its bytes, but
-// not its effect on the state.
-func (r *logRecovery) txnDamage(start int64) int64 {
-	if r.unread && r.producers.UsesTxns() {
-		return max(r.unreadFrom, start)
+// txnDamageOffset returns the first offset at which the state of the log's transactions is unknown, or notDamaged if there is
+// none. The state is unknown if the log has transactions and a replay has skipped a corrupt batch, which may have begun or
+// ended one.
+//
+// The log then counts as damaged, like one that has lost records. Overwriting the batch with another replica's copy is not
+// enough: that would restore its bytes, but not its effect on the state.
+func (r *logRecovery) txnDamageOffset(logStartOffset int64) int64 {
+	if r.skippedCorrupt && r.producers.UsesTxns() {
+		return max(r.firstSkippedOffset, logStartOffset)
 	}
 	return notDamaged
 }
@@ -49,7 +52,7 @@ func (r *segmentRecovery) loadAborts() error {
 	// Rebuild the whole index if it is corrupt, or if it has no checksum, as when Kafka wrote it.
 	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, index.ErrNoChecksum) {
 		seg.aborts.dirty = true
-		r.replayAbortsFrom(seg.baseOffset)
+		r.noteAbortsMissing(seg.baseOffset)
 		return nil
 	}
 	// After any other error txns is empty. The error is returned below.
@@ -57,38 +60,38 @@ func (r *segmentRecovery) loadAborts() error {
 	seg.aborts = segmentAborts{txns: trusted, dirty: len(trusted) < len(txns)}
 	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
 		// Either the segment has no aborts, or its index was lost. rebuildLostAborts decides that later.
-		r.unindexed = append(r.unindexed, seg)
+		r.withoutTxnIndex = append(r.withoutTxnIndex, seg)
 	}
 	return err
 }
 
 // rebuildLostAborts derives the aborted transactions of the scanned segments that have no transaction index, in case the
 // index was lost. It skips the segments after the log's last abort marker, which the recovered producer state knows.
-// snapshots is as for rebuildAborts.
+// snapshots has the offsets of the producer snapshots, newest first.
 func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
-	lost := slices.DeleteFunc(r.unindexed, func(s *segment) bool { return s.baseOffset >= r.producers.AbortsEnd() })
-	r.unindexed = nil
+	lost := slices.DeleteFunc(r.withoutTxnIndex, func(s *segment) bool { return s.baseOffset >= r.producers.AbortsEnd() })
+	r.withoutTxnIndex = nil
 	if len(lost) == 0 {
 		return nil
 	}
 	for _, s := range lost {
 		s.aborts.txns = nil // rebuildAborts can only append entries, so have it derive all of them
-		r.replayAbortsFrom(s.baseOffset)
+		r.noteAbortsMissing(s.baseOffset)
 	}
 	return r.rebuildAborts(snapshots)
 }
 
-// rebuildAborts adds the aborted transactions that the recovered segments lack, from offset r.abortsFrom on. snapshots
+// rebuildAborts adds the aborted transactions that the recovered segments lack, from offset r.abortsMissingFrom on. snapshots
 // has the offsets of the producer snapshots, newest first. It replays the batches into a producer state of its own, which
-// starts from a snapshot at or below r.abortsFrom, because the newest snapshot may already be past the markers.
+// starts from a snapshot at or below r.abortsMissingFrom, because the newest snapshot may already be past the markers.
 func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 	if !r.abortsMissing {
 		return nil
 	}
-	producers, snapshotOffset := r.producersAt(snapshots, r.segments[0].baseOffset, r.abortsFrom, r.cfg.ProducerExpirationMs)
+	producers, snapshotOffset := r.producersAt(snapshots, r.segments[0].baseOffset, r.abortsMissingFrom, r.cfg.ProducerExpirationMs)
 	abortsAt := func(offset int64) *segmentAborts { return &r.segments.at(offset).aborts }
 	return r.replayBatches(snapshotOffset, batchReplay{
-		batch: func(b batch.Batch) {
+		onBatch: func(b batch.Batch) {
 			const nowMs = 0 // this temporary state never expires a producer, so the time does not matter
 			t, ended := producers.Update(b, b.BaseOffset(), nowMs)
 			if !ended || !t.Aborted {
@@ -96,13 +99,14 @@ func (r *logRecovery) rebuildAborts(snapshots []int64) error {
 			}
 			markerOffset := t.LastOffset
 			aborts := abortsAt(markerOffset)
-			if missing := markerOffset >= max(r.abortsFrom, aborts.txns.EndOffset()); missing {
+			// The index already has the markers below r.abortsMissingFrom, and those up to its last entry.
+			if missing := markerOffset >= max(r.abortsMissingFrom, aborts.txns.EndOffset()); missing {
 				aborts.add(t, producers)
 			}
 		},
-		skipped: func(s skippedRange) {
-			r.noteUnread(s.offset)
-			if s.offset >= r.abortsFrom {
+		onSkipped: func(s skippedRange) {
+			r.noteSkippedBatch(s.offset)
+			if s.offset >= r.abortsMissingFrom {
 				// The open transactions may have ended in the corrupt range. Record that their outcome is unknown.
 				abortsAt(s.offset).addUndecided(s, producers)
 			}

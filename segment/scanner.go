@@ -35,7 +35,7 @@ func (d *Dir) scanFile(seg *segment) (*scan.Scanner, error) {
 		return nil, err
 	}
 	f := d.files.Adopt(fd) // its Release closes fd in the background
-	s, err := scanAndClose(fd, math.MaxInt64 /* limit */, f.Release)
+	s, err := newOwningScanner(fd, math.MaxInt64 /* limit */, f.Release)
 	if err != nil {
 		return nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
 	}
@@ -58,12 +58,12 @@ func (d *Dir) scanPath(path string) (*scan.Scanner, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scanAndClose(fd, math.MaxInt64 /* limit */, func() { unix.Close(fd) })
+	return newOwningScanner(fd, math.MaxInt64 /* limit */, func() { unix.Close(fd) })
 }
 
-// scanAndClose returns a scanner that owns its file: closeFile is called when the scanner is closed, or before
-// scanAndClose returns an error. The scanner covers at most limit bytes of the file.
-func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) {
+// newOwningScanner returns a scanner that owns its file: closeFile is called when the scanner is closed, or before
+// an error is returned. The scanner covers at most limit bytes of the file.
+func newOwningScanner(fd int, limit int64, closeFile func()) (*scan.Scanner, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		closeFile()
@@ -79,16 +79,16 @@ func scanAndClose(fd int, limit int64, closeFile func()) (*scan.Scanner, error) 
 }
 
 // seek returns the position from which to scan for offset, and the lowest base offset that a batch there can have. It
-// looks offset up in the indexes x, which may be nil. An index may be corrupt, so seek uses an entry only if the batch at
-// its position ends with the entry's offset. Otherwise it returns the start of the segment.
+// looks offset up in the segment's offset index, unless x is nil. An index may be corrupt, so seek uses an entry only if the
+// batch at the entry's position ends with the entry's offset. Otherwise it returns the start of the segment.
 func (s *segment) seek(sc *scan.Scanner, x *indexes, offset int64) (pos, minOffset int64) {
 	const anyEpoch = math.MinInt32
 	const checkCRC = false // BatchAt then reads only the header
 	if x != nil {
-		if entryOffset, at := x.offsets.Lookup(offset); at > 0 {
-			b, err := sc.BatchAt(int64(at), s.baseOffset, anyEpoch, checkCRC)
+		if entryOffset, entryPos := x.offsets.Lookup(offset); entryPos > 0 {
+			b, err := sc.BatchAt(int64(entryPos), s.baseOffset, anyEpoch, checkCRC)
 			if err == nil && b != nil && b.LastOffset() == entryOffset {
-				return int64(at), b.BaseOffset()
+				return int64(entryPos), b.BaseOffset()
 			}
 		}
 	}

@@ -14,9 +14,9 @@ import (
 )
 
 // A disk can lose or change data without anyone noticing until it is read, when the other replicas may be gone too. The
-// scrubber therefore rereads sealed segments periodically, at a bounded rate, and checks the CRC of each batch. It uses
-// direct I/O where possible, to keep the page cache for clients. An unreadable sector counts as corruption. Suspect
-// segments, in which a read has found corruption, are scrubbed on request and ahead of the others.
+// scrubber therefore periodically rereads the sealed segments, which are no longer written, and checks the CRC of each batch.
+// It reads at a bounded rate, and uses direct I/O where possible, to keep the page cache for clients. An unreadable sector
+// counts as corruption. Suspect segments, in which a read has found corruption, are scrubbed on request and ahead of the others.
 //
 // As in recovery, corrupt bytes become a badRange of their segment: reads stop before the range, an offset inside it
 // returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only, so the scrubber also leaves a
@@ -25,10 +25,10 @@ import (
 
 const (
 	defaultScrubInterval = 7 * 24 * time.Hour
-	// scrubDelay is the time from startup to the first pass, unless the interval is shorter.
-	scrubDelay = time.Minute
-	// suspectRate is the rate for scrubbing suspect segments if periodic passes are off, in bytes per second.
-	suspectRate = 16 << 20
+	// firstPassDelay is the time from startup to the first pass, unless the interval is shorter.
+	firstPassDelay = time.Minute
+	// suspectBytesPerSecond is the rate for scrubbing suspect segments if periodic passes are off.
+	suspectBytesPerSecond = 16 << 20
 	// The scrubber checks sealWaitTries times, sealWaitInterval apart, whether a suspect segment has been sealed.
 	sealWaitTries    = 100
 	sealWaitInterval = 50 * time.Millisecond
@@ -69,7 +69,7 @@ func startScrubber(d *Dir) *scrubber {
 		s.interval = defaultScrubInterval
 	}
 	if !s.periodic {
-		s.bytesPerSecond = suspectRate
+		s.bytesPerSecond = suspectBytesPerSecond
 	}
 	go s.run()
 	return s
@@ -80,8 +80,8 @@ func (s *scrubber) close() {
 	<-s.done
 }
 
-// suspect requests a scrub of the segment. It does not block, and may be called under any lock.
-func (s *scrubber) suspect(l *Log, seg *segment) {
+// requestScrub requests a scrub of a suspect segment. It does not block, and may be called under any lock.
+func (s *scrubber) requestScrub(l *Log, seg *segment) {
 	s.mu.Lock()
 	if x := (suspect{l, seg}); !slices.Contains(s.suspects, x) {
 		s.suspects = append(s.suspects, x)
@@ -92,7 +92,7 @@ func (s *scrubber) suspect(l *Log, seg *segment) {
 
 func (s *scrubber) run() {
 	defer close(s.done)
-	nextPass := time.NewTimer(min(scrubDelay, s.interval))
+	nextPass := time.NewTimer(min(firstPassDelay, s.interval))
 	defer nextPass.Stop()
 	if !s.periodic {
 		nextPass.Stop() // only requested scrubs run
@@ -164,8 +164,7 @@ func (s *scrubber) awaitSealed(x suspect) bool {
 }
 
 // scrub verifies one segment, and makes its corrupt ranges known to readers. It returns false if the log dir is closing.
-// A failed scrub still returns true, so that the caller goes on to the next segment. While the segment is read, pace
-// notices the closing. The exits that skip a segment never reach pace, so they check s.ctx, except after an error from open.
+// A failed scrub still returns true, so that the caller goes on to the next segment.
 //
 // scrub does not retry. After a failure it calls allowScrubRetry, so that a later read can request another scrub. The next
 // periodic pass, if passes are on, also visits the segment again.
@@ -177,6 +176,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil
 	}
+	// The check calls s.pace as it reads, which stops it if the log dir is closing.
 	check := &segmentScrub{log: l, seg: seg}
 	opened, err := check.open(s.pace)
 	if err != nil {
@@ -198,7 +198,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if check.Stopped { // pace has seen that the log dir is closing
 		return false
 	}
-	if err != nil && l.hasSealed(seg, check.size) {
+	if err != nil && l.hasSealedSegment(seg, check.size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
 

@@ -10,10 +10,12 @@ import (
 	"millrace/segment/vfs"
 )
 
-// segmentScrub is one verification of one sealed segment by the scrubber (scrub.go). It reads the file without Log.mu, so
-// retention, compaction or a truncation may remove or change the segment at any time. It therefore remembers the
-// segment's size. Before it relies on the file or reports a result, it checks that the segment is unchanged (Log.hasSealed).
-// It takes Log.mu only through the methods of Log in this file.
+// segmentScrub is one verification of one segment by the scrubber (scrub.go), which rereads segments in the background to find
+// corruption. The segment must be sealed: rolled, synced and no longer appended to.
+//
+// A scrub reads the file without Log.mu, so retention, compaction or a truncation may remove or change the segment at any
+// time. The scrub therefore remembers the segment's size. Before it relies on the file or reports a result, it checks that the
+// segment is unchanged (Log.hasSealedSegment). It takes Log.mu only through the methods of Log in this file.
 type segmentScrub struct {
 	log  *Log
 	seg  *segment
@@ -23,13 +25,14 @@ type segmentScrub struct {
 }
 
 // open opens the segment for reading, with direct I/O if the log dir uses that. It returns false if the segment is not
-// sealed or no longer in the log. If it returns true, the caller must close p.Scanner. The Verifier calls wait with the number
-// of bytes that it has read, to limit its rate, and stops if wait returns false.
-func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
+// sealed or no longer in the log. If it returns true, the caller must close p.Scanner.
+//
+// throttle limits the rate of the scrub. The Verifier calls it with the number of bytes read, and stops if it returns false.
+func (p *segmentScrub) open(throttle func(int64) bool) (bool, error) {
 	l, seg := p.log, p.seg
 	path, size, nextOffset := l.segmentExtent(seg)
 	p.size = size
-	if !l.hasSealed(seg, size) {
+	if !l.hasSealedSegment(seg, size) {
 		return false, nil
 	}
 	seg.openMu.Lock() // waits until compaction has finished renaming the segment's files
@@ -40,7 +43,7 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	}
 	seg.openMu.Unlock()
 	if err != nil {
-		if !l.hasSealed(seg, size) { // the segment was removed meanwhile, so the error is expected
+		if !l.hasSealedSegment(seg, size) { // the segment was removed meanwhile, so the error is expected
 			return false, nil
 		}
 		return false, err
@@ -48,20 +51,22 @@ func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
 	file := l.dir.files.Adopt(fd) // file.Release closes fd
 	// Check that the opened file is this segment's. A segment leaves the log before a newer one can take its path, so the
 	// file is the right one if the segment is still in the log.
-	if !l.hasSealed(seg, size) {
+	if !l.hasSealedSegment(seg, size) {
 		file.Release()
 		return false, nil
 	}
-	sc, err := scanAndClose(fd, p.size, file.Release) // sc now owns the file; after an error the file is closed
+	sc, err := newOwningScanner(fd, p.size, file.Release) // sc now owns the file; after an error the file is closed
 	if err != nil {
 		return false, err
 	}
 	scheduleReads(sc, l.dir.Device().scrubs) // each read waits its turn as background work of the disk
-	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: nextOffset, Known: seg.badRanges(), Pace: wait}
+	p.Verifier = &scan.Verifier{
+		Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: nextOffset, Known: seg.badRanges(), Pace: throttle,
+	}
 	// No CRC covers a batch's leader epoch, so compare it with the log's epochs. A contradiction counts as corruption only
 	// if the log has other replicas, which can repair the batch. Without them, a batch with a wrong epoch is better than none.
 	if l.replicated.Load() {
-		p.Accept = l.hasOwnEpoch
+		p.Accept = l.hasExpectedEpoch
 	}
 	return true, nil
 }
@@ -94,29 +99,29 @@ func (l *Log) rollIfActive(seg *segment) (doneWaiting bool) {
 	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}
-	// Sealing is under way, or an index rebuild, retention, compaction or a patch is running.
+	// Sealing is under way, or an index rebuild, retention, compaction or the repair of a corrupt range is running.
 	if seg.rolled() || seg.rebuildingIndex || l.swapping {
 		return false
 	}
 	if seg.size == 0 {
 		return true // an empty segment cannot be rolled
 	}
-	// The segment has not expired, but rollExpired can roll even on a full disk.
+	// The segment has not expired. rollExpired is used nevertheless, because it can roll even on a full disk.
 	if err := l.roller.rollExpired(seg, l.dir.nowMs()); err != nil {
 		return true
 	}
 	return false // the segment is not sealed yet
 }
 
-// hasSealed reports whether seg is still a sealed segment of the log and has the given size. It returns false while the
-// log is being truncated, and once it is closed.
-func (l *Log) hasSealed(seg *segment, size int64) bool {
+// hasSealedSegment reports whether seg is still a sealed segment of the log and has the given size. It returns false while
+// the log is being truncated, and once the log is closed.
+func (l *Log) hasSealedSegment(seg *segment, size int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.hasSealedLocked(seg, size)
+	return l.hasSealedSegmentLocked(seg, size)
 }
 
-func (l *Log) hasSealedLocked(seg *segment, size int64) bool {
+func (l *Log) hasSealedSegmentLocked(seg *segment, size int64) bool {
 	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
 }
 
@@ -129,7 +134,7 @@ func (l *Log) markCorrupt(seg *segment, size int64, found []badRange) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.hasSealedLocked(seg, size) || seg.openFailure.Load() != nil {
+	if !l.hasSealedSegmentLocked(seg, size) || seg.openFailure.Load() != nil {
 		return false
 	}
 	seg.addBadRanges(found...)

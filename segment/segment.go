@@ -33,39 +33,44 @@ type segment struct {
 	createdMs  int64  // when the segment was created or, after a restart, recovered; for time-based rolls
 
 	state segmentState
-	// named is set when the file has its final name and its directory entry is on disk. Writes begin only then.
-	named     bool
-	extending bool // the file worker is preallocating more of the file
-	dropped   bool // retention, truncation or deletion has removed the segment from the log
-	unsynced  bool // recovery found data in the file that may not be on disk, or truncated the file
+	// hasFinalName is set when the file has its final name and its directory entry is on disk. Writes begin only then.
+	hasFinalName bool
+	extending    bool // the file worker, which runs a log dir's slow file operations, is preallocating more of the file
+	dropped      bool // retention, truncation or deletion has removed the segment from the log
+	unsynced     bool // recovery found data in the file that may not be on disk, or truncated the file
 	// replaced is set when compaction has put another segment under the same name. Readers must then start over. It
 	// is set with openMu and Log.mu held.
 	replaced atomic.Bool
 
-	// Positions in bytes, which the package documentation illustrates. The bytes below size have been appended. Those below
-	// durablePos are on disk, in the file or in the journal. Those below written are in the file, and those below flushed
-	// are on disk there. Invariant: flushed <= written <= durablePos <= size <= allocated.
+	// Positions in bytes, which the package documentation illustrates. The bytes below each position are:
+	//
+	//	size        appended, possibly only to slabs, the log's memory buffers
+	//	durablePos  on disk, either in the file or in the journal, the write-ahead log of the log dir
+	//	written     in the file; a write-back copies journaled bytes there
+	//	flushed     in the file, and on disk there
+	//
+	// Invariant: flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // the preallocated size of the file; valid while out is open
-	// reopenedAt is what size was when the idle segment was last reopened. Bytes below it that are in slabs have not been
+	// sizeAtReopen is what size was when the idle segment was last reopened. Bytes below it that are in slabs have not been
 	// verified, so a replicated log reads them from the file.
-	reopenedAt int64
+	sizeAtReopen int64
 
 	nextOffset    int64 // one past the last offset; baseOffset if the segment is empty
 	durableOffset int64 // one past the last offset below durablePos
 	writtenOffset int64 // the records below this offset are wholly in the file
 	// writebackTarget is the batch boundary at which the current write-back ends, if that takes several writes. Those
 	// writes may end in the middle of a batch, so writtenOffset advances only when they have reached the target.
-	writebackTarget mark
-	journaled       uint64 // generation (number) of the last journal file with data of the segment; 0 if none has any
+	writebackTarget   mark
+	journalGeneration uint64 // the number of the last journal file with data of the segment; 0 if none has any
 
-	firstTimestamp int64 // largest timestamp of the first batch, or -1
-	maxTimestamp   int64 // largest timestamp of the segment, or -1
-	maxTimestampAt int64 // last offset of the batch that has maxTimestamp; an offset, unlike timesAt
-	timesKnown     bool  // the three fields above are valid
-	// timesAt is the byte position of the batch that has maxTimestamp, as long as the time index on disk may lack that
+	firstTimestamp     int64 // largest timestamp of the first batch, or -1
+	maxTimestamp       int64 // largest timestamp of the segment, or -1
+	maxTimestampOffset int64 // last offset of the batch that has maxTimestamp
+	timestampsKnown    bool  // the three fields above are valid
+	// maxTimestampPos is the byte position of the batch that has maxTimestamp, as long as the time index on disk may lack that
 	// timestamp. Otherwise it is -1. A checkpoint uses it to decide whether to flush the time index.
-	timesAt                  int64
+	maxTimestampPos          int64
 	warnedOfFutureTimestamps bool // retention has logged that maxTimestamp is in the future
 
 	aborts segmentAborts // the transactions whose abort markers are in this segment
@@ -79,17 +84,17 @@ type segment struct {
 	pendingEntries  []indexEntry            // entries that wait until the indexes are created or enlarged
 	bytesSinceIndex int                     // appended since the last index entry
 	indexBytes      int                     // preallocated size of the offset index
-	growAt          int                     // entry count at which to request larger indexes; MaxInt if already requested
-	growing         bool                    // the file worker is enlarging the indexes
+	growAtEntries   int                     // entry count at which to request larger indexes; MaxInt if already requested
+	growingIndexes  bool                    // the file worker is enlarging the indexes
 	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
-	// bad holds the corrupt ranges that recovery found, in order. If further ranges are found later, scrubbed holds the
-	// whole list, and takes precedence; see badRanges. The slice in scrubbed is replaced under Log.mu and never modified,
+	// badAtRecovery holds the corrupt ranges that recovery found, in order. If the list changes later, updatedBad holds the
+	// whole list, and takes precedence; see badRanges. The slice in updatedBad is replaced under Log.mu and never modified,
 	// so it may be read without the lock.
-	bad      []badRange
-	scrubbed atomic.Pointer[[]badRange]
+	badAtRecovery []badRange
+	updatedBad    atomic.Pointer[[]badRange]
 	// suspect is set if the segment may have corrupt ranges that are not in the list yet: it was corrupt before this
-	// start, or a read has failed. Reads then check each batch, until a scrub has found the ranges.
+	// start, or a read has failed. Reads then check each batch, until a scrub (scrub.go) has found the ranges.
 	suspect          atomic.Bool
 	scrubRequested   atomic.Bool // the scrub of the suspect segment has been requested, and is not requested again
 	corruptionLogged atomic.Bool // a read has logged corruption and requested a scrub, so later reads do neither
@@ -108,10 +113,10 @@ type indexes struct {
 
 // indexEntry is an entry for both indexes.
 type indexEntry struct {
-	lastOffset int64  // of the batch, for the offset index
-	pos        uint32 // where the batch begins
-	maxTs      int64  // the segment's maxTimestamp up to this batch, for the time index
-	maxTsAt    int64  // the segment's maxTimestampAt, likewise
+	lastOffset         int64  // of the batch, for the offset index
+	pos                uint32 // where the batch begins
+	maxTimestamp       int64  // the segment's maxTimestamp up to this batch, for the time index
+	maxTimestampOffset int64  // the segment's maxTimestampOffset up to this batch, for the time index
 }
 
 // badRange is a corrupt part of a segment: the bytes [From, To), and the offsets [FromOffset, ToOffset) that are lost
@@ -120,15 +125,15 @@ type badRange = scan.CorruptRange
 
 func newSegment(dir string, baseOffset int64) *segment {
 	return &segment{
-		baseOffset:     baseOffset,
-		path:           filepath.Join(dir, baseName(baseOffset)),
-		nextOffset:     baseOffset,
-		durableOffset:  baseOffset,
-		writtenOffset:  baseOffset,
-		firstTimestamp: -1,
-		maxTimestamp:   -1,
-		maxTimestampAt: -1,
-		timesAt:        -1,
+		baseOffset:         baseOffset,
+		path:               filepath.Join(dir, baseName(baseOffset)),
+		nextOffset:         baseOffset,
+		durableOffset:      baseOffset,
+		writtenOffset:      baseOffset,
+		firstTimestamp:     -1,
+		maxTimestamp:       -1,
+		maxTimestampOffset: -1,
+		maxTimestampPos:    -1,
 	}
 }
 
@@ -146,8 +151,8 @@ func (s *segment) checkPathValid() error {
 	return nil
 }
 
-// retainOut returns the file for writing with a reference for the caller, or nil if it is not open. Log.mu must be
-// held.
+// retainOut returns s.out, the file that is open for writing, or nil if there is none. The caller must release the file.
+// Log.mu must be held.
 func (s *segment) retainOut() *file {
 	if s.out == nil || !s.out.TryRetain() {
 		return nil
@@ -165,17 +170,17 @@ func (s *segment) closeOut() {
 
 // badRanges returns the corrupt ranges that are known so far, in order.
 func (s *segment) badRanges() []badRange {
-	if p := s.scrubbed.Load(); p != nil {
+	if p := s.updatedBad.Load(); p != nil {
 		return *p
 	}
-	return s.bad
+	return s.badAtRecovery
 }
 
 // addBadRanges makes more corrupt ranges known. Log.mu must be held.
 func (s *segment) addBadRanges(found ...badRange) {
 	all := slices.Concat(s.badRanges(), found)
 	slices.SortFunc(all, func(a, b badRange) int { return cmp.Compare(a.From, b.From) })
-	s.scrubbed.Store(&all)
+	s.updatedBad.Store(&all)
 }
 
 // badAt returns the corrupt range that contains pos or, if none does, the first one after pos.
@@ -191,15 +196,15 @@ func (s *segment) badAt(pos int64) (badRange, bool) {
 // endsBad reports whether recovery has found a corrupt range at the end of the segment. Nothing is appended to such a
 // segment.
 func (s *segment) endsBad() bool {
-	n := len(s.bad)
-	return n > 0 && s.bad[n-1].To >= s.size
+	n := len(s.badAtRecovery)
+	return n > 0 && s.badAtRecovery[n-1].To >= s.size
 }
 
 // countTimestamp updates the segment's largest timestamp, and reports whether b raised it. A batch that compaction has
 // emptied does not count, because a lookup could not find its timestamp.
 func (s *segment) countTimestamp(b batch.Batch) (largest bool) {
 	if ts := b.MaxTimestamp(); ts > s.maxTimestamp && b.Count() > 0 {
-		s.maxTimestamp, s.maxTimestampAt = ts, b.LastOffset()
+		s.maxTimestamp, s.maxTimestampOffset = ts, b.LastOffset()
 		return true
 	}
 	return false

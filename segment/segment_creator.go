@@ -23,51 +23,51 @@ import (
 
 // pendingSegment is a new segment whose file needs its final name and a durable directory entry before it is written.
 type pendingSegment struct {
-	log  *Log
-	seg  *segment
-	from string // current path of the file
+	log         *Log
+	seg         *segment
+	currentPath string // of the segment's file
 	// lastAttempt is set once the closing log dir has freed its reserve for this segment.
 	lastAttempt bool
 }
 
 // segmentCreator names and syncs new segments in batches, so that the first appends to a thousand partitions share
-// their flushes. Its work runs on the file worker.
+// their flushes. Its work runs on the log dir's file worker, which does file operations in the background.
 type segmentCreator struct {
 	dir *Dir
 
-	mu      sync.Mutex
-	waiting []pendingSegment // segments for the next call of run
-	noSpace []pendingSegment // segments whose naming failed on a full disk; retry moves them to waiting
-	closing bool             // Dir.Close has begun, and cannot wait for space
+	mu            sync.Mutex
+	queued        []pendingSegment // segments for the next call of run
+	awaitingSpace []pendingSegment // segments whose naming failed on a full disk; retry queues them again
+	closing       bool             // Dir.Close has begun, and cannot wait for space
 }
 
 // add queues a new segment to be named. If no other segment is waiting, it also schedules a call of run. It does not
 // block, so Log.mu may be held.
-func (n *segmentCreator) add(c pendingSegment) {
-	n.mu.Lock()
-	n.waiting = append(n.waiting, c)
-	first := len(n.waiting) == 1
-	n.mu.Unlock()
+func (sc *segmentCreator) add(p pendingSegment) {
+	sc.mu.Lock()
+	sc.queued = append(sc.queued, p)
+	first := len(sc.queued) == 1
+	sc.mu.Unlock()
 	if first {
-		n.dir.fileWorker.SubmitUrgent(n.run)
+		sc.dir.fileWorker.SubmitUrgent(sc.run)
 	}
 }
 
 // run names all waiting segments. The segments of one log are named in offset order. Otherwise a crash could leave only a
 // later segment, and the log would begin there, after offsets that consumers have yet to read.
-func (n *segmentCreator) run() {
-	n.mu.Lock()
-	pending := n.waiting
-	n.waiting = nil
-	n.mu.Unlock()
+func (sc *segmentCreator) run() {
+	sc.mu.Lock()
+	pending := sc.queued
+	sc.queued = nil
+	sc.mu.Unlock()
 	errs := make([]error, len(pending))
-	fresh := make([]bool, len(pending)) // the segment's partition directory is new
+	dirIsNew := make([]bool, len(pending)) // the segment's partition directory is new
 	// For many segments, one sync of the whole file system replaces the syncs of the single directories.
-	useSyncfs := vfs.PreferSyncfs(n.dir.disk, len(pending))
+	useSyncfs := vfs.PreferSyncfs(sc.dir.disk, len(pending))
 	slices.SortFunc(pending, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
-	byLog := map[*Log][]int{} // indexes into pending, errs and fresh, in offset order
-	for i, c := range pending {
-		byLog[c.log] = append(byLog[c.log], i)
+	byLog := map[*Log][]int{} // indexes into pending, errs and dirIsNew, in offset order
+	for i, p := range pending {
+		byLog[p.log] = append(byLog[p.log], i)
 	}
 	logs := slices.Collect(maps.Keys(byLog))
 
@@ -82,9 +82,9 @@ func (n *segmentCreator) run() {
 				errs[i] = unix.ENOSPC // sends the segment to retryLater below, to wait with the earlier one
 				continue
 			}
-			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
+			errs[i] = sc.dir.retryOnEMFILE(func() (err error) {
 				syncDir := !useSyncfs
-				fresh[i], err = pending[i].rename(syncDir)
+				dirIsNew[i], err = pending[i].rename(syncDir)
 				return err
 			})
 			if errs[i] == nil && len(unnamed) > 0 {
@@ -97,65 +97,65 @@ func (n *segmentCreator) run() {
 	// Sync what the segments share: the whole file system, or the log dir if it has new partition directories.
 	var sharedSyncErr error
 	if useSyncfs {
-		sharedSyncErr = n.dir.syncAll()
-	} else if slices.Contains(fresh, true) {
-		sharedSyncErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
+		sharedSyncErr = sc.dir.syncAll()
+	} else if slices.Contains(dirIsNew, true) {
+		sharedSyncErr = sc.dir.retryOnEMFILE(func() error { return vfs.SyncDir(sc.dir.disk, sc.dir.opts.Path) })
 	}
 
 	// Finish each segment, or keep it for a retry if the disk is full.
-	for i, c := range pending {
-		needsSharedSync := fresh[i] || useSyncfs
+	for i, p := range pending {
+		needsSharedSync := dirIsNew[i] || useSyncfs
 		if errs[i] == nil && needsSharedSync {
 			errs[i] = sharedSyncErr
 		}
 		if vfs.IsNoSpace(errs[i]) {
-			n.retryLater(c)
+			sc.retryLater(p)
 		} else {
-			c.finish(errs[i])
+			p.finish(errs[i])
 		}
 	}
 }
 
 // retryLater keeps a segment that found no disk space. Its records are not acknowledged meanwhile, and the log dir stays
 // online. A closing log dir cannot wait for space: it releases the reserve and tries once more, and then abandons the log.
-func (n *segmentCreator) retryLater(c pendingSegment) {
-	n.dir.space.NoteFull()
-	n.mu.Lock()
-	closing := n.closing
+func (sc *segmentCreator) retryLater(p pendingSegment) {
+	sc.dir.space.NoteFull()
+	sc.mu.Lock()
+	closing := sc.closing
 	if !closing {
-		n.noSpace = append(n.noSpace, c)
+		sc.awaitingSpace = append(sc.awaitingSpace, p)
 	}
-	n.mu.Unlock()
+	sc.mu.Unlock()
 	if !closing {
 		return // retry will queue the segment again
 	}
-	if c.lastAttempt {
-		c.abandon() // takes Log.mu, so n.mu must not be held
+	if p.lastAttempt {
+		p.abandon() // takes Log.mu, so sc.mu must not be held
 		return
 	}
-	c.lastAttempt = true
-	n.dir.space.Release() // removes the reserve file, which frees its space
-	n.add(c)
+	p.lastAttempt = true
+	sc.dir.space.Release() // removes the reserve file, which frees its space
+	sc.add(p)
 }
 
 // close retries the segments that found no space one last time, using the reserve if necessary. If that fails too, the
 // log ends with its previous segment.
-func (n *segmentCreator) close() {
-	n.mu.Lock()
-	n.closing = true
-	n.mu.Unlock()
-	n.retry()
+func (sc *segmentCreator) close() {
+	sc.mu.Lock()
+	sc.closing = true
+	sc.mu.Unlock()
+	sc.retry()
 }
 
 // retry queues the segments that wait for disk space for another attempt. Housekeeping calls it.
-func (n *segmentCreator) retry() {
-	n.mu.Lock()
-	retry := len(n.noSpace) > 0
-	n.waiting = append(n.waiting, n.noSpace...)
-	n.noSpace = nil
-	n.mu.Unlock()
-	if retry {
-		n.dir.fileWorker.SubmitUrgent(n.run)
+func (sc *segmentCreator) retry() {
+	sc.mu.Lock()
+	hasWork := len(sc.awaitingSpace) > 0
+	sc.queued = append(sc.queued, sc.awaitingSpace...)
+	sc.awaitingSpace = nil
+	sc.mu.Unlock()
+	if hasWork {
+		sc.dir.fileWorker.SubmitUrgent(sc.run)
 	}
 }
 
@@ -166,9 +166,9 @@ func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	if l.lifecycle.closed() {
 		return nil
 	}
-	// Go backwards as far as the newest sealed segment.
+	// Only the segments after the newest sealed one can be unnamed.
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
-		if s := l.segments[i]; !s.named {
+		if s := l.segments[i]; !s.hasFinalName {
 			waiting = append(waiting, s)
 		}
 	}
@@ -176,61 +176,61 @@ func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	return waiting
 }
 
-// rename gives the file its final name and, if sync is set, syncs the partition directory. fresh reports that the
+// rename gives the file its final name and, if syncDir is set, syncs the partition directory. dirIsNew reports that the
 // partition directory is new, so the caller must sync the log dir too. rename may be called again after a failure.
-func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
-	l := c.log
+func (p *pendingSegment) rename(syncDir bool) (dirIsNew bool, err error) {
+	l := p.log
 	l.mu.Lock()
-	path := c.seg.path
-	gone := l.lifecycle.closed() || c.seg.dropped
-	fresh = !l.directory.durable()
+	path := p.seg.path
+	gone := l.lifecycle.closed() || p.seg.dropped
+	dirIsNew = !l.directory.durable()
 	l.mu.Unlock()
 	if gone {
 		return false, nil // the log was closed or the segment removed, so there is nothing to name
 	}
-	if to := path + logSuffix; c.from != to { // the file may have its final name already
-		if err := l.dir.disk.Rename(c.from, to); err != nil {
+	if to := path + logSuffix; p.currentPath != to { // the file may have its final name already
+		if err := l.dir.disk.Rename(p.currentPath, to); err != nil {
 			return false, err
 		}
-		c.from = to
+		p.currentPath = to
 	}
-	if !sync {
-		return fresh, nil
+	if !syncDir {
+		return dirIsNew, nil
 	}
-	if fresh { // partition.metadata was created with the directory, and has not been synced yet
+	if dirIsNew { // partition.metadata was created with the directory, and has not been synced yet
 		if err := vfs.SyncFile(l.dir.disk, filepath.Join(filepath.Dir(path), dirmeta.PartitionFile)); err != nil {
 			return false, err
 		}
 	}
-	return fresh, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
+	return dirIsNew, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
 }
 
 // finish marks the segment as named and queues its log for the writer. If err is not nil, it takes the log dir offline
 // instead. It does neither if the log was closed or the segment removed in the meantime.
-func (c pendingSegment) finish(err error) {
-	l := c.log
+func (p pendingSegment) finish(err error) {
+	l := p.log
 	l.mu.Lock()
-	gone := l.lifecycle.closed() || c.seg.dropped
+	gone := l.lifecycle.closed() || p.seg.dropped
 	if err == nil && !gone {
-		c.seg.named = true
+		p.seg.hasFinalName = true
 		l.directory.set(directoryDurable)
 		l.write.submit()
 	}
 	l.mu.Unlock()
 	if err != nil && !gone {
-		l.dir.fail(fmt.Errorf("create segment %s: %w", c.seg.path, err))
+		l.dir.fail(fmt.Errorf("create segment %s: %w", p.seg.path, err))
 	}
 }
 
 // abandon closes a log whose last batches cannot be written, so that Dir.Close does not wait for them.
-func (c pendingSegment) abandon() {
-	l := c.log
+func (p pendingSegment) abandon() {
+	l := p.log
 	l.mu.Lock()
-	lost := l.end.Load() - c.seg.baseOffset
+	lostRecords := l.end.Load() - p.seg.baseOffset
 	if !l.lifecycle.closed() {
 		l.setLifecycle(logAbandoned)
 	}
-	l.changed.Broadcast() // wakes those who wait for the log's batches to be written
+	l.changed.Broadcast() // wakes the goroutines that wait for the log's batches to be written
 	l.mu.Unlock()
-	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written", "file", c.seg.path+logSuffix, "records", lost)
+	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written", "file", p.seg.path+logSuffix, "records", lostRecords)
 }

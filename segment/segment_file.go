@@ -19,13 +19,13 @@ import (
 type file struct {
 	*filecache.File
 
-	flushing sync.Mutex // serializes flush
+	flushMu sync.Mutex // serializes flush
 
 	// The log dir's writer goroutine (package commit) syncs the file too: with buffered I/O, each of its synchronous writes
-	// acts as a sync of the whole file. The writer must not block on flushing, so it takes turns with flush by means of two
+	// acts as a sync of the whole file. The writer must not block on flushMu, so it takes turns with flush by means of two
 	// flags. Log.mu guards both.
-	flushWanted bool // flush syncs the file or waits to do so; the writer postpones synchronous writes (writerMayFlush)
-	writerHas   bool // the writer has the turn: a synchronous write is in flight, and flush waits for it
+	flushWanted   bool // a call of flush is syncing the file or waiting to; the writer postpones synchronous writes (writerMayFlush)
+	writerHasTurn bool // the writer has the turn: a synchronous write is in flight, and flush waits for it
 }
 
 // newFile takes ownership of fd. The caller holds the only reference.
@@ -34,12 +34,12 @@ func newFile(fd int, files *filecache.Cache) *file { return &file{File: files.Ad
 // flush syncs the file, which belongs to a segment of l. path is the path of that segment without a suffix. A failure
 // takes the log dir offline. No lock may be held.
 func (f *file) flush(l *Log, path string) error {
-	f.flushing.Lock()
-	defer f.flushing.Unlock()
+	f.flushMu.Lock()
+	defer f.flushMu.Unlock()
 	// Take the turn from the writer.
 	l.mu.Lock()
 	f.flushWanted = true
-	for f.writerHas && l.dir.offline() == nil {
+	for f.writerHasTurn && l.dir.offline() == nil {
 		l.changed.Wait()
 	}
 	l.mu.Unlock()

@@ -14,12 +14,14 @@ import (
 // They are created, enlarged and opened together, as a value of type indexes. A lookup scans the segment from the nearest
 // entry, so missing entries make it slower but not wrong.
 //
-// Kafka preallocates both at their maximum size. Here they start small and in memory, and the file worker enlarges them
-// when they are half full. An append never waits for that: an entry that cannot be added yet is kept in
-// segment.pendingEntries.
+// Kafka preallocates both at their maximum size. Here they start small and in memory, and are enlarged when they are half
+// full. The file worker does that: the log dir's goroutine for slow file operations. An append never waits for it: an
+// entry that cannot be added yet is kept in segment.pendingEntries. Sizes are given for the offset index. The size of the
+// time index follows from that.
 //
-// Throughout this file, a parameter or variable named bytes is the size of the offset index. The size of the time index
-// follows from it.
+// Two states of a segment matter here (log_state.go). A sealed segment is complete, and takes no more appends. An idle
+// segment is a log's last segment while it is not open for appending; the next append reopens it. The indexes of both are
+// opened only when a lookup needs them.
 
 const (
 	// inMemoryIndexBytes is the initial size of an offset index. An index of this size has no file, and most segments
@@ -28,17 +30,16 @@ const (
 	// inMemorySegmentBytes is the segment size at which indexes get files even if they have room. Without index files,
 	// recovery reads the whole segment.
 	inMemorySegmentBytes = 1 << 20
-	// firstIndexBytes is the initial size of an offset index with a file. It grows eightfold when it is half full.
-	firstIndexBytes = 16 << 10
+	// initialFileIndexBytes is the initial size of an offset index with a file. It grows eightfold when it is half full.
+	initialFileIndexBytes = 16 << 10
 
 	// The sizes of one entry in an offset index and in a time index.
 	offsetIndexEntryBytes = 8
 	timeIndexEntryBytes   = 12
 )
 
-// takeIndexes makes x, whose offset index has the size bytes, the segment's indexes. It adds the pending entries that fit.
-// The others wait for larger indexes.
-func (s *segment) takeIndexes(x *indexes, bytes int) {
+// setIndexes makes x the segment's indexes, and adds the pending entries that fit. The others wait for larger indexes.
+func (s *segment) setIndexes(x *indexes, offsetIndexBytes int) {
 	for len(s.pendingEntries) > 0 && !x.full() {
 		x.add(s.pendingEntries[0])
 		s.pendingEntries = s.pendingEntries[1:]
@@ -46,9 +47,9 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 	if len(s.pendingEntries) == 0 {
 		s.pendingEntries = nil
 	}
-	s.indexBytes = bytes
-	s.growing = false                            // new entries go to x again, instead of to pendingEntries
-	s.growAt = bytes / offsetIndexEntryBytes / 2 // ask for larger indexes when these are half full
+	s.indexBytes = offsetIndexBytes
+	s.growingIndexes = false                                       // new entries go to x again, instead of to pendingEntries
+	s.growAtEntries = offsetIndexBytes / offsetIndexEntryBytes / 2 // ask for larger indexes when these are half full
 	s.indexes.Store(x)
 }
 
@@ -64,11 +65,12 @@ func (s *segment) maxIndexEntries(c *LogConfig) int {
 // indexBytesFor returns the size of an offset index for n entries. The entries fill at most half of it, unless it has
 // the maximum size.
 func indexBytesFor(n int, c *LogConfig) int {
-	bytes, most := firstIndexBytes, maxIndexBytes(c)
-	for bytes < most && bytes/offsetIndexEntryBytes/2 < n {
-		bytes *= 8
+	offsetIndexBytes := initialFileIndexBytes
+	maxBytes := maxIndexBytes(c)
+	for offsetIndexBytes < maxBytes && offsetIndexBytes/offsetIndexEntryBytes/2 < n {
+		offsetIndexBytes *= 8
 	}
-	return min(bytes, most)
+	return min(offsetIndexBytes, maxBytes)
 }
 
 // timeIndexBytes returns the size of a time index with as many entries as an offset index of the given size, plus one. The
@@ -79,19 +81,19 @@ func timeIndexBytes(offsetIndexBytes int) int {
 
 // createIndexes creates empty indexes for the segment at path. tempSuffix, which may be empty, is appended to the file
 // names. Small indexes with final names stay in memory until they are sealed.
-func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, error) {
-	if bytes <= inMemoryIndexBytes && tempSuffix == "" {
+func createIndexes(path, tempSuffix string, base int64, offsetIndexBytes int) (*indexes, error) {
+	if offsetIndexBytes <= inMemoryIndexBytes && tempSuffix == "" {
 		// Remove any old index files. The new indexes have no files yet, so the old ones would be mistaken for theirs.
 		if err := removeFiles(vfs.OS{}, path, offsetSuffix, timeSuffix); err != nil {
 			return nil, err
 		}
-		return newInMemoryIndexes(path, base, bytes), nil
+		return newInMemoryIndexes(path, base, offsetIndexBytes), nil
 	}
-	offsets, err := index.CreateOffset(path+offsetSuffix+tempSuffix, base, bytes)
+	offsets, err := index.CreateOffset(path+offsetSuffix+tempSuffix, base, offsetIndexBytes)
 	if err != nil {
 		return nil, err
 	}
-	times, err := index.CreateTime(path+timeSuffix+tempSuffix, base, timeIndexBytes(bytes))
+	times, err := index.CreateTime(path+timeSuffix+tempSuffix, base, timeIndexBytes(offsetIndexBytes))
 	if err != nil {
 		offsets.Forget() // closes the new, empty index without writing to it
 		return nil, err
@@ -120,12 +122,12 @@ func openIndexes(path string, base int64, trimFiles bool) (*indexes, error) {
 }
 
 // reopenIndexes opens existing index files for appending, and preallocates them to the given size.
-func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
-	offsets, err := index.ReopenOffset(path+offsetSuffix, base, bytes)
+func reopenIndexes(path string, base int64, offsetIndexBytes int) (*indexes, error) {
+	offsets, err := index.ReopenOffset(path+offsetSuffix, base, offsetIndexBytes)
 	if err != nil {
 		return nil, err
 	}
-	times, err := index.ReopenTime(path+timeSuffix, base, timeIndexBytes(bytes))
+	times, err := index.ReopenTime(path+timeSuffix, base, timeIndexBytes(offsetIndexBytes))
 	if err != nil {
 		offsets.Release() // only unmaps; Close would truncate the file, which an appender may be using
 		return nil, err
@@ -133,29 +135,29 @@ func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
 	return &indexes{offsets, times}, nil
 }
 
-// larger writes all entries of x to its files, and opens those files again with more room. Lookups in x still work
+// reopenLarger writes all entries of x to its files, and opens those files again with more room. Lookups in x still work
 // afterwards, but x must get no more entries.
-func (x *indexes) larger(seg *segment, bytes int) (*indexes, error) {
+func (x *indexes) reopenLarger(seg *segment, offsetIndexBytes int) (*indexes, error) {
 	if err := x.offsets.Persist(); err != nil {
 		return nil, err
 	}
 	if err := x.times.Persist(); err != nil {
 		return nil, err
 	}
-	return reopenIndexes(seg.path, seg.baseOffset, bytes)
+	return reopenIndexes(seg.path, seg.baseOffset, offsetIndexBytes)
 }
 
 // growIndexes enlarges the indexes for their current and pending entries. It runs on the file worker. Entries that are
 // added meanwhile stay pending.
 func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
-	x, entries := seg.indexes.Load(), seg.indexEntries()
-	bytes := indexBytesFor(entries, &l.cfg)
+	x, entries := seg.indexes.Load(), seg.indexEntryCount()
+	offsetIndexBytes := indexBytesFor(entries, &l.cfg)
 	takesEntries := x != nil && !seg.idle() && !seg.sealed() && !seg.dropped
-	tooSmall := bytes > seg.indexBytes
-	seg.growing = takesEntries && tooSmall && l.canModify()
-	if !seg.growing {
-		seg.growAt = 2 * entries // appends ask again when the entries have doubled
+	tooSmall := offsetIndexBytes > seg.indexBytes
+	seg.growingIndexes = takesEntries && tooSmall && l.canModify()
+	if !seg.growingIndexes {
+		seg.growAtEntries = 2 * entries // appends ask again when the entries have doubled
 		l.mu.Unlock()
 		return
 	}
@@ -164,7 +166,7 @@ func (l *Log) growIndexes(seg *segment) {
 	err := l.dir.retryOnEMFILE(func() error {
 		// On a full disk, Admit fails with ENOSPC unless this log may use the disk space reserve.
 		return l.dir.space.Admit(l.files.priority, func() (err error) {
-			larger, err = x.larger(seg, bytes)
+			larger, err = x.reopenLarger(seg, offsetIndexBytes)
 			return err
 		})
 	})
@@ -174,31 +176,31 @@ func (l *Log) growIndexes(seg *segment) {
 		// Keep the old indexes, and retry when the entries have doubled. Once the old indexes are full, lookups scan from
 		// their last entry.
 		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", seg.path, "err", err)
-		seg.takeIndexes(x, seg.indexBytes) // adds the entries that became pending meanwhile
-		seg.growAt = 2 * entries
+		seg.setIndexes(x, seg.indexBytes) // adds the entries that became pending meanwhile
+		seg.growAtEntries = 2 * entries
 		return
 	}
-	seg.takeIndexes(larger, bytes)
+	seg.setIndexes(larger, offsetIndexBytes)
 	x.release()
 }
 
 // openIndexesForAppend opens the indexes of the segment at path for appending. It returns the error if disk space or
 // descriptors are lacking, because that says nothing about the files. After any other error it replaces the indexes with
 // empty ones, which only makes lookups slower.
-func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
-	x, err := reopenIndexes(path, base, bytes)
+func openIndexesForAppend(path string, base int64, offsetIndexBytes int) (*indexes, error) {
+	x, err := reopenIndexes(path, base, offsetIndexBytes)
 	if err != nil && !vfs.IsNoSpace(err) && !vfs.IsOutOfFiles(err) {
 		const noTempSuffix = ""
-		return createIndexes(path, noTempSuffix, base, bytes)
+		return createIndexes(path, noTempSuffix, base, offsetIndexBytes)
 	}
 	return x, err
 }
 
 // newInMemoryIndexes returns empty indexes that have no files until they are sealed or enlarged.
-func newInMemoryIndexes(path string, base int64, bytes int) *indexes {
+func newInMemoryIndexes(path string, base int64, offsetIndexBytes int) *indexes {
 	return &indexes{
-		index.NewOffset(path+offsetSuffix, base, bytes),
-		index.NewTime(path+timeSuffix, base, timeIndexBytes(bytes)),
+		index.NewOffset(path+offsetSuffix, base, offsetIndexBytes),
+		index.NewTime(path+timeSuffix, base, timeIndexBytes(offsetIndexBytes)),
 	}
 }
 
@@ -288,7 +290,7 @@ func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 	if seg.openFailure.Load() != nil {
 		return nil, nil // a rebuild would have to read the .log file, which cannot be opened
 	}
-	// On a full disk the rebuild may fail for every lookup, so the warning is left out.
+	// On a full disk the rebuild may fail for every lookup, so the warning is left out to avoid flooding the server log.
 	if diskFull := l.dir.space.Released(); !diskFull {
 		l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 	}
@@ -322,24 +324,24 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 // addIndexEntry reports whether the caller should request larger indexes. There are two reasons for that:
 //
 //   - The indexes are still in memory, and this batch takes the segment to inMemorySegmentBytes. Enlarging gives them files.
-//   - The indexes have more than s.growAt entries.
+//   - The indexes have more than s.growAtEntries entries.
 //
-// A caller that makes the request sets s.growAt to math.MaxInt, which prevents a second one.
-func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
+// A caller that makes the request sets s.growAtEntries to math.MaxInt, which prevents a second request.
+func (s *segment) addIndexEntry(lastOffset, pos int64, size int, intervalBytes int32) (grow bool) {
 	reachesLimit := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
 	inMemory := s.indexBytes <= inMemoryIndexBytes
-	alreadyRequested := s.growAt == math.MaxInt
+	alreadyRequested := s.growAtEntries == math.MaxInt
 	grow = reachesLimit && inMemory && !alreadyRequested && s.indexes.Load() != nil
 	if s.bytesSinceIndex > int(intervalBytes) {
-		e := indexEntry{lastOffset: last, pos: uint32(pos), maxTs: s.maxTimestamp, maxTsAt: s.maxTimestampAt}
+		e := indexEntry{lastOffset: lastOffset, pos: uint32(pos), maxTimestamp: s.maxTimestamp, maxTimestampOffset: s.maxTimestampOffset}
 		x := s.indexes.Load()
-		if x == nil || s.growing || x.full() {
+		if x == nil || s.growingIndexes || x.full() {
 			s.pendingEntries = append(s.pendingEntries, e)
 		} else {
 			x.add(e)
 		}
 		if !grow && x != nil {
-			grow = s.indexEntries() > s.growAt
+			grow = s.indexEntryCount() > s.growAtEntries
 		}
 		s.bytesSinceIndex = 0
 	}
@@ -347,8 +349,8 @@ func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) 
 	return grow
 }
 
-// indexEntries returns the number of index entries, including pending ones.
-func (s *segment) indexEntries() int {
+// indexEntryCount returns the number of index entries, including pending ones.
+func (s *segment) indexEntryCount() int {
 	n := len(s.pendingEntries)
 	if x := s.indexes.Load(); x != nil {
 		n += max(x.offsets.Entries(), x.times.Entries())
@@ -359,12 +361,12 @@ func (s *segment) indexEntries() int {
 // full reports whether either index has no room for another entry.
 func (x *indexes) full() bool { return x.offsets.Full() || x.times.Full() }
 
-// add adds an entry to both indexes. If that fails the index is merely sparser.
+// add adds an entry to both indexes. It ignores errors, because a missing entry only makes lookups slower.
 func (x *indexes) add(e indexEntry) {
 	// The only possible error is a full index, which makes the next batch roll the segment.
 	_ = x.offsets.Append(e.lastOffset, e.pos)
-	if e.maxTs >= 0 { // -1 means that no batch has had a timestamp
-		_ = x.times.Append(e.maxTs, e.maxTsAt)
+	if e.maxTimestamp >= 0 { // -1 means that no batch has had a timestamp
+		_ = x.times.Append(e.maxTimestamp, e.maxTimestampOffset)
 	}
 }
 
@@ -373,12 +375,12 @@ func (x *indexes) addLargestTimestamp(seg *segment) error {
 	if x == nil || seg.maxTimestamp < 0 {
 		return nil
 	}
-	return x.times.Append(seg.maxTimestamp, seg.maxTimestampAt)
+	return x.times.Append(seg.maxTimestamp, seg.maxTimestampOffset)
 }
 
 // indexFull reports whether the segment must roll because its indexes are full at their maximum size.
 func (s *segment) indexFull(c *LogConfig) bool {
-	return s.indexEntries()*offsetIndexEntryBytes >= maxIndexBytes(c)
+	return s.indexEntryCount()*offsetIndexEntryBytes >= maxIndexBytes(c)
 }
 
 // maxIndexBytes returns the size of the largest offset index that a segment may need: enough for a full segment with two

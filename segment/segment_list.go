@@ -3,7 +3,7 @@ package segment
 import "sort"
 
 // segmentList is the segments of a log, in offset order. Each ends at the offset where the next one begins, and only the last may
-// take appends. The unsealed ones are at the end. Log.mu guards the list of an open log.
+// take appends. The unsealed segments, whose files may still be written to, are at the end. Log.mu guards the list of an open log.
 type segmentList []*segment
 
 // last returns the last segment. The list must not be empty.
@@ -28,7 +28,8 @@ func (list segmentList) after(seg *segment) *segment {
 	return nil
 }
 
-// active returns the segment that takes appends, or nil if there is none. It also returns the segment of an idle log.
+// active returns the segment that takes appends, or nil if there is none. The last segment of an idle log counts as
+// active, although its files are closed.
 func (list segmentList) active() *segment {
 	if n := len(list); n > 0 && !list[n-1].rolled() {
 		return list[n-1]
@@ -44,9 +45,9 @@ func (list segmentList) size() (n int64) {
 	return n
 }
 
-// first returns the oldest unsealed segment for which match returns true, or nil. It searches from the end, so that it
+// oldestUnsealed returns the oldest unsealed segment for which match returns true, or nil. It searches from the end, so that it
 // need not visit the sealed segments.
-func (list segmentList) first(match func(s *segment) bool) (found *segment) {
+func (list segmentList) oldestUnsealed(match func(s *segment) bool) (found *segment) {
 	for i := len(list) - 1; i >= 0 && !list[i].sealed(); i-- {
 		if s := list[i]; match(s) {
 			found = s
@@ -61,39 +62,39 @@ func (list segmentList) first(match func(s *segment) bool) (found *segment) {
 
 // firstUncommitted returns the oldest segment with bytes that are not committed.
 func (list segmentList) firstUncommitted() *segment {
-	return list.first(func(s *segment) bool { return s.durablePos < s.size })
+	return list.oldestUnsealed(func(s *segment) bool { return s.durablePos < s.size })
 }
 
 // firstAwaitingWriteback returns the oldest segment with committed bytes that are not in its file.
 func (list segmentList) firstAwaitingWriteback() *segment {
-	return list.first(func(s *segment) bool { return s.written < s.durablePos })
+	return list.oldestUnsealed(func(s *segment) bool { return s.written < s.durablePos })
 }
 
 // firstUnwritten returns the oldest segment with any bytes that are not in its file.
 func (list segmentList) firstUnwritten() *segment {
-	return list.first(func(s *segment) bool { return s.written < s.size })
+	return list.oldestUnsealed(func(s *segment) bool { return s.written < s.size })
 }
 
 // firstUnflushed returns the oldest segment with bytes that are not known to be on disk in its file.
 func (list segmentList) firstUnflushed() *segment {
-	return list.first(func(s *segment) bool { return s.flushed < s.size })
+	return list.oldestUnsealed(func(s *segment) bool { return s.flushed < s.size })
 }
 
-// countBelow returns how many sealed segments at the front of the list lie wholly below start, the log start offset. It
+// countSealedBelow returns how many sealed segments at the front of the list lie wholly below start, the log start offset. It
 // never counts the last segment.
-func (list segmentList) countBelow(start int64) (n int) {
+func (list segmentList) countSealedBelow(start int64) (n int) {
 	for n < len(list)-1 && list[n+1].baseOffset <= start && list[n].sealed() {
 		n++
 	}
 	return n
 }
 
-// firstUnrecoveredOffset returns the first offset at or after start that recovery has found to be corrupt. Unlike
+// firstCorruptAtRecovery returns the first offset at or after start that recovery has found to be corrupt. Unlike
 // firstCorruptOffset, it ignores corruption that was found later. If there is no such offset it returns notDamaged, which
 // is larger than any offset.
-func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
+func (list segmentList) firstCorruptAtRecovery(start int64) int64 {
 	for _, s := range list {
-		for _, b := range s.bad {
+		for _, b := range s.badAtRecovery {
 			if b.ToOffset > start {
 				return max(b.FromOffset, start)
 			}
@@ -103,7 +104,8 @@ func (list segmentList) firstUnrecoveredOffset(start int64) int64 {
 }
 
 // firstCorruptOffset returns the first offset at or after start that is known or suspected to be corrupt, or notDamaged. A
-// segment is suspect until the scrubber has located its corrupt ranges, and counts as corrupt from its beginning meanwhile.
+// segment is suspect until the scrubber, which checks CRCs in the background, has located its corrupt ranges. Meanwhile the
+// segment counts as corrupt from its beginning.
 func (list segmentList) firstCorruptOffset(start int64) int64 {
 	for _, s := range list {
 		if s.suspect.Load() && s.nextOffset > start {

@@ -26,22 +26,22 @@ import (
 // Only two kinds of segment are rebuilt here, because their files do not change meanwhile: a sealed one, and an idle one,
 // which is the last segment of a log while it is not open for writing.
 //
-// The file also has readGood, which uses the same scan to read the valid batches of a corrupt log.
+// This file also has readValidBatches, which uses the same scan to read the valid batches of a corrupt log.
 
 // rebuiltSuffix is appended to the names of indexes while they are rebuilt. Startup removes such files.
 const rebuiltSuffix = ".tmp"
 
 // rebuildIndexes rebuilds the indexes of a sealed or idle segment from its .log file. seg.openMu must be held.
 func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
-	scan, err := l.dir.scanFile(seg)
+	scanner, err := l.dir.scanFile(seg)
 	if err != nil {
 		return nil, err
 	}
-	defer scan.Close()
-	err = l.replaceIndexes(seg, scan)
+	defer scanner.Close()
+	err = l.replaceIndexes(seg, scanner)
 	if vfs.IsNoSpace(err) {
 		// The rebuild has failed, but retention needs the segment's largest timestamp in order to free space.
-		err = errors.Join(err, l.loadTimestamps(seg, scan))
+		err = errors.Join(err, l.loadTimestamps(seg, scanner))
 	}
 	if err != nil {
 		return nil, err
@@ -53,10 +53,10 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 // replaceIndexes writes new indexes under temporary names, and renames them once they are complete and durable. If it
 // wrote them in place, a crash could leave an incomplete time index that looks valid, and retention would delete the
 // segment too early. After an error before the renames, the old indexes are unchanged.
-func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
+func (l *Log) replaceIndexes(seg *segment, scanner *scan.Scanner) (err error) {
 	l.mu.Lock()
 	interval := l.cfg.IndexIntervalBytes
-	entries := seg.maxIndexEntries(&l.cfg)
+	maxEntries := seg.maxIndexEntries(&l.cfg)
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
@@ -69,24 +69,24 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 			_ = disk.Remove(path + suffix + rebuiltSuffix)
 		}
 	}()
-	indexBytes := (entries + 2) * offsetIndexEntryBytes // with two entries to spare
+	indexBytes := (maxEntries + 2) * offsetIndexEntryBytes // with two entries to spare
 	if !l.dir.canRebuildIndexes(indexBytes) {
 		return unix.ENOSPC
 	}
-	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, indexBytes)
+	idx, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, indexBytes)
 	if err != nil {
 		return err
 	}
 
 	// Index the batches as appends would. A scratch segment holds the running state, so that seg stays unchanged.
 	scratch := newSegment("", seg.baseOffset)
-	scratch.indexes.Store(x)
-	err = seg.forEachValid(scan, func(b batch.Batch, pos int64) {
+	scratch.indexes.Store(idx)
+	err = seg.forEachValid(scanner, func(b batch.Batch, pos int64) {
 		scratch.countTimestamp(b)
 		scratch.addIndexEntry(b.LastOffset(), pos, b.Size(), interval)
 	})
-	_ = x.addLargestTimestamp(scratch) // the time index has a slot reserved for this entry
-	err = errors.Join(err, x.offsets.Close(), x.times.Close())
+	_ = idx.addLargestTimestamp(scratch) // the time index has a slot reserved for this entry
+	err = errors.Join(err, idx.offsets.Close(), idx.times.Close())
 	if err != nil {
 		return err
 	}
@@ -127,21 +127,21 @@ func (l *Log) installRebuilt(seg *segment, path string) error {
 
 // loadTimestamps finds the largest timestamp of a segment by scanning it, unless the timestamp is known already. It is for
 // a full disk, where no time index can be built, but retention needs the timestamp to delete the segment.
-func (l *Log) loadTimestamps(seg *segment, scan *scan.Scanner) error {
+func (l *Log) loadTimestamps(seg *segment, scanner *scan.Scanner) error {
 	l.mu.Lock()
-	known := seg.timesKnown
+	known := seg.timestampsKnown
 	l.mu.Unlock()
 	if known {
 		return nil
 	}
 	scratch := newSegment("", seg.baseOffset)
-	if err := seg.forEachValid(scan, func(b batch.Batch, _ int64) { scratch.countTimestamp(b) }); err != nil {
+	if err := seg.forEachValid(scanner, func(b batch.Batch, _ int64) { scratch.countTimestamp(b) }); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seg.maxTimestamp, seg.maxTimestampAt = scratch.maxTimestamp, scratch.maxTimestampAt
-	seg.timesKnown = true
+	seg.maxTimestamp, seg.maxTimestampOffset = scratch.maxTimestamp, scratch.maxTimestampOffset
+	seg.timestampsKnown = true
 	return nil
 }
 
@@ -153,15 +153,15 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 	return v.Run()
 }
 
-// readGood implements Log.Batches with the option SkipCorrupt. It calls f with each valid batch that has offsets in
+// readValidBatches implements Log.Batches with the option SkipCorrupt. It calls f with each valid batch that has offsets in
 // [offset, upTo). It reads only the segment files, so it first waits until all durable data has been written back to them.
-func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
+func (l *Log) readValidBatches(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.write.awaitWriteback()
 	segments := slices.Clone(l.segments[l.segments.index(offset):])
 	l.mu.Unlock()
 	for _, seg := range segments {
-		scan, err := l.dir.scanFile(seg)
+		scanner, err := l.dir.scanFile(seg)
 		if err != nil {
 			// A file that no longer exists is skipped like a corrupt range. Any other file may become readable again, so
 			// its records are not skipped.
@@ -171,14 +171,14 @@ func (l *Log) readGood(offset, upTo int64, f func(batch.Batch) error) error {
 			}
 			return err
 		}
-		var failed error // the first error of f; the scan continues, but calls f no more
-		err = seg.forEachValid(scan, func(b batch.Batch, _ int64) {
-			if failed == nil && b.LastOffset() >= offset && b.BaseOffset() < upTo {
-				failed = f(b)
+		var callbackErr error // the first error of f; the scan continues, but calls f no more
+		err = seg.forEachValid(scanner, func(b batch.Batch, _ int64) {
+			if callbackErr == nil && b.LastOffset() >= offset && b.BaseOffset() < upTo {
+				callbackErr = f(b)
 			}
 		})
-		scan.Close()
-		if err = errors.Join(err, failed); err != nil {
+		scanner.Close()
+		if err = errors.Join(err, callbackErr); err != nil {
 			return err
 		}
 	}
@@ -197,20 +197,20 @@ func (l *Log) repairIndexes(seg *segment) (*indexes, error) {
 	}
 	seg.rebuildingIndex = true // makes appends to the segment wait
 	l.mu.Unlock()
-	x, err := l.rebuildIndexes(seg)
+	idx, err := l.rebuildIndexes(seg)
 	if err == nil {
-		x = l.installIndexes(seg, x)
+		idx = l.installIndexes(seg, idx)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.rebuildingIndex = false
 	l.changed.Broadcast() // wakes the appends that have waited
-	return x, err
+	return idx, err
 }
 
 // lacksEntries reports whether an index is empty although the segment's batches must have produced entries. That
 // happens if the file was truncated, or its pages never reached the disk.
-func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
+func (l *Log) lacksEntries(seg *segment, idx *indexes) bool {
 	l.mu.Lock()
 	size := seg.size // an idle segment may be appended to again
 	l.mu.Unlock()
@@ -219,21 +219,21 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 	}
 	// A small segment may have no offset index entry, because there is only one for every index.interval.bytes. A segment
 	// of more than 1 MiB is assumed to have some.
-	if x.offsets.Entries() == 0 && size > 1<<20 {
+	if idx.offsets.Entries() == 0 && size > 1<<20 {
 		return true
 	}
-	if x.times.Entries() > 0 {
+	if idx.times.Entries() > 0 {
 		return false
 	}
 	// The time index is empty, which is correct only if no record has a timestamp. The header of the first batch decides.
 	// If it cannot be read, the index is accepted.
-	scan, err := l.dir.scanFile(seg)
+	scanner, err := l.dir.scanFile(seg)
 	if err != nil {
 		return false
 	}
-	defer scan.Close()
+	defer scanner.Close()
 	const anyEpoch = math.MinInt32
-	first, err := scan.BatchAt(0, seg.baseOffset, anyEpoch, false /* checkCRC */)
+	first, err := scanner.BatchAt(0, seg.baseOffset, anyEpoch, false /* checkCRC */)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
 

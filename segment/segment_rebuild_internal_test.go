@@ -44,8 +44,8 @@ func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		if ts, at, _ := x.times.Last(); ts != seg.maxTimestamp || at != seg.maxTimestampAt {
-			t.Errorf("%s: the last time is %d at %d, not %d at %d", c.name, ts, at, seg.maxTimestamp, seg.maxTimestampAt)
+		if ts, at, _ := x.times.Last(); ts != seg.maxTimestamp || at != seg.maxTimestampOffset {
+			t.Errorf("%s: the last time is %d at %d, not %d at %d", c.name, ts, at, seg.maxTimestamp, seg.maxTimestampOffset)
 		}
 		if left, _ := filepath.Glob(filepath.Join(l.path, "*"+rebuiltSuffix)); len(left) > 0 {
 			t.Errorf("%s: %v are left", c.name, left)

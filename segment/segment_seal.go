@@ -2,6 +2,9 @@ package segment
 
 import "fmt"
 
+// A segment is sealed after it has been rolled: its preallocated files are truncated to size and synced. The log dir's file
+// worker, which runs jobs in the background, does that.
+
 // sealWhenWritten asks the file worker to seal seg if seg is rolled and all its bytes are in its file. Otherwise it does
 // nothing, and is called again after later writes. Log.mu must be held.
 func (l *Log) sealWhenWritten(seg *segment) {
@@ -53,7 +56,7 @@ func (l *Log) seal(seg *segment) {
 	seg.allocated = seg.size
 	seg.durablePos = seg.size
 	seg.flushed = seg.size
-	seg.pendingEntries = nil // left over only if the indexes could not grow; lookups then scan further
+	seg.pendingEntries = nil // index entries remain only if the indexes could not grow; lookups then scan more of the segment
 	seg.closeOut()
 	if derivedSynced {
 		l.advanceRecoveryPoint(seg.nextOffset)
@@ -69,7 +72,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 	if err := out.flush(l, seg.path); err != nil {
 		return err
 	}
-	if x := seg.indexes.Load(); x != nil { // an idle segment's indexes are already sealed
+	if x := seg.indexes.Load(); x != nil { // nil for an idle segment, whose indexes are already sealed and closed
 		// As in Kafka, the last entry of a sealed time index is the largest timestamp of the segment.
 		if err := x.addLargestTimestamp(seg); err != nil {
 			l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)

@@ -14,19 +14,19 @@ import (
 
 // The file of a sealed segment is opened on demand, and may have been removed or become unreadable since the start. The
 // whole segment then counts as one corrupt range, so that it is reported and repaired like any other corruption. This state
-// ends when a patch restores the file from another replica, when the segment is truncated away, or when the file can be
-// opened again.
+// ends when a repair (log_repair.go) restores the file from another replica, when the segment is truncated away, or when the
+// file can be opened again.
 //
 // The methods here belong to integrity, the part of a Log that records what the log has lost or cannot read. They use
 // segment.openMu, which serializes opening and renaming the files of a segment.
 
-// reopenInterval is the time between two attempts to open such a file.
+// reopenInterval is the time between two attempts to open a segment file that has failed to open.
 const reopenInterval = time.Second
 
 // openFailure says why the file of a sealed segment cannot be opened.
 type openFailure struct {
-	err    error
-	ranges []badRange // the corrupt ranges known before the failure; they apply again if the file comes back
+	err           error
+	earlierRanges []badRange // the corrupt ranges known before the failure; they apply again if the file comes back
 }
 
 // lost reports whether the file no longer exists. Readers of a lost file get ErrCorrupt. Readers of a file that still
@@ -69,9 +69,11 @@ func (g *integrity) checkFilesAfter(err error) {
 	}
 }
 
-// checkFile tries to open the file of a sealed or idle segment, and records the outcome. A file that the broker itself
-// removes is never mistaken for a lost one: compaction holds openMu while it renames files, and all other code first drops
-// the segment or closes the log.
+// checkFile tries to open the file of a sealed or idle segment, and records the outcome. An idle segment is a log's last
+// segment while its files are closed (log_idle.go).
+//
+// A file that the broker itself removes is never mistaken for a lost one: compaction holds openMu while it renames files, and
+// all other code first drops the segment or closes the log.
 func (g *integrity) checkFile(seg *segment) {
 	l := g.log
 	seg.openMu.Lock()
@@ -93,35 +95,35 @@ func (g *integrity) checkFile(seg *segment) {
 			return // the error is transient, or the whole disk is unreadable, which the next write reports
 		}
 	}
-	// Record the outcome. failure is the outcome of the previous check, and nil if the file could be opened then.
+	// Record the outcome. previous is the failure of the previous check, or nil if the file could be opened then.
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch failure := seg.openFailure.Load(); {
+	switch previous := seg.openFailure.Load(); {
 	case !g.isCheckable(seg): // the segment or its log has changed while the lock was released
 	case err != nil && seg.idle():
 		// An idle segment takes the next append. Its loss takes the log dir offline, as the loss of an active segment does
 		// (see checkFilesExist).
 		l.dir.failSoon(err)
-	case err != nil && failure == nil:
+	case err != nil && previous == nil:
 		g.noteOpenFailure(seg, err)
 	case err != nil: // the failure is known already; keep the latest error
-		seg.openFailure.Store(&openFailure{err, failure.ranges})
-	case failure != nil: // the file is back
+		seg.openFailure.Store(&openFailure{err, previous.earlierRanges})
+	case previous != nil: // the file is back
 		l.dir.log.Info("a segment file can be opened again", "file", seg.path+logSuffix)
-		// The file may differ from the one that was lost, so the scrubber must check it. The corrupt ranges from before
-		// the failure apply again, and the aborted transactions are loaded anew.
+		// The file may differ from the one that was lost, so the scrubber, which verifies segments in the background,
+		// must check it. The corrupt ranges from before the failure apply again, and the aborted transactions are loaded anew.
 		seg.suspect.Store(true)
-		seg.scrubbed.Store(&failure.ranges)
+		seg.updatedBad.Store(&previous.earlierRanges)
 		seg.openFailure.Store(nil)
 		l.aborts.forgetCached()
-		l.dir.scrubber.suspect(l, seg)
+		l.dir.scrubber.requestScrub(l, seg)
 	}
 }
 
 // isCheckable reports whether checkFile applies to seg: the segment is still in the log, and its file is opened on demand.
 // Log.mu must be held.
 func (g *integrity) isCheckable(seg *segment) bool {
-	inLog := g.log.canModify() && !seg.dropped && seg.named
+	inLog := g.log.canModify() && !seg.dropped && seg.hasFinalName
 	sealedWithData := seg.sealed() && seg.size > 0
 	openedOnDemand := sealedWithData || seg.idle()
 	return inLog && openedOnDemand
@@ -130,8 +132,8 @@ func (g *integrity) isCheckable(seg *segment) bool {
 // noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
 func (g *integrity) noteOpenFailure(seg *segment, err error) {
 	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
-	// Replace the corrupt ranges that readers see, which are in seg.scrubbed, with one that covers the segment.
-	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
+	// Replace the corrupt ranges that readers see, which are in seg.updatedBad, with one that covers the segment.
+	seg.updatedBad.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
 	g.noteCorruption()
 	g.log.dir.stats.CorruptRanges.Add(1)
 	g.log.dir.log.Error("failed to open a segment file; it counts as a corrupt range, and reads of its offsets will fail",
@@ -152,7 +154,7 @@ func (g *integrity) reopenLater(seg *segment) {
 }
 
 // restoreFile durably replaces the file of a segment that cannot be opened. batches is the whole content of the segment,
-// as a patch has received it from another replica. openMu must be held.
+// as a repair has received it from another replica. openMu must be held.
 func (s *segment) restoreFile(disk Disk, batches []byte) error {
 	// The transaction index may be lost too, and the segment would then seem to have no aborted transactions. An empty checksum
 	// file forces a rebuild of the index.

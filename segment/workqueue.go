@@ -11,16 +11,16 @@ import (
 const maxJobsBetweenIdle = 32
 
 // workQueue runs jobs one at a time on a background goroutine, with two priorities. Normal jobs run in the order of
-// submission, and urgent jobs overtake them. The queues are unbounded, so submitting never blocks. Any goroutine may call it.
+// submission, and urgent jobs overtake them. The queues are unbounded, so submitting never blocks. Any goroutine may use it.
 type workQueue struct {
 	mu      sync.Mutex
 	wake    sync.Cond // signaled when a job is queued or closing is set
 	urgent  wait.Queue[func()]
 	normal  wait.Queue[func()]
 	closing bool
-	stopped chan struct{} // closed when the goroutine has ended
-	run     func(job func())
-	onIdle  func()
+	stopped chan struct{}    // closed when the goroutine has ended
+	run     func(job func()) // calls a job; see startWorkQueue
+	onIdle  func()           // see startWorkQueue
 }
 
 // startWorkQueue starts the goroutine. The goroutine passes each job to run, which must call the job; this lets the owner

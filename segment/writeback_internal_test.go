@@ -14,7 +14,7 @@ func TestCheckpointRequestsStillWorkAfterAnAwaitedOne(t *testing.T) {
 	answer := make(chan bool, 1)
 	d.checkpointer.mu.Lock()
 	d.checkpointer.request()
-	d.checkpointer.waiting = append(d.checkpointer.waiting, answer)
+	d.checkpointer.recycleWaiters = append(d.checkpointer.recycleWaiters, answer)
 	d.checkpointer.mu.Unlock()
 	<-answer
 	for range 3 {

@@ -15,17 +15,17 @@ import (
 // account is the memory that one user holds on all of its connections. The amounts are atomic counters, because every
 // request changes them on its event loop, where a fair.Limit would need a lock that all loops share.
 type account struct {
-	user    fair.User
-	input   atomic.Int64 // bytes of unanswered requests and partial frames
-	held    atomic.Int64 // bytes that were read before a connection paused, and wait to be processed
-	output  atomic.Int64 // bytes of unsent responses
-	socket  atomic.Int64 // bytes in the kernel's queues, as last measured
-	waiters atomic.Int64 // connections paused for request memory
-	conns   int          // guarded by accounts.mu
+	user           fair.User
+	inputBytes     atomic.Int64 // bytes of unanswered requests and partial frames
+	heldInputBytes atomic.Int64 // bytes that were read before a connection paused, and wait to be processed
+	outputBytes    atomic.Int64 // bytes of unsent responses
+	socketBytes    atomic.Int64 // bytes in the kernel's socket buffers, as last measured
+	pausedConns    atomic.Int64 // connections paused for request memory
+	connCount      int          // guarded by accounts.mu
 }
 
 // requestMemory returns the account's part of Server.inputBytes.
-func (a *account) requestMemory() int64 { return a.input.Load() + a.held.Load() }
+func (a *account) requestMemory() int64 { return a.inputBytes.Load() + a.heldInputBytes.Load() }
 
 // accounts holds the account of each user. Its lock is taken when a connection begins, logs in or closes.
 type accounts struct {
@@ -45,7 +45,7 @@ func (s *accounts) join(u fair.User) *account {
 		a = &account{user: u}
 		s.byUser[u] = a
 	}
-	a.conns++
+	a.connCount++
 	return a
 }
 
@@ -56,7 +56,7 @@ func (s *accounts) leave(a *account) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.conns--
+	a.connCount--
 }
 
 // prune forgets the accounts that are not in use. An account outlives its connections while their requests hold memory,
@@ -65,11 +65,11 @@ func (s *accounts) prune() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.byUser, func(_ fair.User, a *account) bool {
-		return a.conns == 0 && a.requestMemory() == 0 && a.output.Load() == 0
+		return a.connCount == 0 && a.requestMemory() == 0 && a.outputBytes.Load() == 0
 	})
 }
 
-// largest returns the user for whose account measure returns the most bytes, and that amount.
+// largest applies measure to each account, and returns the user with the highest result, and that result.
 func (s *accounts) largest(measure func(*account) int64) (u fair.User, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,16 +82,16 @@ func (s *accounts) largest(measure func(*account) int64) (u fair.User, bytes int
 }
 
 // bindAccount points c to the account of its current user, which changes when c logs in. c must have no partial frame and
-// no held input. Requests that have begun stay charged to the account under which they began.
+// no input that waits to be processed. Requests that have begun stay charged to the account under which they began.
 func (l *loop) bindAccount(c *Conn) {
 	old, principal := c.account.Load(), c.principal.Load()
-	if old != nil && principal == c.accountOf {
+	if old != nil && principal == c.accountPrincipal {
 		return // c's account was chosen for this principal
 	}
-	// The exception is the small charge for each Request whose response waits in c's queue (chargeBacklog). Take it off the
-	// old account. The next flush puts it on the new one.
+	// One charge does move to the new account: the small one for each Request whose response waits in c's queue
+	// (chargeBacklog). Take it off the old account here. The next flush of c's output puts it on the new one.
 	c.unchargeBacklog()
-	c.accountOf = principal
+	c.accountPrincipal = principal
 	c.account.Store(l.s.accounts.join(c.User()))
 	l.s.accounts.leave(old)
 }
@@ -120,7 +120,7 @@ func (u usage) admits(own int64) bool { return u.total < u.budget || own < u.fre
 // connection does not resume and pause again with every response.
 func (u usage) readmits(own int64) bool { return u.total < u.budget/4*3 || own < u.free()/8 }
 
-// share is a fraction, in sixteenths, of what the other users leave.
+// share is the most that one user may hold, in sixteenths of the memory that the other users do not hold.
 type share int64
 
 const (
@@ -139,5 +139,5 @@ func (s *Server) inputUsage() usage {
 }
 
 func (s *Server) outputUsage() usage {
-	return usage{budget: s.o.MaxOutputBytes, total: s.outBytes.Load()}
+	return usage{budget: s.o.MaxOutputBytes, total: s.outputBytes.Load()}
 }

@@ -17,8 +17,9 @@ const (
 )
 
 // activity is what a connection has done recently: the rates and the topics that Server.Connections reports in a ConnInfo.
-// Only the connection's event loop uses it, so counting needs no lock, and takes the time that the loop has already read
-// (loop.now). Its durations are measured from the moment when the connection was opened.
+// Only the connection's event loop uses it, so counting needs no lock. It needs no clock read either, because the loop passes
+// in the time that it has already read (loop.now). Each time.Duration in it is a point in time, measured from when the
+// connection was opened.
 type activity struct {
 	opened            time.Time
 	windowStart       time.Duration // a multiple of RateWindow
@@ -33,7 +34,7 @@ type counts struct{ requests, bytesIn, bytesOut int64 }
 type topicUse struct {
 	name     string
 	produced bool // otherwise fetched
-	at       time.Duration
+	lastUsed time.Duration
 }
 
 // window returns the counts of the window that contains now. If the current window has ended, it starts a new one first.
@@ -68,8 +69,8 @@ func (a *activity) rates(now time.Time) Rates {
 
 // useTopic records a use of a topic. A new topic replaces the one that was used least recently.
 func (a *activity) useTopic(now time.Time, name string, produced bool) {
-	// Choose the entry of the same use, else an unused one, else the oldest. The entries fill from the front and are never
-	// cleared, so the search can stop at the first unused one.
+	// Choose the entry with the same topic and direction, else an unused one, else the oldest. The entries fill from the
+	// front and are never cleared, so the search can stop at the first unused one.
 	entry := &a.topics[0]
 	for i := range a.topics {
 		t := &a.topics[i]
@@ -79,16 +80,16 @@ func (a *activity) useTopic(now time.Time, name string, produced bool) {
 			entry = t
 			break
 		}
-		if t.at < entry.at {
+		if t.lastUsed < entry.lastUsed {
 			entry = t
 		}
 	}
-	*entry = topicUse{name: name, produced: produced, at: now.Sub(a.opened)}
+	*entry = topicUse{name: name, produced: produced, lastUsed: now.Sub(a.opened)}
 }
 
 func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 	for _, t := range a.topics {
-		if t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge {
+		if t.name == "" || now.Sub(a.opened)-t.lastUsed > RecentTopicAge {
 			continue // unused, or too old
 		}
 		if t.produced {
@@ -103,7 +104,7 @@ func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
 // requestTopics carries topic names from the handler of a request to the loop.
 type requestTopics struct {
 	names [MaxRecentTopics]string
-	n     int
+	count int
 }
 
 // NoteTopic records a topic for ConnInfo. A Produce request notes the topics that it has written to, and any other request
@@ -111,10 +112,10 @@ type requestTopics struct {
 // goroutine that handles the request may call NoteTopic, before the reply. It does not allocate.
 func (r *Request) NoteTopic(name string) {
 	t := &r.topics
-	repeatsLast := t.n > 0 && t.names[t.n-1] == name
-	if t.n < len(t.names) && !repeatsLast {
-		t.names[t.n] = name
-		t.n++
+	repeatsLast := t.count > 0 && t.names[t.count-1] == name
+	if t.count < len(t.names) && !repeatsLast {
+		t.names[t.count] = name
+		t.count++
 	}
 }
 
@@ -130,10 +131,10 @@ func (l *loop) countRequest(r *Request) {
 
 // takeTopics moves the topics of an answered request to its connection.
 func (l *loop) takeTopics(r *Request) {
-	names := r.topics.names[:r.topics.n]
+	names := r.topics.names[:r.topics.count]
 	for _, name := range names {
 		r.Conn.activity.useTopic(l.now, name, r.Header.APIKey == wire.KeyProduce)
 	}
 	clear(names)
-	r.topics.n = 0
+	r.topics.count = 0
 }

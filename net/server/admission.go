@@ -15,12 +15,12 @@ import (
 )
 
 // Every connection from a listener counts against four limits for clients: the number of connections in total, on its
-// listener and from its address, and their memory. The total and the memory are divided among users. Until a connection
-// has a principal, its IP address counts as its user.
+// listener and from its address, and their memory. The total number and the memory are divided among users, so that one
+// user cannot take all of either. A user is a principal or, until the connection has authenticated, its IP address.
 //
 // Other nodes of the cluster must be able to connect when those limits are reached. But a node can be told from a client only
 // by its first request, the hello, which has the API key Options.NodeAPIKey. On a listener that serves nodes, a connection
-// that is over a limit is therefore not refused at once. It waits in the reserve, which has Options.MaxReserve places, until
+// that is over a limit is therefore not refused at once. It waits in the reserve, which has Options.MaxOverLimitConns places, until
 // one of these happens:
 //
 //   - It sends a hello. The request begins, and the handler detaches the connection or closes it.
@@ -38,6 +38,7 @@ var (
 	errMemoryLimit    = errors.New("the memory for connections, which follows from the memory limit")
 )
 
+// errOverLimit is the reason with which a connection is closed after any of these refusals.
 var errOverLimit = errors.New("connection is over a limit")
 
 // Estimates of an idle connection's memory, including the kernel's. crypto/tls keeps an input buffer of up to two records.
@@ -49,7 +50,7 @@ const (
 	usualHandshakeBytes = 8 << 10
 )
 
-// maxHelloBytes bounds a frame that counts as the first request of a node.
+// maxHelloBytes is the size of the largest frame that is accepted as a node's hello.
 const maxHelloBytes = 2 << 10
 
 // place says what a connection counts against.
@@ -62,7 +63,7 @@ const (
 	evictedPlace              // nothing: it has lost its reservePlace, and is being closed
 )
 
-// source is where a connection comes from, as long as its user is unknown.
+// source is where a connection comes from. The reserve groups its connections by source, because their users are unknown.
 type source struct {
 	listener *Listener
 	address  netip.Addr
@@ -75,26 +76,26 @@ type admission struct {
 	place place
 	// For clientPlace.
 	user  fair.User
-	bytes int64
+	bytes int64 // the estimated memory (Conn.idleBytes)
 	// For reservePlace.
-	entry   *fair.Entry[source, *Conn]
-	expiry  *time.Timer
-	refusal error // why it has no clientPlace
+	entry   *fair.Entry[source, *Conn] // in limits.reserve
+	expiry  *time.Timer                // evicts the connection after LoginTimeout
+	refusal error                      // the limit that kept the connection from getting a clientPlace
 }
 
 // limits counts connections and enforces the limits on them.
 type limits struct {
-	s     *Server
-	open  atomic.Int64  // connections from enter until leave, whatever their place
-	empty chan struct{} // receives a value whenever open drops to 0
+	s         *Server
+	openConns atomic.Int64  // connections from enter until leave, whatever their place
+	empty     chan struct{} // receives a value whenever open drops to 0
 
-	mu            sync.Mutex
-	byAddress     map[netip.Addr]int
-	byListener    map[*Listener]int
-	count, memory fair.Limit // the number of connections and their estimated memory (Conn.idleBytes), by user
-	largest       fair.User  // the user with the most connections at the time largestAt
-	largestAt     time.Time
-	reserve       fair.Pending[source, *Conn]
+	mu                sync.Mutex
+	byAddress         map[netip.Addr]int
+	byListener        map[*Listener]int
+	count, memory     fair.Limit // the number of connections and their estimated memory (Conn.idleBytes), by user
+	cachedLargestUser fair.User  // the cached result of largestUser
+	cachedAt          time.Time  // when cachedLargestUser was computed
+	reserve           fair.Pending[source, *Conn]
 }
 
 func (m *limits) init(s *Server) {
@@ -108,14 +109,14 @@ func (m *limits) init(s *Server) {
 func (m *limits) enter(c *Conn, fd int) bool {
 	m.mu.Lock()
 	err := m.admitAsClient(c, fd)
-	entered, displaced := m.fallBack(c, err)
+	entered, displaced := m.reserveIfRefused(c, err)
 	if entered {
-		m.open.Add(1)
+		m.openConns.Add(1)
 	}
 	m.mu.Unlock()
 	m.evict(displaced)
 	if !entered {
-		m.s.refusedConn(c, err)
+		m.s.recordRefusal(c, err)
 	}
 	return entered
 }
@@ -125,11 +126,11 @@ func (m *limits) enter(c *Conn, fd int) bool {
 func (m *limits) handshakeDone(c *Conn) bool {
 	m.mu.Lock()
 	err := m.recharge(c)
-	kept, displaced := m.fallBack(c, err)
+	kept, displaced := m.reserveIfRefused(c, err)
 	m.mu.Unlock()
 	m.evict(displaced)
 	if !kept {
-		m.s.refusedConn(c, err)
+		m.s.recordRefusal(c, err)
 	}
 	return kept
 }
@@ -140,43 +141,43 @@ func (m *limits) loggedIn(c *Conn) {
 	err := m.recharge(c)
 	m.mu.Unlock()
 	if err != nil {
-		m.s.refusedConn(c, err)
+		m.s.recordRefusal(c, err)
 		c.closeSoon(errOverLimit)
 	}
 }
 
 // leaveReserve is called when c turns out to be a client. If c is in the reserve, it must now pass the same checks as in
-// enter. leaveReserve reports false if c must be closed, because it fails them or has been evicted.
+// enter. leaveReserve reports false if c must be closed, because it fails those checks or has been evicted.
 func (m *limits) leaveReserve(c *Conn) bool {
 	m.mu.Lock()
 	var err error
-	was := c.admission.place
-	if was == reservePlace {
+	oldPlace := c.admission.place
+	if oldPlace == reservePlace {
 		m.release(c)
 		err = m.admitAsClient(c, c.fd)
 	}
 	m.mu.Unlock()
 	if err != nil {
-		m.s.refusedConn(c, err)
+		m.s.recordRefusal(c, err)
 		return false
 	}
-	return was != evictedPlace
+	return oldPlace != evictedPlace
 }
 
-// leave frees the place of a connection that closes. It is called once for each connection that is counted in m.open.
+// leave frees the place of a connection that closes. It is called once for each connection that is counted in m.openConns.
 func (m *limits) leave(c *Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.release(c)
-	if m.open.Add(-1) == 0 {
+	if m.openConns.Add(-1) == 0 {
 		wait.Wake(m.empty)
 	}
 }
 
-// admitAsClient is takeClientPlace, but first checks c's file descriptor fd against Options.MaxFile. m.mu must be held.
+// admitAsClient is takeClientPlace, but first checks c's file descriptor fd against Options.FdLimit. m.mu must be held.
 func (m *limits) admitAsClient(c *Conn, fd int) error {
 	// The kernel assigns the lowest free descriptor, so a high one means that the process is near its open file limit.
-	if m.s.o.MaxFile != 0 && fd >= m.s.o.MaxFile {
+	if m.s.o.FdLimit != 0 && fd >= m.s.o.FdLimit {
 		return errFileLimit
 	}
 	return m.takeClientPlace(c)
@@ -186,33 +187,33 @@ func (m *limits) admitAsClient(c *Conn, fd int) error {
 func (m *limits) takeClientPlace(c *Conn) error {
 	o := &m.s.o
 	address := c.remote.Addr()
-	all, perIP := math.MaxInt, math.MaxInt
+	maxConns, maxPerIP := math.MaxInt, math.MaxInt
 	if o.Limits != nil {
-		all, perIP = o.Limits(address)
+		maxConns, maxPerIP = o.Limits(address)
 	}
 	// The limit on all connections is max.connections, or MaxClients if the open file limit allows fewer.
-	total, errTotal := int64(all), errMaxConnections
-	if o.MaxClients > 0 && o.MaxClients < all {
-		total, errTotal = int64(o.MaxClients), errFileLimit
+	maxTotal, errTotal := int64(maxConns), errMaxConnections
+	if o.MaxClients > 0 && o.MaxClients < maxConns {
+		maxTotal, errTotal = int64(o.MaxClients), errFileLimit
 	}
 	user, bytes := c.User(), c.idleBytes()
 	// A fair.Limit lets the total exceed its size by a quarter. A size of four fifths of MaxConnMemory therefore keeps the
 	// total within MaxConnMemory. A MaxConnMemory of 0 means no limit.
-	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64)
+	maxMemory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64)
 	switch {
-	case m.byAddress[address] >= perIP:
+	case m.byAddress[address] >= maxPerIP:
 		return errAddressLimit
 	case o.ListenerLimit != nil && m.byListener[c.listener] >= o.ListenerLimit(c.listener):
 		return errListenerLimit
-	case m.count.Check(user, 1, total) != fair.Granted:
+	case m.count.Check(user, 1, maxTotal) != fair.Granted:
 		return errTotal
-	case m.memory.Check(user, bytes, memory) != fair.Granted:
+	case m.memory.Check(user, bytes, maxMemory) != fair.Granted:
 		return errMemoryLimit
 	}
 	m.byAddress[address]++
 	m.byListener[c.listener]++
-	m.count.Add(user, 1, total)
-	m.memory.Add(user, bytes, memory)
+	m.count.Add(user, 1, maxTotal)
+	m.memory.Add(user, bytes, maxMemory)
 	c.admission = admission{place: clientPlace, user: user, bytes: bytes}
 	return nil
 }
@@ -230,11 +231,12 @@ func (m *limits) recharge(c *Conn) error {
 	return m.takeClientPlace(c)
 }
 
-// fallBack decides what becomes of c after an attempt to get a clientPlace. refusal is that attempt's error, or nil. A
-// refused connection goes into the reserve if its listener serves nodes. ok reports whether c can stay open. displaced is
-// the connection that had to make room in the reserve, or nil, and the caller must pass it to evict after unlocking. m.mu
-// must be held.
-func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
+// reserveIfRefused puts c into the reserve if c was refused a clientPlace and its listener serves nodes. refusal is the error
+// of the attempt to get the clientPlace, or nil if the attempt succeeded. m.mu must be held.
+//
+// ok reports whether c can stay open. displaced is the connection that had to make room in the reserve, or nil. The caller
+// must pass displaced to evict after unlocking m.mu.
+func (m *limits) reserveIfRefused(c *Conn, refusal error) (ok bool, displaced *Conn) {
 	o := &m.s.o
 	if refusal == nil {
 		return true, nil
@@ -242,7 +244,7 @@ func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
 	if o.ServesNodes == nil || !o.ServesNodes(c.listener) {
 		return false, nil
 	}
-	if m.reserve.Len() >= o.MaxReserve {
+	if m.reserve.Len() >= o.MaxOverLimitConns {
 		// The victim is the oldest connection of a source that has unusually many, or else the oldest of all.
 		victim := m.reserve.Victim()
 		m.reserve.Remove(victim) // makes room now; evict does the rest, and its second Remove has no effect
@@ -268,7 +270,7 @@ func (m *limits) evict(c *Conn) {
 	}
 	m.mu.Unlock()
 	if before.place == reservePlace {
-		m.s.refusedConn(c, before.refusal)
+		m.s.recordRefusal(c, before.refusal)
 		c.closeSoon(errOverLimit)
 	}
 }
@@ -321,35 +323,35 @@ func (c *Conn) closeSoon(reason error) {
 	}))
 }
 
-// largestUser returns the user with the most connections. It searches at most once a second.
+// largestUser returns the user with the most connections. The result is cached for a second.
 func (m *limits) largestUser() fair.User {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now := time.Now(); now.Sub(m.largestAt) >= time.Second {
-		m.largest, m.largestAt = m.count.Largest(), now
+	if now := time.Now(); now.Sub(m.cachedAt) >= time.Second {
+		m.cachedLargestUser, m.cachedAt = m.count.Largest(), now
 	}
-	return m.largest
+	return m.cachedLargestUser
 }
 
 // Refusal describes a connection that was closed because of a limit.
 type Refusal struct {
 	At    time.Time
 	User  fair.User
-	Limit error
-	// Largest is the user who had the most connections. It may be a second out of date.
+	Limit error // names the limit that was reached
+	// Largest is the user who had the most connections at that time. It may be a second out of date.
 	Largest fair.User
 }
 
 // LastRefusal returns the latest Refusal, or nil if there has been none.
 func (s *Server) LastRefusal() *Refusal { return s.lastRefusal.Load() }
 
-// refusedConn counts and logs a connection that is closed because of limit.
-func (s *Server) refusedConn(c *Conn, limit error) {
+// recordRefusal counts and logs a connection that is closed because of limit.
+func (s *Server) recordRefusal(c *Conn, limit error) {
 	s.refused.Add(1)
 	s.lastRefusal.Store(&Refusal{At: time.Now(), User: c.User(), Limit: limit, Largest: s.limits.largestUser()})
 	if s.refuseLog.allow(time.Now()) {
 		s.log.Warn("refused a connection: a connection limit, or the user's share of it, is reached", "limit", limit,
-			"user", c.User().String(), "remote", c.remote, "listener", c.listener.Name, "open", s.limits.open.Load())
+			"user", c.User().String(), "remote", c.remote, "listener", c.listener.Name, "open", s.limits.openConns.Load())
 	}
 }
 
@@ -359,7 +361,7 @@ type party uint8
 const (
 	unknownParty party = iota // no input has arrived
 	clientParty
-	nodeParty // the client claims to be a node; the handler detaches the connection or closes it
+	nodeParty // the other end claims to be a node; the handler detaches the connection or closes it
 )
 
 // identify tells a node from a client by the first input of c. It returns an error if c must be closed. A node sends its
@@ -367,7 +369,8 @@ const (
 func (l *loop) identify(c *Conn, first []byte) error {
 	o := &l.s.o
 	// A frame begins with its length (prefixBytes) and the 2 bytes of its API key.
-	isHello := len(first) >= prefixBytes+2 && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
+	hasAPIKey := len(first) >= prefixBytes+2
+	isHello := hasAPIKey && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
 		int16(binary.BigEndian.Uint16(first[prefixBytes:])) == o.NodeAPIKey
 	if isHello && o.ServesNodes != nil && o.ServesNodes(c.listener) {
 		c.party = nodeParty

@@ -62,11 +62,11 @@ func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
 		"Address":     {Limits: func(netip.Addr) (int, int) { return 1000, 1 }},
 		"Listener":    {ListenerLimit: func(*Listener) int { return 1 }},
 		"Clients":     {MaxClients: 1},
-		"Descriptors": {MaxFile: 3},
+		"Descriptors": {FdLimit: 3},
 		"Memory":      {MaxConnMemory: 2 * tlsConnBytes},
 	} {
 		forBothTransports(t, name, func(t *testing.T) {
-			o.Handler, o.LoginTimeout, o.MaxReserve, o.NodeAPIKey = echo, time.Hour, reserve, keyHello
+			o.Handler, o.LoginTimeout, o.MaxOverLimitConns, o.NodeAPIKey = echo, time.Hour, reserve, keyHello
 			o.ServesNodes = func(*Listener) bool { return true }
 			s := startServer(t, o)
 			clients := countServed(t, s, 1) + countServed(t, s, 2)
@@ -97,7 +97,7 @@ func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
 
 func TestAnIdleConnectionLeavesTheReserve(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, Options{Handler: echo, MaxFile: 3, LoginTimeout: time.Millisecond, ServesNodes: func(*Listener) bool { return true }})
+	s := startServer(t, Options{Handler: echo, FdLimit: 3, LoginTimeout: time.Millisecond, ServesNodes: func(*Listener) bool { return true }})
 	dial(t, s).wantClosed()
 }
 
@@ -157,7 +157,7 @@ func TestConnectionsStayWithinTheirMemory(t *testing.T) {
 
 // A record that does not end stands for an unfinished handshake message, which crypto/tls cannot be made to send.
 func TestTLSInputWithoutDataIsBounded(t *testing.T) {
-	session := &tlsSession{withoutData: maxWithoutData}
+	session := &tlsSession{bytesWithoutData: maxBytesWithoutData}
 	session.buffers.in = []byte{recordHandshake, 3, 3, 1, 0, 0}
 	session.conn = tls.Server(&session.buffers, serverContext(t, certstest.New(t), "none").Server())
 	if _, err := session.read(make([]byte, 1)); err == nil {

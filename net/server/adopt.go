@@ -18,7 +18,7 @@ func ExternalListener(c ListenerConfig) *Listener {
 type Accepted struct {
 	// Conn is a *net.TCPConn, or a *tls.Conn on a tlsconf.Socket that holds one. The TLS handshake is complete.
 	Conn           net.Conn
-	HandshakeBytes int    // the bytes received during the TLS handshake, for the estimate of memory
+	HandshakeBytes int    // the number of bytes received during the TLS handshake, used to estimate the connection's memory
 	FirstInput     []byte // the bytes that the component has already read from Conn
 }
 
@@ -28,7 +28,7 @@ var errWrongProtocol = errors.New("the client does not use the security protocol
 // ownership of the connection, even if it fails. If a connection limit refuses the connection, Adopt closes it and returns
 // nil. Adopt must not be called during or after Shutdown.
 func (s *Server) Adopt(ln *Listener, a Accepted) error {
-	nc := a.Conn
+	nc := a.Conn // the TCP connection, once any TLS layer is unwrapped
 	encrypted, isTLS := nc.(*tls.Conn)
 	if isTLS {
 		nc = encrypted.NetConn().(*tlsconf.Socket).Conn
@@ -48,7 +48,7 @@ func (s *Server) Adopt(ln *Listener, a Accepted) error {
 		c.firstInput = a.FirstInput
 	}
 	// enter counts c against the connection limits, and reports a refusal itself.
-	if !s.limits.enter(c, fileOf(nc)) {
+	if admitted := s.limits.enter(c, descriptorOf(nc)); !admitted {
 		return nil
 	}
 	return s.register(nc, c)

@@ -2,11 +2,12 @@ package server
 
 import "time"
 
-// taskTime is how long a loop runs the tasks of connections in one pass, before it polls its sockets again. Tasks are the
-// work that handlers hand to the loop with Conn.Post. The remaining tasks wait for the next pass in loop.backlog, a queue
-// in which users take turns. A limit is needed because a task may read thousands of partitions, and one user may post a
-// task for each of its connections.
-const taskTime = 2 * time.Millisecond
+// A task is work that a handler hands to an event loop with Conn.Post. The loop runs tasks once in each pass, that is,
+// between two polls of its sockets. Tasks for which a pass has no time wait in loop.backlog, a queue in which users take turns.
+
+// maxTaskTimePerPass is how long a loop runs the tasks of connections in one pass. A limit is needed because a task may read
+// thousands of partitions, and one user may post a task for each of its connections.
+const maxTaskTimePerPass = 2 * time.Millisecond
 
 // postedTask is a Task and the connection that it works for. conn is nil for the loop's own tasks, which never wait in the
 // backlog.
@@ -33,14 +34,14 @@ func (t postedTask) run() {
 }
 
 // runTasks runs the tasks of one pass. posted holds those that have arrived since the previous pass. All of the loop's own
-// tasks run. The tasks of connections run until taskTime has passed, and the rest stay in the backlog. At least one of them
-// runs in every pass, so the backlog always advances.
+// tasks run. The tasks of connections run for up to maxTaskTimePerPass, and the rest stay in the backlog. At least one
+// of them runs in every pass, so the backlog always advances.
 func (l *loop) runTasks(posted []postedTask) {
 	if len(posted) == 0 && l.backlog.empty() {
 		return
 	}
 	began := time.Now()
-	hasTimeFor := func(i int) bool { return i == 0 || time.Since(began) < taskTime }
+	hasTimeFor := func(i int) bool { return i == 0 || time.Since(began) < maxTaskTimePerPass }
 	for i, t := range posted {
 		ownTask := t.conn == nil
 		runsDirectly := !ownTask && l.backlog.empty() && hasTimeFor(i) // it must not overtake the backlog
@@ -52,7 +53,7 @@ func (l *loop) runTasks(posted []postedTask) {
 	}
 	for !l.backlog.empty() {
 		l.backlog.pop().run()
-		if time.Since(began) >= taskTime {
+		if time.Since(began) >= maxTaskTimePerPass {
 			return
 		}
 	}

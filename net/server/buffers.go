@@ -7,27 +7,27 @@ import (
 )
 
 // Frame buffers come in size classes, four per doubling (512, 640, 768, 896, 1024, 1280, ...), so a frame wastes at
-// most a quarter of its size. Each class up to pooledMax has a pool.
+// most a quarter of its size. Each class up to maxPooledBytes has a pool.
 //
 // The larger classes share one short free list instead. Producers send every size up to their limit, so a pool per class
 // would retain memory for all of those sizes. A short list is enough, because a frame is freed as soon as its batches are
 // copied to the log, and so few large buffers are in use at once.
 const (
-	minClassBits  = 9 // the smallest class has 1<<minClassBits bytes
-	pooledMaxBits = 18
-	pooledMax     = 1 << pooledMaxBits // 256 KiB
+	minClassBits   = 9 // the smallest class has 1<<minClassBits bytes
+	maxPooledBits  = 18
+	maxPooledBytes = 1 << maxPooledBits // 256 KiB
 )
 
 // buffer is pooled memory for a frame or a part of one.
 type buffer struct {
 	b     []byte // its length is the size of the class
-	class int    // -1 for buffers above pooledMax
+	class int    // -1 for buffers above maxPooledBytes
 }
 
-// bufferPools has a pool for each class: the smallest, and four for each doubling from there up to pooledMax.
-var bufferPools [4*(pooledMaxBits-minClassBits) + 1]sync.Pool
+// bufferPools has a pool for each class: the smallest, and four for each doubling from there up to maxPooledBytes.
+var bufferPools [4*(maxPooledBits-minClassBits) + 1]sync.Pool
 
-// freeLargeBuffers is the free list of the classes above pooledMax.
+// freeLargeBuffers is the free list of the classes above maxPooledBytes.
 var freeLargeBuffers largeBuffers
 
 // sizeClass returns the smallest class that holds n bytes and its size.
@@ -35,16 +35,17 @@ func sizeClass(n int) (class, size int) {
 	if n <= 1<<minClassBits {
 		return 0, 1 << minClassBits
 	}
-	top := bits.Len(uint(n-1)) - 1 // 1<<top < n <= 1<<(top+1)
-	// Four classes divide that range into equal steps. q is the number of steps above 1<<top, rounded up.
-	step := 1 << (top - 2)
-	q := (n - 1<<top + step - 1) / step // 1 to 4
-	return 4*(top-minClassBits) + q, 1<<top + q*step
+	baseBits := bits.Len(uint(n-1)) - 1
+	base := 1 << baseBits // base < n <= 2*base
+	// Four classes divide that range into equal steps.
+	stepBytes := base / 4
+	steps := (n - base + stepBytes - 1) / stepBytes // from base to n, rounded up: 1 to 4
+	return 4*(baseBits-minClassBits) + steps, base + steps*stepBytes
 }
 
 // getBuffer returns memory for at least n bytes, n > 0. The content is arbitrary.
 func getBuffer(n int) *buffer {
-	if n > pooledMax {
+	if n > maxPooledBytes {
 		return freeLargeBuffers.get(n)
 	}
 	class, size := sizeClass(n)
@@ -54,7 +55,7 @@ func getBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, size), class: class}
 }
 
-// Release returns the buffer to its pool. b may be nil. With this method a buffer can be the Ref of a response's Part.
+// Release returns the buffer to its pool. b may be nil. Release implements Ref, so a buffer can back a Part of a response.
 func (b *buffer) Release() {
 	if b == nil {
 		return
@@ -66,7 +67,7 @@ func (b *buffer) Release() {
 	bufferPools[b.class].Put(b)
 }
 
-// largeBuffers is the free list for buffers above pooledMax. It holds at most MaxFreeBufferBytes.
+// largeBuffers is the free list for buffers above maxPooledBytes. It holds at most MaxFreeBufferBytes.
 type largeBuffers struct {
 	mu    sync.Mutex
 	free  []*buffer // oldest first
@@ -115,9 +116,11 @@ func (l *largeBuffers) remove(i int) {
 // length. Each growth copies the bytes received so far, which is why growthFactor is large: after a first read of 64 KiB, the
 // buffer already has room for a typical produce request with 1 MiB of records.
 const (
-	firstBytes   = 4 << 10 // the buffer size that a frame may have however little of it has arrived
-	growthFactor = 20      // the buffer size for each byte that has arrived
+	initialBufferBytes = 4 << 10 // the buffer size that a frame may have however little of it has arrived
+	growthFactor       = 20      // the buffer size for each byte that has arrived
 )
 
-// frameCapacity returns the buffer size for a frame of need bytes, of which have bytes have arrived.
-func frameCapacity(need, have int) int { return min(need, max(firstBytes, growthFactor*have)) }
+// frameCapacity returns the buffer size for a frame, given its length and the number of its bytes that have arrived.
+func frameCapacity(frameBytes, receivedBytes int) int {
+	return min(frameBytes, max(initialBufferBytes, growthFactor*receivedBytes))
+}

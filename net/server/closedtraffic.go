@@ -36,7 +36,7 @@ type closedCounts struct {
 	connections int
 }
 
-// advance makes current the window that contains now.
+// advance moves the windows forward in time, so that t.current covers the time now.
 func (t *closedTraffic) advance(now time.Time) {
 	switch age := now.Sub(t.windowStart); {
 	case age >= 2*RateWindow:
@@ -46,8 +46,8 @@ func (t *closedTraffic) advance(now time.Time) {
 	}
 }
 
-// add counts a connection that closes, whose traffic is in a. Both of a's windows are added to the current window of t.
-func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
+// add counts a connection that closes. The connection's traffic of both windows is added to t.current.
+func (t *closedTraffic) add(now time.Time, client closedClient, traffic *activity) {
 	t.advance(now)
 	if t.current == nil {
 		t.current = map[closedClient]closedCounts{}
@@ -59,11 +59,11 @@ func (t *closedTraffic) add(now time.Time, client closedClient, a *activity) {
 		client.user = Others
 	}
 	sum := t.current[client]
-	current := a.window(now) // also brings a.previous up to date
+	current := traffic.window(now) // also brings traffic.previous up to date
 	sum.connections++
-	sum.requests += current.requests + a.previous.requests
-	sum.bytesIn += current.bytesIn + a.previous.bytesIn
-	sum.bytesOut += current.bytesOut + a.previous.bytesOut
+	sum.requests += current.requests + traffic.previous.requests
+	sum.bytesIn += current.bytesIn + traffic.previous.bytesIn
+	sum.bytesOut += current.bytesOut + traffic.previous.bytesOut
 	t.current[client] = sum
 }
 
@@ -94,7 +94,7 @@ func (t *closedTraffic) describe(now time.Time) (infos []ClosedInfo) {
 // countClosed keeps the traffic of c, which is closing. It skips a connection that has sent no request, and so has no
 // client ID. It also skips a detached connection, which is another node's and lives on outside this server.
 func (l *loop) countClosed(c *Conn) {
-	id := c.client.Load()
+	id := c.lastClientID.Load()
 	if id != nil && !c.detached {
 		l.closedTraffic.add(time.Now(), closedClient{c.Principal().User(), *id, c.host}, &c.activity)
 	}

@@ -19,7 +19,7 @@ func coldServer(t *testing.T, size int) *rangeServer {
 	var p prober
 	runtest.Until(t, 10*time.Second, "the file is on the disk only", func() bool { // the kernel keeps pages that it has just handled
 		chill(t, h.f)
-		return !p.has(int(h.f.Fd()), 0, 1)
+		return !p.cachedOrLoading(int(h.f.Fd()), 0, 1)
 	})
 	return h
 }
@@ -55,7 +55,7 @@ func TestColdReadsPrefetchTheFollowingBlocks(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	checkPattern(t, b, 0)
-	runtest.Until(t, 10*time.Second, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlock })
+	runtest.Until(t, 10*time.Second, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlockBytes })
 	runtest.Until(t, 10*time.Second, "references are released", h.released)
 	before := s.Stats().ColdReads
 	c.send(rangeRequest(2, n, 1<<20))

@@ -26,14 +26,14 @@ type Conn struct {
 	// TaskMeter, if not nil, is charged for the tasks from Post. Like State, it may be accessed only on the event loop.
 	TaskMeter TaskMeter
 
-	id       uint64
-	loop     *loop
-	listener *Listener
-	remote   netip.AddrPort
-	host     string // remote without the port
-	closed   atomic.Bool
-	opened   atomic.Bool            // a loop has taken the connection, and the field loop is set
-	client   atomic.Pointer[string] // the most recent client ID
+	id           uint64
+	loop         *loop
+	listener     *Listener
+	remote       netip.AddrPort
+	host         string // remote without the port
+	closed       atomic.Bool
+	opened       atomic.Bool            // a loop has taken the connection, and the field loop is set
+	lastClientID atomic.Pointer[string] // from the most recent request header
 
 	principal atomic.Pointer[Principal] // nil until the client has authenticated
 
@@ -45,17 +45,17 @@ type Conn struct {
 	mute      mute      // how long a quota keeps new requests from beginning
 	admission admission // what the connection counts against in the connection limits
 
-	outBytes      atomic.Int64 // bytes of memory in unsent responses
+	outputBytes   atomic.Int64 // bytes that unsent responses have charged to the output budget
 	outputBlocked atomic.Bool  // outputWaiter is set, and no new requests begin
 
-	mu           sync.Mutex // guards outputWaiter, closers, closerID, software and version
-	outputWaiter Task       // see AwaitOutputBudget
-	closers      []closer
-	closerID     uint64
-	software     string
-	version      string
+	mu              sync.Mutex      // guards the five fields below
+	outputWaiter    Task            // runs when another response may be built; see AwaitOutputBudget
+	closeCallbacks  []closeCallback // see OnClose
+	lastCallbackID  uint64
+	softwareName    string // see SetSoftware
+	softwareVersion string
 
-	// The remaining fields are loop only.
+	// The remaining fields may be accessed only on the event loop.
 	g     gnet.Conn
 	fd    int
 	slot  int // index in loop.conns
@@ -63,21 +63,22 @@ type Conn struct {
 	tls   *tlsSession   // nil on a plaintext connection
 	login *pendingLogin // nil unless the connection has yet to log in
 
-	firstInput []byte // input of a plaintext connection that was read before Adopt
+	firstInput []byte // plaintext input that another component had read before it called Server.Adopt
+
 	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
 	head, tail *Request
 	inFlight   int // the length of the queue
 
 	// The requests in the queue that have not been answered.
-	inBytes int // the bytes that are charged for them, and for a frame that is still arriving
-	mayWait int // the number of those that are not Produce requests, and so may be long polls
+	inputBytes        int // charged to the input budget for them, and for a frame that is still arriving
+	possibleLongPolls int // how many of them are not Produce requests, and so may be long polls
 
 	// The requests in the queue that have been answered, but whose responses have not been sent.
-	unsent  int // their number
-	queued  int // the bytes of their responses that are in memory
-	backlog int // the bytes that are charged for their Request structs; see chargeBacklog
+	unsentResponses   int // their number
+	unsentMemoryBytes int // the bytes of their responses that are in memory
+	backlogBytes      int // charged to the output budget for their Request structs; see chargeBacklog
 
-	accountOf *Principal // the value of principal for which account was chosen
+	accountPrincipal *Principal // the principal for which the field account was chosen
 
 	warm    warmRange    // how much of the file range being sent is in the page cache
 	cold    *coldStreams // the state of read-ahead; nil until the first page cache miss
@@ -95,9 +96,9 @@ type Conn struct {
 	consuming        bool // input is being consumed, and a flush will follow
 	dirty            bool // in loop.dirty, the connections to flush
 	requeued         bool // in loop.requeued, the connections that continue in a later pass
-	armed            bool // waiting for the socket to be writable
-	inEpoll          bool // registered with the auxiliary epoll
-	paused           bool // read interest is removed
+	armed            bool // the socket is full, and Server.writable waits until it can be written
+	inEpoll          bool // registered with the epoll instance of Server.writable
+	paused           bool // the loop does not poll the socket for input
 	waitingForMemory bool // paused for the process's input budget
 	refused          bool // a frame was refused, so the connection stays paused and closes once its queue is sent
 	detached         bool // Request.Detach has given the socket to another owner, so it must not be shut down or read
@@ -112,8 +113,8 @@ func newConn(ln *Listener, remote netip.AddrPort) *Conn {
 	return c
 }
 
-// closer is a callback registered with OnClose.
-type closer struct {
+// closeCallback is a callback registered with OnClose.
+type closeCallback struct {
 	id uint64
 	f  func()
 }
@@ -147,7 +148,7 @@ func (c *Conn) PostShort(t Task) {
 // SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {
 	c.mu.Lock()
-	c.software, c.version = name, version
+	c.softwareName, c.softwareVersion = name, version
 	c.mu.Unlock()
 }
 
@@ -155,7 +156,7 @@ func (c *Conn) SetSoftware(name, version string) {
 func (c *Conn) Software() (name, version string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.software, c.version
+	return c.softwareName, c.softwareVersion
 }
 
 // OnClose registers f to run once on the loop when the connection closes, or soon if it is already closed. cancel
@@ -167,9 +168,9 @@ func (c *Conn) OnClose(f func()) (cancel func()) {
 		c.Post(TaskFunc(f))
 		return func() {}
 	}
-	c.closerID++
-	id := c.closerID
-	c.closers = append(c.closers, closer{id, f})
+	c.lastCallbackID++
+	id := c.lastCallbackID
+	c.closeCallbacks = append(c.closeCallbacks, closeCallback{id, f})
 	c.mu.Unlock()
 	return func() { c.cancelClose(id) }
 }
@@ -177,15 +178,15 @@ func (c *Conn) OnClose(f func()) (cancel func()) {
 func (c *Conn) cancelClose(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closers = slices.DeleteFunc(c.closers, func(cl closer) bool { return cl.id == id })
+	c.closeCallbacks = slices.DeleteFunc(c.closeCallbacks, func(cl closeCallback) bool { return cl.id == id })
 }
 
-// runClosers marks the connection as closed and runs the OnClose callbacks.
-func (c *Conn) runClosers() {
+// runCloseCallbacks marks the connection as closed and runs the OnClose callbacks.
+func (c *Conn) runCloseCallbacks() {
 	c.mu.Lock()
 	c.closed.Store(true)
-	closers := c.closers
-	c.closers = nil
+	closers := c.closeCallbacks
+	c.closeCallbacks = nil
 	c.mu.Unlock()
 	c.cancel()
 	// A handler that waits in AwaitOutputBudget must continue, because no response will be sent any more to free its
@@ -196,27 +197,28 @@ func (c *Conn) runClosers() {
 	}
 }
 
-// clientID returns the client ID of a request header as a string, and records it as the connection's most recent one. view
+// clientID returns the client ID of a request header as a string, and records it as the connection's most recent one. rawID
 // points into the frame. To save an allocation, the previous request's string is reused if it matches, as it nearly always
 // does.
-func (c *Conn) clientID(view []byte) string {
-	view = view[:min(len(view), clientIDMax)]
-	if last := c.client.Load(); last != nil && *last == string(view) {
+func (c *Conn) clientID(rawID []byte) string {
+	rawID = rawID[:min(len(rawID), maxClientIDBytes)]
+	if last := c.lastClientID.Load(); last != nil && *last == string(rawID) {
 		return *last
 	}
-	id := string(view)
-	c.client.Store(&id)
+	id := string(rawID)
+	c.lastClientID.Store(&id)
 	return id
 }
 
 // begin parses the header of a complete frame, queues the request and calls the handler. frame points into r.frame or
-// r.inline, and the caller has charged r.charge bytes for it. If the header is invalid, begin frees r and returns an error
-// that wraps errFrame.
+// r.inline, and the caller has charged r.inputCharge bytes for it to the input budgets. If the header is invalid, begin frees the
+// request and returns an error that wraps errFrame.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
 	r.account = c.account.Load()
-	// The connection's counter gives back this amount at the reply. It is kept apart, because Request.Hold changes r.charge.
-	r.connCharge = r.charge
+	// The reply must subtract this same amount from c.inputBytes. It needs a field of its own, because the handler may change
+	// r.inputCharge with Request.Hold.
+	r.connCharge = r.inputCharge
 	// Guard turns a panic of the parser into an error, so that a hostile header costs only its own connection.
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
@@ -240,7 +242,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 		r.ReplaceBody(bytes.Clone(r.Body))
 	}
 	if r.Header.APIKey != wire.KeyProduce {
-		c.mayWait++
+		c.possibleLongPolls++
 	}
 	c.push(r)
 	l.n.requests.Add(1)
@@ -273,7 +275,7 @@ func (l *loop) reply(r *Request) {
 	l.takeTopics(r)
 	l.s.uncharge(r)
 	if r.Header.APIKey != wire.KeyProduce {
-		c.mayWait--
+		c.possibleLongPolls--
 	}
 	r.FreeFrame()
 	if c.closed.Load() {
@@ -282,11 +284,11 @@ func (l *loop) reply(r *Request) {
 	}
 	for i := range r.parts {
 		if r.parts[i].Fd == 0 { // bytes in memory, not a file range
-			r.queued += len(r.parts[i].Bytes)
+			r.queuedBytes += len(r.parts[i].Bytes)
 		}
 	}
-	c.queued += r.queued
-	c.unsent++
+	c.unsentMemoryBytes += r.queuedBytes
+	c.unsentResponses++
 	c.lastActive = l.now
 	l.markDirty(c)
 }
@@ -300,16 +302,16 @@ func (c *Conn) pop() {
 		c.tail = nil
 	}
 	c.inFlight--
-	c.unsent--
-	c.queued -= r.queued
+	c.unsentResponses--
+	c.unsentMemoryBytes -= r.queuedBytes
 	c.loop.unchargeOutput(r)
 	c.loop.n.inFlight.Add(-1)
 	r.recycle()
 }
 
-// closed is called on the loop when c closes, before its descriptor is closed, and cleans up. Answered requests are
+// cleanUpClosed is called on the loop when a connection closes, before its descriptor is closed. Answered requests are
 // discarded now, and the others when their replies arrive.
-func (l *loop) closed(c *Conn) {
+func (l *loop) cleanUpClosed(c *Conn) {
 	s := l.s
 	// Remove the connection from the lists, counters and timers of the loop.
 	s.writable.forget(c)
@@ -344,13 +346,13 @@ func (l *loop) closed(c *Conn) {
 	}
 	c.head, c.tail = nil, nil
 	if c.warm.reading {
-		// A reader goroutine is loading from the file of one of these responses. readDone discards them when it has
-		// finished.
+		// A reader goroutine is loading from the file of one of these responses. readDone discards the responses when the
+		// reader has finished.
 		c.orphans = answered
 	} else {
 		l.discard(answered)
 	}
-	c.runClosers()
+	c.runCloseCallbacks()
 	s.limits.leave(c)
 }
 

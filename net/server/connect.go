@@ -10,17 +10,17 @@ import (
 // listeners. Options.Limits and Options.Admit do not apply, so the caller must bound these connections. Connect must not
 // be called during or after Shutdown.
 func (s *Server) Connect(ln *Listener, from netip.Addr, principal Principal) (net.Conn, error) {
-	ours, served, err := socketPair()
+	clientEnd, serverEnd, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
-	defer ours.Close() // net.FileConn duplicates it
+	defer clientEnd.Close() // net.FileConn duplicates it
 	c := newConn(ln, netip.AddrPortFrom(from, 0))
 	c.SetPrincipal(principal)
 	// Count the connection as open without applying the limits. Shutdown waits for this count, and closing decrements it.
-	s.limits.open.Add(1)
-	if err := s.register(served, c); err != nil {
+	s.limits.openConns.Add(1)
+	if err := s.register(serverEnd, c); err != nil {
 		return nil, err
 	}
-	return net.FileConn(ours)
+	return net.FileConn(clientEnd)
 }

@@ -19,34 +19,34 @@ var (
 
 // stall tracks the progress of output that did not fit into the socket buffer.
 type stall struct {
-	since time.Time // when the socket first filled up; zero if nothing is waiting
-	moved time.Time // when bytes were last sent
-	sent  int       // bytes sent since the socket first filled up
+	beganAt    time.Time // when the socket first filled up; zero if nothing is waiting
+	lastSentAt time.Time // when bytes were last sent
+	sentBytes  int       // bytes sent since the socket first filled up
 }
 
-// wait records that the socket is full. A stall that has already begun keeps its start time.
-func (s *stall) wait(now time.Time) {
-	if s.since.IsZero() {
-		*s = stall{since: now, moved: now}
+// begin records that the socket is full. A stall that has already begun keeps its start time.
+func (s *stall) begin(now time.Time) {
+	if s.beganAt.IsZero() {
+		*s = stall{beganAt: now, lastSentAt: now}
 	}
 }
 
-// slow reports whether the client reads too slowly, which it does in two cases:
+// tooSlow reports whether the client reads too slowly, which it does in two cases:
 //   - No bytes have been sent for longer than limit.
-//   - Since the stall began, the client has fallen more than limit behind one that reads rate bytes per second.
-func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
-	if s.since.IsZero() {
+//   - Since the stall began, the client has fallen more than limit behind a client that reads bytesPerSecond.
+func (s *stall) tooSlow(now time.Time, limit time.Duration, bytesPerSecond int) bool {
+	if s.beganAt.IsZero() {
 		return false
 	}
-	return now.Sub(s.moved) > limit || now.Sub(s.since) > limit+transferTime(s.sent, rate)
+	return now.Sub(s.lastSentAt) > limit || now.Sub(s.beganAt) > limit+transferTime(s.sentBytes, bytesPerSecond)
 }
 
-// transferTime returns how long n bytes take at rate bytes per second.
-func transferTime(n, rate int) time.Duration {
-	return time.Duration(float64(n) / float64(rate) * float64(time.Second))
+// transferTime returns how long n bytes take at the given rate.
+func transferTime(n, bytesPerSecond int) time.Duration {
+	return time.Duration(float64(n) / float64(bytesPerSecond) * float64(time.Second))
 }
 
-// sweep checks the deadlines of a fraction of the loop's connections; sweepParts ticks cover all of them. Scanning a
+// sweep checks the deadlines of a fraction of the loop's connections; sweepParts sweeps cover all of them. Scanning a
 // few thousand structs is cheaper than keeping a timer per request.
 func (l *loop) sweep() {
 	if l.draining {
@@ -55,19 +55,19 @@ func (l *loop) sweep() {
 	}
 	n := len(l.conns)/sweepParts + 1
 	for range min(n, len(l.conns)) {
-		if l.sweepAt >= len(l.conns) {
-			l.sweepAt = 0
+		if l.nextSweepIndex >= len(l.conns) {
+			l.nextSweepIndex = 0
 			if len(l.conns) == 0 { // this sweep has closed them all
 				return
 			}
 		}
-		c := l.conns[l.sweepAt]
+		c := l.conns[l.nextSweepIndex]
 		l.sweepSocket(c) // measures the kernel's memory for the socket
 		if err := l.overdue(c); err != nil {
-			l.close(c, err) // moves another connection to this index, so sweepAt must not advance
+			l.close(c, err) // moves another connection to this index, so nextSweepIndex must not advance
 			continue
 		}
-		l.sweepAt++
+		l.nextSweepIndex++
 	}
 }
 
@@ -82,7 +82,7 @@ func (l *loop) overdue(c *Conn) error {
 			return errRefused
 		}
 		return nil
-	case c.login != nil && c.restricted() && l.now.After(c.login.deadline):
+	case c.login != nil && c.mustLogIn() && l.now.After(c.login.deadline):
 		// The client has not authenticated in time.
 		l.s.loginTimeouts.Add(1)
 		return errLoginTimeout
@@ -96,15 +96,15 @@ func (l *loop) overdue(c *Conn) error {
 	case c.paused:
 		// The server is not reading, so the client cannot be blamed for sending slowly or for being idle.
 		return l.checkPaused(c)
-	case !c.in.between():
-		// c is not between two frames: a frame has arrived in part.
+	case !c.in.betweenFrames():
+		// Only a part of a frame has arrived.
 		if l.blocksOthers(c) {
 			l.n.slowSenders.Add(1)
 			return errBlocksOthers
 		}
 		// The time allowed grows with the bytes received, including those that were dropped from an oversized Produce
 		// request.
-		received := c.in.fill + c.in.shortener.Dropped()
+		received := c.in.receivedBytes + c.in.shortener.Dropped()
 		if l.now.Sub(c.in.began) > o.FrameTimeout+transferTime(received, o.MinByteRate) {
 			l.n.slowSenders.Add(1)
 			return errSlowSender
@@ -126,7 +126,7 @@ func (l *loop) overdue(c *Conn) error {
 //     poll, which could keep the connection paused for as long as the client has asked.
 func (l *loop) checkPaused(c *Conn) error {
 	switch {
-	case c.ctx.Err() != nil && c.mayWait > 0: // step 2
+	case c.ctx.Err() != nil && c.possibleLongPolls > 0: // step 2
 		return errEOF
 	case l.peerClosed(c): // step 1
 		c.cancel()
@@ -138,33 +138,33 @@ func (l *loop) checkPaused(c *Conn) error {
 }
 
 // blocksOthers reports whether c has stopped in the middle of a request while other connections are paused for the memory
-// that the request holds. That is assumed if request memory is short, the user of c holds much of it (userShort), and
+// that the request holds. That is assumed if request memory is short, the user of c holds much of it, and
 // nothing has arrived for a sixth of FrameTimeout. The ordinary deadline of a frame grows with the bytes received, so
 // without this check two clients that lose power during large requests could lock everyone out for an hour.
 func (l *loop) blocksOthers(c *Conn) bool {
-	return c.in.charged > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.userShort(c)
+	return c.in.chargedBytes > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.userShortOfMemory(c)
 }
 
 // stalled reports whether c should be closed for reading too slowly. A consumer that is busy processing records may
 // leave the next response unread for minutes. So a slow client is closed only if it has read nothing for MaxIdle, or if
-// memory is short.
+// memory is short: either the request memory of c's user, or the memory that Options.MemoryPressure watches.
 func (l *loop) stalled(c *Conn) bool {
 	o := &l.s.o
-	if !c.stall.slow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
+	if !c.stall.tooSlow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
 		return false
 	}
-	if l.now.Sub(c.stall.moved) > o.MaxIdle {
+	if l.now.Sub(c.stall.lastSentAt) > o.MaxIdle {
 		return true
 	}
-	// userShort is about request memory. A nil MemoryPressure means that there is always pressure.
-	return l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
+	// A nil MemoryPressure means that there is always pressure.
+	return l.s.userShortOfMemory(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
 // tickLoops runs until shutdown begins. At each tick it samples the state for Server.Shortage, forgets unused accounts, and
 // triggers a sweep on every loop that has connections.
 func (s *Server) tickLoops() {
 	for range wait.Ticks(s.stop, s.o.tick()) {
-		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
+		s.shortage.observe(time.Now(), s.inputUsage(), s.countMemoryWaiters())
 		s.accounts.prune()
 		for _, l := range s.loops {
 			if l.hasConns.Load() {

@@ -29,16 +29,16 @@ func TestSlowClientsByProgressAndByRate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var s stall
-			if s.slow(start.Add(time.Hour), limit, rate) {
+			if s.tooSlow(start.Add(time.Hour), limit, rate) {
 				t.Fatal("slow without output")
 			}
-			s.wait(start)
+			s.begin(start)
 			for _, st := range tc.steps {
-				s.sent += st.sent
-				s.moved = start.Add(st.after)
-				s.wait(s.moved)
+				s.sentBytes += st.sent
+				s.lastSentAt = start.Add(st.after)
+				s.begin(s.lastSentAt)
 			}
-			if got := s.slow(start.Add(tc.at), limit, rate); got != tc.slow {
+			if got := s.tooSlow(start.Add(tc.at), limit, rate); got != tc.slow {
 				t.Fatalf("slow %v, want %v", got, tc.slow)
 			}
 		})

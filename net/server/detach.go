@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// errDetached is the reason for closing the server's side of a connection after Detach.
 var errDetached = errors.New("handed over to another protocol")
 
 // Detach ends the request and takes its connection away from the server. It is for the connections of other nodes, whose
@@ -15,7 +16,7 @@ var errDetached = errors.New("handed over to another protocol")
 // NetConn is a *tlsconf.Socket.
 //
 // Detach must be called from Handler.Begin. It fails, and closes the connection, if other requests are in flight. Input
-// that has arrived after r is lost, so the client must wait for an answer.
+// that the server has read beyond r is lost, so the client must send nothing more until it has an answer to r.
 func (r *Request) Detach() (net.Conn, error) {
 	// Fail makes the server close its own descriptor. On success, the duplicate made below keeps the socket open.
 	defer r.Fail("detached")

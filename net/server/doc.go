@@ -3,6 +3,7 @@
 //
 // # Terms
 //
+//   - A loop is an event loop of the networking library gnet. Each connection belongs to one loop.
 //   - A frame is a 4-byte length followed by that many bytes. A request begins when its frame is passed to Handler.Begin,
 //     and is answered when the handler replies. It is in flight until its response has been sent.
 //   - A user is an authenticated principal, or else the client's IP address. Memory is divided among users.
@@ -30,8 +31,8 @@
 //   - Output (output.go, sendfile_linux.go). gnet's Write is never called. flush sends the answered requests at the
 //     head of a connection's queue with sendmsg and sendfile, about 1 MiB at a time.
 //   - Throttling (mute.go). The handler mutes a connection that has exceeded a quota, and the connection is then not read.
-//   - Inspection (activity.go, inspect.go). The loop counts each connection's recent traffic and topics in plain fields. A
-//     listing reads them on the loop, a few hundred connections at a time.
+//   - Inspection (activity.go, inspect.go). The loop counts each connection's recent traffic and topics in non-atomic
+//     fields. Server.Connections therefore reads them on the loop, a few hundred connections at a time.
 //   - Full sockets (writable_linux.go). One goroutine waits in an auxiliary epoll for full sockets to become writable.
 //   - Cold reads (coldread.go, readahead.go). A few reader goroutines load file ranges that are not in the page cache,
 //     and read ahead for clients that consume sequentially.
@@ -42,13 +43,13 @@
 //
 //	socket -> decrypt -> frames -> Handler -> queue -> gather -> encrypt -> socket
 //
-// TLS adds these parts:
+// The step "gather" collects the bytes of the queued responses for one write. TLS adds these parts:
 //
 //   - Handshake (handshake.go). crypto/tls cannot suspend a handshake, so each runs on a goroutine, with a deadline and a
 //     charge to the budget of login.go. A semaphore limits the concurrent key exchanges. The connection then moves to
 //     a loop.
 //   - Session (tlssession.go). From there on the transport of the tls.Conn is a pair of memory buffers, so neither Read
-//     nor Write blocks. A goroutine per connection would need its own framing, budgets and deadlines.
+//     nor Write blocks. The alternative, a goroutine per connection, would need its own framing, budgets and deadlines.
 //   - Input (tlsinput.go). Everything read from the socket is decrypted at once, so that epoll remains the only source
 //     of readiness.
 //   - Output (tlsoutput.go). Responses are encrypted in pieces of up to 64 KiB, or 32 KiB while socket memory is short.
@@ -85,7 +86,7 @@
 //   - Response memory is bounded in the same way (outputbudget.go). Handlers that run off the loop wait for budget
 //     before building a response, and clients that do not read are disconnected when memory is short.
 //   - The kernel's socket queues are bounded too (socketmemory_linux.go).
-//   - Connections are bounded in number and memory, and each user gets a share. Other nodes have a reserve (admission.go).
+//   - Connections are bounded in number and memory, and each user gets a share. Some are reserved for other nodes (admission.go).
 //   - Clients that have not authenticated have a deadline and share a small budget of their own (login.go).
 //   - gnet's OnClose runs on the loop before the descriptor is closed, and work handed to a loop refers to connections,
 //     not descriptors. A reused descriptor therefore cannot be mistaken for its previous connection.

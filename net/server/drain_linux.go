@@ -12,7 +12,7 @@ import (
 // Closing a socket that has unread input, or receives input later, resets the connection and discards responses that
 // the client has not read yet. The client would then resend records that are already in the log. So at shutdown the
 // server half-closes each connection once all responses are sent, and discards input until the client closes its side.
-// Clients do so as soon as they read EOF. A connection with a refused frame (see loop.refuse) ends in the same way.
+// Clients do so as soon as they read EOF. A connection with a refused frame (see loop.handleInputError) ends in the same way.
 
 const (
 	// maxCloseGrace is how long a client has to close its side after its last response was sent. It bounds how long one
@@ -30,7 +30,8 @@ var (
 	errRefused = errors.New("a request was refused")
 )
 
-// closeGrace returns how long clients get to close their side: at most a quarter of the time left in ctx.
+// closeGrace returns how long clients get to close their side. That is at most a quarter of the time left in ctx, so that
+// the wait for a client does not make the shutdown time out.
 func closeGrace(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
 		return min(maxCloseGrace, time.Until(end)/4)
@@ -43,11 +44,11 @@ func closeGrace(ctx context.Context) time.Duration {
 func (s *Server) awaitDrained(ctx context.Context) error {
 	t := time.NewTicker(drainTick)
 	defer t.Stop()
-	for s.limits.open.Load() > 0 {
+	for s.limits.openConns.Load() > 0 {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("shutdown timed out with %d connections open: %w", s.limits.open.Load(), ctx.Err())
-		case <-s.limits.empty:
+			return fmt.Errorf("shutdown timed out with %d connections open: %w", s.limits.openConns.Load(), ctx.Err())
+		case <-s.limits.empty: // the last connection has closed
 		case <-t.C:
 			for _, l := range s.loops {
 				l.tick()
@@ -74,8 +75,8 @@ func (l *loop) drain() {
 	}
 }
 
-// sweepDrained replaces the ordinary sweep during shutdown. It closes the connections that no longer need to wait for their
-// clients, and those whose clients have stopped reading.
+// sweepDrained is the loop's periodic check of its connections during shutdown, in place of the ordinary sweep. It closes
+// the connections that no longer need to wait for their clients, and those whose clients have stopped reading.
 func (l *loop) sweepDrained() {
 	// Go backwards, because closing a connection moves the last one of l.conns to its index.
 	for i := len(l.conns) - 1; i >= 0; i-- {
@@ -95,7 +96,7 @@ func (l *loop) sweepDrained() {
 }
 
 // halfClose shuts down the write side of c, which must be paused and have no responses left to send. It then resumes
-// reading, so that loop.traffic discards further input. Calling it again only checks whether the wait is over.
+// reading, so that loop.handleTraffic discards further input. Calling it again only checks whether the wait is over.
 //
 // An error means that c should be closed now. errRefused and errDrained are not failures: they say that the wait is over.
 func (l *loop) halfClose(c *Conn) error {
@@ -109,7 +110,7 @@ func (l *loop) halfClose(c *Conn) error {
 		return nil // already half-closed, and the wait goes on
 	}
 	c.halfClosedAt = l.now
-	c.in.discard(c) // these requests never began, so none of their records are in a log
+	c.in.discard(c) // buffered requests have not been handled, so none of their records are in a log
 	if c.tls != nil {
 		c.tls.end(c.fd) // sends close_notify
 	}
@@ -135,7 +136,7 @@ func (l *loop) canClose(c *Conn) bool {
 
 // socketEmpty reports whether all sent bytes have been acknowledged and all received bytes have been read.
 func socketEmpty(fd int) bool {
-	for _, queue := range []uint{unix.SIOCOUTQ, unix.SIOCINQ} {
+	for _, queue := range []uint{unix.SIOCOUTQ, unix.SIOCINQ} { // the send queue and the receive queue
 		if n, err := unix.IoctlGetInt(fd, queue); err != nil || n > 0 {
 			return false
 		}

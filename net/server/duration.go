@@ -10,12 +10,12 @@ import (
 // firstDurationBound is the bound of the first bucket of a latency histogram. The bounds double up to 16.8 s.
 const firstDurationBound = 64 * time.Microsecond
 
-// apiKeys is one more than the largest API key whose latency is recorded.
-const apiKeys = 128
+// numAPIKeys is one more than the largest API key whose latency is recorded.
+const numAPIKeys = 128
 
 // recordDuration records the latency of an answered request.
 func (l *loop) recordDuration(apiKey int16, d time.Duration) {
-	if apiKey >= 0 && apiKey < apiKeys {
+	if apiKey >= 0 && apiKey < numAPIKeys {
 		l.durations[apiKey].Record(d, firstDurationBound)
 	}
 }
@@ -24,7 +24,7 @@ func (l *loop) recordDuration(apiKey int16, d time.Duration) {
 // is measured from a request's last byte until its response is ready.
 func (s *Server) Durations() iter.Seq2[int16, wait.Histogram] {
 	return func(yield func(int16, wait.Histogram) bool) {
-		for key := range int16(apiKeys) {
+		for key := range int16(numAPIKeys) {
 			sum, nonEmpty := s.sumDurations(func(l *loop) *wait.HistogramCounters { return &l.durations[key] })
 			if nonEmpty && !yield(key, sum) {
 				return

@@ -13,7 +13,7 @@ func TestRequestsAreCountedByDuration(t *testing.T) {
 		s.loops[i%2].recordDuration(3, d)
 	}
 	s.loops[0].recordDuration(-1, 0)
-	s.loops[0].recordDuration(apiKeys, 0)
+	s.loops[0].recordDuration(numAPIKeys, 0)
 	n := 0
 	for key, d := range s.Durations() {
 		n++

@@ -28,7 +28,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
 		// g is a wakeup socket, and c is its loop. Record which of gnet's event loops has received g, for loopOf.
-		c.ev = g.EventLoop()
+		c.eventLoop = g.EventLoop()
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
@@ -41,12 +41,12 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)
 		c.opened.Store(true)
-		// If closeSoon ran before c.opened was set, it has only canceled the context, and c must be closed here. This
-		// check must come after the Store above; see closeSoon.
+		// Close c if the loop is shutting down, or if another goroutine has asked for that with closeSoon. Before c.opened is
+		// set, closeSoon only cancels c.ctx and leaves the closing to OnOpen. So this check must come after the Store above.
 		if l.draining || c.ctx.Err() != nil {
 			return nil, gnet.Close
 		}
-		if c.restricted() { // the client must authenticate first
+		if c.mustLogIn() { // the client must authenticate first
 			l.awaitLogin(c)
 		}
 		if c.tls != nil || c.firstInput != nil {
@@ -63,7 +63,8 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *loop:
-		// g is a wakeup socket, and c is its loop. The bytes have no meaning, and only ask for a pass.
+		// g is a wakeup socket, and c is its loop. The bytes have no meaning. They only make the loop run a pass, in
+		// which it does the work that other goroutines have queued.
 		const allBytes = -1
 		if _, err := g.Discard(allBytes); err != nil {
 			return gnet.Close
@@ -73,7 +74,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		scope.Wake()
 	case *Conn:
 		scope := handoff.Begin()
-		action := c.loop.traffic(c)
+		action := c.loop.handleTraffic(c)
 		scope.Wake()
 		return action
 	}
@@ -84,13 +85,13 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 // client that OnOpen did not add to a loop.
 func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	if c, ok := g.Context().(*Conn); ok && c.loop != nil {
-		c.loop.closed(c)
+		c.loop.cleanUpClosed(c)
 	}
 	return gnet.None
 }
 
-// socketPair returns a connected pair of sockets. ours is a blocking os.File, which keeps it out of the runtime's poller.
-// The poller would wake a thread for a writability event each time the other end reads a byte.
+// socketPair returns a connected pair of sockets. ours is a blocking os.File, which keeps it out of the Go runtime's poller.
+// That poller would needlessly wake a thread for a writability event each time the other end reads a byte.
 func socketPair() (ours *os.File, theirs net.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -154,7 +154,7 @@ func TestFileRangesOfEachSizeWarmAndCold(t *testing.T) {
 	c := dial(t, s)
 	id := int32(0)
 	for _, cold := range []bool{false, true} {
-		for _, n := range []int{0, 1, 2, 100, smallRange, 2 * smallRange, 2*smallRange + 1, 100 << 10, 1 << 20, 5<<20 + 3, 11 << 20} {
+		for _, n := range []int{0, 1, 2, 100, smallRangeBytes, 2 * smallRangeBytes, 2*smallRangeBytes + 1, 100 << 10, 1 << 20, 5<<20 + 3, 11 << 20} {
 			if cold {
 				chill(t, h.f)
 			}

@@ -19,11 +19,13 @@ type Ref interface{ Release() }
 
 // Part is one piece of a response: bytes, or a range of a file.
 type Part struct {
-	Bytes []byte // used if Fd is 0
-	Fd    int    // file descriptor to send from; never 0 for a file
-	Off   int64  // position in the file, bytes
-	Len   int    // bytes of the file to send
-	Ref   Ref    // released once the part is sent; may be nil; a File for a file range
+	Bytes []byte // the bytes to send, if Fd is 0
+	Fd    int    // the file descriptor to send from, or 0 if the part is in memory
+	Off   int64  // the byte position in the file at which the range begins
+	Len   int    // the length of the range, in bytes
+	// Ref keeps the memory or the file alive, and is released once the part is sent. It may be nil. The Ref of a file range
+	// should implement File, with which the server reads the range into the page cache before sending it.
+	Ref Ref
 }
 
 // size returns the number of bytes that the part puts on the wire.
@@ -34,8 +36,8 @@ func (p *Part) size() int {
 	return len(p.Bytes)
 }
 
-// allocatedBytes returns the memory allocated just for this part, which is what the output budget is charged. The type of
-// Ref tells who owns the bytes.
+// allocatedBytes returns the memory allocated just for this part, which counts against the output budget: the limit on the
+// memory of unsent responses. The type of Ref tells who owns the bytes.
 func (p *Part) allocatedBytes() int {
 	if p.Fd != 0 {
 		return 0

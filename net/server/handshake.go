@@ -18,8 +18,8 @@ import (
 
 const (
 	// Estimates of a handshake's memory, apart from its input. Most of it is the goroutine's stack.
-	waitingMemory     = 12 << 10 // while it waits for the ClientHello
-	keyExchangeMemory = 28 << 10 // in addition, once the key exchange has begun
+	helloWaitMemoryBytes   = 12 << 10 // while it waits for the ClientHello
+	keyExchangeMemoryBytes = 28 << 10 // in addition, once the key exchange has begun
 )
 
 // tlsMemory estimates the memory that a tls.Conn needs for n received bytes. The estimate is a multiple of n, because
@@ -31,12 +31,12 @@ func tlsMemory(n int) int { return min(4*n, 1<<20) }
 type handshakes struct {
 	running context.Context // ends at shutdown
 	stop    context.CancelCauseFunc
-	// keyExchanges is a semaphore for the costly part of a handshake, so that a flood of them leaves processors for the
-	// event loops. The addresses on each listener take turns.
+	// keyExchanges limits how many handshakes compute their key exchange at a time. That is the costly part, and a flood of
+	// handshakes must leave processors for the event loops. The client addresses on each listener take turns.
 	keyExchanges *fair.Semaphore
 
-	pending, completed, failed atomic.Int64
-	log                        onceAMinute
+	pending, completed, failed atomic.Int64 // numbers of handshakes
+	logLimit                   onceAMinute  // limits the warnings about failed handshakes
 }
 
 // handshake is the transport of a tls.Conn during its handshake. It wraps the socket in order to count the input, and to
@@ -45,13 +45,13 @@ type handshake struct {
 	net.Conn
 	s      *Server
 	ctx    context.Context
-	memory loginCharge
-	user   fair.User // listener and address, which take turns for keyExchanges
+	memory loginCharge // the handshake's part of Server.logins
+	user   fair.User   // the listener and the client's address; the identity under which it waits for keyExchanges
 
-	received   int
-	first      []byte // the first bytes received, from which report guesses the protocol of a client that is not using TLS
-	sawHello   bool   // a ClientHello has arrived, and its key exchange has begun
-	exchanging bool   // holds a unit of keyExchanges
+	receivedBytes int
+	firstBytes    []byte // from these, reportFailure guesses the protocol of a client that is not using TLS
+	sawHello      bool   // a ClientHello has arrived, and its key exchange has begun
+	exchanging    bool   // holds a unit of keyExchanges
 }
 
 // serveTLS completes the handshake of an accepted connection and hands it to a loop. It runs on a goroutine of its own,
@@ -76,7 +76,7 @@ func (s *Server) serveTLS(nc net.Conn, c *Conn) {
 // provides it. It counts and logs a failure itself.
 func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	// Canceling ctx interrupts the handshake by closing nc. Four events cancel it: the shutdown, the timeout, a connection
-	// limit (through c.ctx), and eviction from the login budget.
+	// limit (through c.ctx), and eviction from Server.logins, the memory budget of clients that have not logged in.
 	ctx, cancel := context.WithCancelCause(s.handshakes.running)
 	defer cancel(nil)
 	timeout := time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) })
@@ -103,7 +103,7 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	h.report(c, err)
+	h.reportFailure(c, err)
 	if h.sawHello {
 		// Give the client a moment to read the TLS alert. Closing at once could reset the connection and discard the alert.
 		tlsconf.AwaitClose(nc.(*net.TCPConn))
@@ -118,11 +118,11 @@ func (h *handshake) run(c *Conn) error {
 	if err := conn.Handshake(); err != nil {
 		return err
 	}
-	return c.beginTLSSession(conn, h.received)
+	return c.beginTLSSession(conn, h.receivedBytes)
 }
 
 // beginTLSSession takes over conn, whose handshake is complete. It sets c.tls, and the principal if the client's
-// certificate provides it.
+// certificate provides it. handshakeBytes is how much the handshake has received.
 func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 	// On a listener that requires a SASL login, that login decides who the client is, and the certificate does not.
 	if ln := c.listener; !ln.requiresLogin {
@@ -134,7 +134,7 @@ func (c *Conn) beginTLSSession(conn *tls.Conn, handshakeBytes int) error {
 			c.principal.Store(&principal)
 		}
 	}
-	c.tls = &tlsSession{conn: conn, socket: conn.NetConn().(*tlsconf.Socket), handshakeBytes: handshakeBytes, received: handshakeBytes}
+	c.tls = &tlsSession{conn: conn, socket: conn.NetConn().(*tlsconf.Socket), handshakeBytes: handshakeBytes, receivedBytes: handshakeBytes}
 	// From here on, conn reads and writes memory buffers instead of the socket, so it never blocks a loop.
 	c.tls.socket.Conn = &c.tls.buffers
 	return nil
@@ -175,24 +175,24 @@ func (h *handshake) endKeyExchange() {
 	}
 }
 
-// charge updates the handshake's estimated memory in the login budget. That may evict other handshakes, or this one.
+// charge updates the handshake's estimated memory in Server.logins. That may evict other handshakes, or this one.
 func (h *handshake) charge() {
-	n := waitingMemory + tlsMemory(h.received)
+	n := helloWaitMemoryBytes + tlsMemory(h.receivedBytes)
 	if h.sawHello {
-		n += keyExchangeMemory
+		n += keyExchangeMemoryBytes
 	}
 	h.s.logins.set(&h.memory, n)
 }
 
 func (h *handshake) Read(b []byte) (int, error) {
 	h.endKeyExchange()
-	if h.received >= tlsconf.MaxHandshakeBytes {
+	if h.receivedBytes >= tlsconf.MaxHandshakeBytes {
 		return 0, tlsconf.ErrHandshakeTooLarge
 	}
 	n, err := h.Conn.Read(b)
-	const maxFirst = 8 // bytes kept in h.first
-	h.first = append(h.first, b[:min(n, maxFirst-len(h.first))]...)
-	h.received += n
+	const maxFirst = 8 // the most bytes that h.firstBytes keeps
+	h.firstBytes = append(h.firstBytes, b[:min(n, maxFirst-len(h.firstBytes))]...)
+	h.receivedBytes += n
 	h.charge()
 	return n, err
 }
@@ -202,16 +202,16 @@ func (h *handshake) Write(b []byte) (int, error) {
 	return h.Conn.Write(b)
 }
 
-// report counts and logs a failed handshake. It ignores three cases:
+// reportFailure counts and logs a failed handshake. It ignores three cases:
 //
 //   - A shutdown.
 //   - A connection limit, which has its own count and log.
 //   - A port check, that is, a connection that closes without sending a byte.
-func (h *handshake) report(c *Conn, err error) {
+func (h *handshake) reportFailure(c *Conn, err error) {
 	s := h.s
 	interrupted := h.ctx.Err() != nil
 	shutdownOrLimit := errors.Is(err, errDrained) || errors.Is(err, errOverLimit)
-	portCheck := h.received == 0 && !interrupted
+	portCheck := h.receivedBytes == 0 && !interrupted
 	if shutdownOrLimit || portCheck {
 		return
 	}
@@ -224,10 +224,10 @@ func (h *handshake) report(c *Conn, err error) {
 		s.reportRefusedHandshake(c, err)
 	}
 	attrs := []any{"remote", c.remote, "listener", c.listener.Name, "err", err}
-	if len(h.first) > 0 && h.first[0] != recordHandshake { // the input is not TLS
-		attrs = append(attrs, "looks_like", guessProtocolOnTLS(h.first))
+	if len(h.firstBytes) > 0 && h.firstBytes[0] != recordHandshake { // the input is not TLS
+		attrs = append(attrs, "looks_like", guessProtocolOnTLS(h.firstBytes))
 	}
-	if s.handshakes.log.allow(time.Now()) {
+	if s.handshakes.logLimit.allow(time.Now()) {
 		s.log.Warn("TLS handshake failed", attrs...)
 	} else {
 		s.log.Debug("TLS handshake failed", attrs...)

@@ -3,24 +3,26 @@ package server
 import "millrace/net/handoff"
 
 // Other goroutines hand work to a loop by pushing it on one of the loop's two lists and calling notify. loop.answers has
-// the requests that handlers have answered, and loop.posted has tasks. The loop takes both in its next pass.
+// the requests that handlers have answered, and loop.posted has tasks. The loop takes both in its next pass, which is
+// one round of all the work that is not input from a socket (loop.pass).
 
-// answered hands an answered request to the loop, from any goroutine.
-func (l *loop) answered(r *Request) {
+// postAnswer hands an answered request to the loop. It may be called from any goroutine.
+func (l *loop) postAnswer(r *Request) {
 	l.mu.Lock()
 	l.answers = append(l.answers, r)
 	l.mu.Unlock()
 	l.notify()
 }
 
-// wake makes the loop resume and flush c. It may be called from any goroutine. Wake, below, only starts a pass.
-func (l *loop) wake(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
+// wakeConn makes the loop resume and flush c. It may be called from any goroutine.
+func (l *loop) wakeConn(c *Conn) { l.post(TaskFunc(func() { l.markDirty(c) })) }
 
 // post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) { l.postFor(nil, t) }
 
-// postFor is like post, but the task works for connection c. If the loop has more such tasks than a pass has time for, they
-// wait in l.backlog, where the users of their connections take turns. With a nil c, the task always runs in the next pass.
+// postFor is like post, but the task runs on behalf of connection c. If the loop has more such tasks than a pass has time for,
+// the rest wait in l.backlog. The backlog is served in turns by user, so that one user's tasks cannot starve those of others.
+// With a nil c, the task always runs in the next pass.
 func (l *loop) postFor(c *Conn, t Task) {
 	l.mu.Lock()
 	l.posted = append(l.posted, postedTask{t, c})
@@ -36,7 +38,8 @@ func (l *loop) notify() {
 		return
 	}
 	if l.wakeupPending.CompareAndSwap(false, true) {
-		handoff.Notify(l) // calls l.Wake, now or when the caller's handoff scope ends
+		// This calls l.Wake. If the caller is batching its wakeups (package handoff), the call comes at the end of the batch.
+		handoff.Notify(l)
 	}
 }
 
@@ -80,8 +83,8 @@ func (l *loop) runPosted() {
 	l.mu.Unlock()
 }
 
-// empty reports whether no answer and no task waits for the loop, in its lists or in the backlog.
-func (l *loop) empty() bool {
+// inboxEmpty reports whether no answer and no task waits for the loop, in its lists or in the backlog.
+func (l *loop) inboxEmpty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.posted) == 0 && !l.backlogged && len(l.answers) == 0

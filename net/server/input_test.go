@@ -58,7 +58,7 @@ func FuzzFrames(f *testing.F) {
 			r.ReplyNothing()
 		})}
 		s.o = Options{Handler: s.handler, Listeners: []ListenerConfig{{}}, MaxFrameBytes: 4 << 10, MaxControlBytes: 2 << 10, Logger: s.log}
-		if err := s.o.complete(); err != nil {
+		if err := s.o.applyDefaultsAndValidate(); err != nil {
 			t.Fatal(err)
 		}
 		l := &loop{s: s, now: time.Now()}
@@ -87,8 +87,8 @@ func FuzzFrames(f *testing.F) {
 			}
 		}
 		c.in.discard(c)
-		if s.inputBytes.Load() != 0 || c.inBytes != 0 || c.inFlight != 0 {
-			t.Fatalf("%d bytes charged, %d on the connection, %d requests", s.inputBytes.Load(), c.inBytes, c.inFlight)
+		if s.inputBytes.Load() != 0 || c.inputBytes != 0 || c.inFlight != 0 {
+			t.Fatalf("%d bytes charged, %d on the connection, %d requests", s.inputBytes.Load(), c.inputBytes, c.inFlight)
 		}
 	})
 }

@@ -7,14 +7,15 @@ import (
 	"time"
 )
 
-// This file bounds the memory of requests. A connection that is over a budget is paused before its next frame (overBudget),
-// and resumes when enough requests have been answered (resumable). Each connection has limits of its own, and all of them
-// share Options.MaxInputBytes. The type usage (account.go) divides that budget among users:
+// This file bounds the memory of requests. A connection that is over a budget is paused before its next frame (mustPause),
+// and resumes when enough requests have been answered (resumable). Each connection has limits of its own. In addition,
+// all connections share the budget of the process, Options.MaxInputBytes. An account counts what one user holds of that budget,
+// and the type usage divides it among users (both in account.go):
 //
 //   - While the total is below the budget, any user may begin requests.
 //   - Above the budget there is a reserve of the same size. A user who holds little may use it for any request (usage.admits).
-//     Other users may use it only for small requests other than Produce, until they hold the fraction controlShare of what
-//     the rest leave.
+//     Other users may use it only for small requests other than Produce, and only up to their share: the fraction
+//     controlShare of the memory that no other user holds.
 //   - A connection that waits for this budget resumes at lower thresholds (usage.readmits), so that it does not pause and
 //     resume with every response.
 //
@@ -22,7 +23,7 @@ import (
 //
 //	usage.admits       the user may begin any request            decides whether a connection pauses
 //	readmits           the same, with lower thresholds           decides whether it resumes
-//	userShort          the opposite of readmits                  selects the stalled connections to close
+//	userShortOfMemory  the opposite of readmits                  selects the stalled connections to close
 //	overShare          the user holds more than a given share    bounds the use of the reserve
 //	holdsHalfOfBudget  the user's requests hold half the budget  limits pipelining and long polls
 //	Conn.InputShort    all users hold more than half the budget  is for handlers
@@ -33,44 +34,45 @@ const minRequestBytes = 2 << 10
 // charge adds n bytes of input memory, which may be negative, to the budgets of c, of its user and of the process.
 func (s *Server) charge(c *Conn, n int) {
 	if n != 0 {
-		c.inBytes += n
+		c.inputBytes += n
 		a := c.account.Load()
-		s.chargeUser(a, &a.input, n)
+		s.chargeUser(a, &a.inputBytes, n)
 	}
 }
 
-// uncharge subtracts a request from all budgets. r.connCharge is its part of the connection's budget, and r.charge its part
+// uncharge subtracts a request from all budgets. r.connCharge is its part of the connection's budget, and r.inputCharge its part
 // of the budgets of the user and the process.
 func (s *Server) uncharge(r *Request) {
-	r.Conn.inBytes -= r.connCharge
+	r.Conn.inputBytes -= r.connCharge
 	r.connCharge = 0
 	r.recharge(0)
 }
 
-// recharge changes what r is charged to the budgets of its user and of the process.
+// recharge sets the charge of r on the budgets of its user and of the process to n bytes.
 func (r *Request) recharge(n int) {
-	if n != r.charge {
-		r.Conn.loop.s.chargeUser(r.account, &r.account.input, n-r.charge)
-		r.charge = n
+	if n != r.inputCharge {
+		r.Conn.loop.s.chargeUser(r.account, &r.account.inputBytes, n-r.inputCharge)
+		r.inputCharge = n
 	}
 }
 
-// chargeUser adds n, which may be negative, to the total of the process and to counter, which is a.input or a.held. Any
+// chargeUser adds n bytes, which may be negative, to the total of the process and to one counter of the account a. That counter
+// is either a.inputBytes, for requests, or a.heldInputBytes, for the input that paused connections have read but not processed. Any
 // goroutine may call it.
 //
 // If memory is freed, chargeUser wakes the loops that have connections waiting for memory, in two cases:
 //
-//   - The total has just fallen below the low-water mark (inputLow).
-//   - The waiting connections of a may resume.
+//   - The total has just fallen below the low-water mark (inputLowWaterMark).
+//   - The waiting connections of this account may resume.
 //
-// The freed memory may also let the connections of another user resume. Those connections wait for the next tick.
+// The freed memory may also let the connections of another user resume. Those connections wait for the loop's next periodic tick.
 func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	counter.Add(int64(n))
 	total := s.inputBytes.Add(int64(n))
 	if n > 0 { // no memory was freed
 		return
 	}
-	low := s.inputLow()
+	low := s.inputLowWaterMark()
 	before := total - int64(n)
 	fellBelowLow := total < low && before >= low
 	if fellBelowLow || s.hasResumableWaiters(a) {
@@ -82,32 +84,35 @@ func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
 	}
 }
 
-// inputLow is the low-water mark of the process's input budget. All connections paused for memory resume below it.
-func (s *Server) inputLow() int64 { return s.o.MaxInputBytes / 4 * 3 }
+// inputLowWaterMark is the low-water mark of the process's input budget. All connections paused for memory resume below it.
+func (s *Server) inputLowWaterMark() int64 { return s.o.MaxInputBytes / 4 * 3 }
 
 // readmits reports whether the connections of account a that wait for memory may resume. The input that they hold while
-// paused (a.held) is not counted as the user's own, because only resuming can free it.
-func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.input.Load()) }
+// paused (a.heldInputBytes) is not counted as the user's own, because only resuming can free it.
+func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.inputBytes.Load()) }
 
-// hasResumableWaiters reports whether a has connections that wait for memory and may now resume.
-func (s *Server) hasResumableWaiters(a *account) bool { return a.waiters.Load() > 0 && s.readmits(a) }
+// hasResumableWaiters reports whether the account has connections that wait for memory and may now resume.
+func (s *Server) hasResumableWaiters(a *account) bool {
+	return a.pausedConns.Load() > 0 && s.readmits(a)
+}
 
-// userShort reports whether request memory is short and the user of c holds much of it. The checks that close stalled
+// userShortOfMemory reports whether request memory is short and the user of c holds much of it. The checks that close stalled
 // connections to free request memory use it to spare the other users.
-func (s *Server) userShort(c *Conn) bool { return !s.readmits(c.account.Load()) }
+func (s *Server) userShortOfMemory(c *Conn) bool { return !s.readmits(c.account.Load()) }
 
 // overShare reports whether the user of c holds more than a share of the request memory.
 func (s *Server) overShare(c *Conn, limit share) bool {
 	return s.inputUsage().exceeds(c.account.Load().requestMemory(), limit)
 }
 
-// shed counts and logs that c is about to be closed because of err, a lack of memory, and returns err.
+// shed counts and logs that c is about to be closed in order to free memory. It returns err, the reason, for the caller to
+// close c with.
 func (l *loop) shed(c *Conn, err error) error {
 	l.n.shed.Add(1)
 	if l.s.shedLog.allow(time.Now()) {
 		a := c.account.Load()
 		l.s.log.Warn("closed a connection: its user holds too much memory", "user", a.user.String(), "remote", c.remote,
-			"request_bytes", a.requestMemory(), "response_bytes", a.output.Load(), "socket_bytes", a.socket.Load(), "reason", err)
+			"request_bytes", a.requestMemory(), "response_bytes", a.outputBytes.Load(), "socket_bytes", a.socketBytes.Load(), "reason", err)
 	}
 	return err
 }
@@ -122,8 +127,9 @@ func isSmallControl(next []byte) bool {
 	return len(next) >= prefixBytes+2 && binary.BigEndian.Uint32(next) <= smallControlBytes && !isProduce(next[prefixBytes:])
 }
 
-// isHandover reports whether next starts with a complete request of Options.NodeAPIKey, with which another node asks the
-// handler to detach the connection. Such a request need not wait for memory, because the handler ends it at once.
+// isHandover reports whether next starts with a complete request whose API key is Options.NodeAPIKey. With that request
+// another node asks the handler to take the connection out of the server. The request need not wait for memory, because the
+// handler ends it at once.
 func (s *Server) isHandover(next []byte) bool {
 	if !isSmallControl(next) {
 		return false
@@ -133,20 +139,20 @@ func (s *Server) isHandover(next []byte) bool {
 	return apiKey == s.o.NodeAPIKey && complete
 }
 
-// overBudget reports whether c must pause before starting another frame. next is the received part of that frame. If the
-// reason is the budget of the process, overBudget also registers c as waiting for memory.
-func (l *loop) overBudget(c *Conn, next []byte) bool {
+// mustPause reports whether c must pause before starting another frame. next is the received part of that frame. If the
+// reason is the budget of the process, mustPause also registers c as waiting for memory.
+func (l *loop) mustPause(c *Conn, next []byte) bool {
 	s, o := l.s, &l.s.o
 	// Shutdown, a quota, or an earlier request holds the frame back.
-	if l.draining || l.muted(c) || c.awaitsLoginReply() || l.awaitsEarlierRequest(c, next) {
+	if l.draining || l.scheduleWakeIfMuted(c) || c.awaitsLoginReply() || l.awaitsEarlierRequest(c, next) {
 		return true
 	}
 	// The connection has reached one of its own limits, or its handler waits for the output budget.
-	if c.inFlight >= o.MaxConnRequests || c.inBytes >= o.MaxConnBytes || c.queued >= o.MaxConnQueued || c.outputBlocked.Load() {
+	if c.inFlight >= o.MaxConnRequests || c.inputBytes >= o.MaxConnBytes || c.unsentMemoryBytes >= o.MaxConnQueued || c.outputBlocked.Load() {
 		return true
 	}
 	// What remains is the budget of the process.
-	if s.inputUsage().admits(c.account.Load().input.Load()) {
+	if s.inputUsage().admits(c.account.Load().inputBytes.Load()) {
 		return false
 	}
 	mayUseReserve := isSmallControl(next) && !s.overShare(c, controlShare)
@@ -164,7 +170,7 @@ func (l *loop) overBudget(c *Conn, next []byte) bool {
 // is very large, or if the user holds half of the budget. The delay is safe: clients cannot depend on pipelining, because
 // Kafka never begins a request before it has answered the previous one.
 func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
-	if c.mayWait == 0 { // every unanswered request is a Produce
+	if c.possibleLongPolls == 0 { // every unanswered request is a Produce
 		return false
 	}
 	const typicalProduceBytes = 1<<20 + 64<<10 // 1 MiB of records, and a margin
@@ -173,22 +179,24 @@ func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
 }
 
 // holdsHalfOfBudget reports whether the requests of one user hold at least half of the input budget.
-func (s *Server) holdsHalfOfBudget(a *account) bool { return a.input.Load() >= s.o.MaxInputBytes/2 }
+func (s *Server) holdsHalfOfBudget(a *account) bool {
+	return a.inputBytes.Load() >= s.o.MaxInputBytes/2
+}
 
 // resumable reports whether the paused connection c may read again. Resuming at half of each of its limits keeps it
 // from pausing and resuming with every response.
 func (l *loop) resumable(c *Conn) bool {
-	if l.draining || c.waitingForMemory || c.refused || c.outputBlocked.Load() || l.muted(c) {
+	if l.draining || c.waitingForMemory || c.refused || c.outputBlocked.Load() || l.scheduleWakeIfMuted(c) {
 		return false
 	}
 	if c.awaitsLoginReply() || l.awaitsEarlierRequest(c, c.in.held()) {
 		return false
 	}
 	o := &l.s.o
-	return c.inFlight <= o.MaxConnRequests/2 && c.inBytes <= o.MaxConnBytes/2 && c.queued <= o.MaxConnQueued/2
+	return c.inFlight <= o.MaxConnRequests/2 && c.inputBytes <= o.MaxConnBytes/2 && c.unsentMemoryBytes <= o.MaxConnQueued/2
 }
 
-// waitForMemory records that c is waiting for its user's share of the input budget.
+// waitForMemory records that c is paused until its user may take request memory again.
 func (l *loop) waitForMemory(c *Conn) {
 	if c.waitingForMemory {
 		return
@@ -200,7 +208,7 @@ func (l *loop) waitForMemory(c *Conn) {
 	c.waitingForMemory = true
 	l.memoryWaiters[a] = append(l.memoryWaiters[a], c)
 	l.numMemoryWaiters.Add(1)
-	a.waiters.Add(1)
+	a.pausedConns.Add(1)
 	// Check again. A goroutine that freed memory before the counters above were raised saw no waiter, and woke no loop.
 	if l.s.readmits(a) {
 		l.notify()
@@ -219,7 +227,7 @@ func (l *loop) stopWaitingForMemory(c *Conn) {
 		delete(l.memoryWaiters, a)
 	}
 	l.numMemoryWaiters.Add(-1)
-	a.waiters.Add(-1)
+	a.pausedConns.Add(-1)
 }
 
 // resumeMemoryWaiters requeues the waiting connections of the users who may take memory again. Those that exhaust the
@@ -231,7 +239,7 @@ func (l *loop) resumeMemoryWaiters() {
 		}
 		delete(l.memoryWaiters, a)
 		l.numMemoryWaiters.Add(int64(-len(conns)))
-		a.waiters.Add(int64(-len(conns)))
+		a.pausedConns.Add(int64(-len(conns)))
 		for _, c := range conns {
 			c.waitingForMemory = false
 			l.requeue(c)

@@ -12,18 +12,18 @@ import (
 // This file lets an administrator list and close connections. A connection's state may be read only on its event loop, so
 // each function posts tasks to the loops and waits for them.
 
-// inspectBatch is the number of connections that a loop describes before it serves its sockets again.
-const inspectBatch = 256
+// inspectBatchSize is the number of connections that a loop describes before it serves its sockets again.
+const inspectBatchSize = 256
 
 var errDisconnected = errors.New("closed by an administrator")
 
 // ConnInfo describes an open connection.
 type ConnInfo struct {
-	Client            // Client.ID is the client ID of the latest request
-	Age, Idle         time.Duration
+	Client                          // Client.ID is the client ID of the latest request
+	Age, Idle         time.Duration // the time since the connection was opened, and since it was last active
 	Rates             Rates
 	Produced, Fetched []string      // the recent topics; see Request.NoteTopic
-	Throttled         bool          // the connection was muted within the last RateWindow
+	Throttled         bool          // the connection was muted (not read) for a quota within the last RateWindow
 	ThrottledFor      time.Duration // the total time for which it has been muted
 }
 
@@ -36,7 +36,7 @@ func (s *Server) Connections(ctx context.Context, visit func(ConnInfo)) error {
 		if err != nil {
 			return err
 		}
-		for batch := range slices.Chunk(conns, inspectBatch) {
+		for batch := range slices.Chunk(conns, inspectBatchSize) {
 			infos, err := onLoop(ctx, l, func() []ConnInfo { return l.describeOpen(batch) })
 			if err != nil {
 				return err
@@ -100,14 +100,15 @@ func (l *loop) describe(c *Conn) ConnInfo {
 		Client: Client{Host: c.host, Port: c.remote.Port(), Listener: c.listener, ConnID: c.id, Principal: c.Principal()},
 		Age:    l.now.Sub(c.activity.opened), Idle: l.now.Sub(c.lastActive), Rates: c.activity.rates(l.now),
 	}
-	if id := c.client.Load(); id != nil {
+	if id := c.lastClientID.Load(); id != nil {
 		info.ID = *id
 	}
 	info.Software, info.SoftwareVersion = c.Software()
 	info.Produced, info.Fetched = c.activity.recentTopics(l.now)
-	// This is true if the latest mute has not ended, or ended less than a RateWindow ago.
+	// mute.left(t) is how much of the latest mute remains at time t. So Throttled is true if that mute has not ended, or ended
+	// less than a RateWindow ago.
 	info.Throttled = c.mute.left(l.now.Add(-RateWindow)) > 0
-	// mute.total includes the part of the current mute that is still to come.
-	info.ThrottledFor = max(time.Duration(c.mute.total.Load())-c.mute.left(l.now), 0)
+	// mute.totalNanos includes the part of the current mute that is still to come.
+	info.ThrottledFor = max(time.Duration(c.mute.totalNanos.Load())-c.mute.left(l.now), 0)
 	return info
 }

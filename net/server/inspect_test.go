@@ -62,7 +62,7 @@ func TestRatesCountEveryByte(t *testing.T) {
 func TestAListingHasEachConnectionOnceWhileOthersClose(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, Options{Handler: echo, Loops: 1})
-	const total, closing = inspectBatch + 100, 50
+	const total, closing = inspectBatchSize + 100, 50
 	for range total {
 		c := dial(t, s)
 		c.send(requestFrame(wire.KeyFetch, 1, nil))

@@ -115,7 +115,7 @@ func TestALengthPrefixAloneTakesNoMemory(t *testing.T) {
 		c.send([]byte{0, 0, 0, 3})
 	}
 	runtest.Until(t, 10*time.Second, "first bytes are read", func() bool { return s.Stats().BytesIn == 160 })
-	if n := s.Stats().InputBytes; n > 20*firstBytes {
+	if n := s.Stats().InputBytes; n > 20*initialBufferBytes {
 		t.Errorf("%d bytes charged for 4 bytes of 20 frames", n)
 	}
 	runtime.ReadMemStats(&after)
@@ -132,7 +132,7 @@ func TestFrameMemoryFollowsWhatArrived(t *testing.T) {
 			if n > need || n < min(need, have) {
 				t.Fatalf("capacity %d for %d of %d", n, have, need)
 			}
-			if n > max(firstBytes, growthFactor*have) {
+			if n > max(initialBufferBytes, growthFactor*have) {
 				t.Fatalf("capacity %d when %d bytes have arrived", n, have)
 			}
 			if n == need {
@@ -151,7 +151,7 @@ func TestFrameMemoryFollowsWhatArrived(t *testing.T) {
 
 func TestSizeClasses(t *testing.T) {
 	last := -1
-	for n := 1; n <= pooledMax; n += 1 + n/50 {
+	for n := 1; n <= maxPooledBytes; n += 1 + n/50 {
 		class, size := sizeClass(n)
 		if size < n || n > 1<<minClassBits && size > n+n/4 {
 			t.Fatalf("%d bytes in a buffer of %d", n, size)
@@ -176,7 +176,7 @@ func TestSizeClasses(t *testing.T) {
 func TestAFrameGetsNoBufferThatIsMuchLargerThanItsCharge(t *testing.T) {
 	var l largeBuffers
 	for range 1000 {
-		n := pooledMax + 1 + rand.IntN(2<<20)
+		n := maxPooledBytes + 1 + rand.IntN(2<<20)
 		b := l.get(n)
 		if len(b.b) < n || len(b.b) > n+n/4 {
 			t.Fatalf("a buffer of %d bytes for %d", len(b.b), n)
@@ -286,7 +286,7 @@ func TestConnectionsAreServedWhileAcceptLacksDescriptors(t *testing.T) {
 
 // The descriptors that connections may not use are kept for files.
 func TestConnectionsLeaveDescriptorsToOthers(t *testing.T) {
-	s := startServer(t, Options{Handler: echo, MaxFile: 3})
+	s := startServer(t, Options{Handler: echo, FdLimit: 3})
 	c, err := net.Dial("tcp", s.Listeners()[0].Addr.String())
 	if err != nil {
 		t.Fatal(err)

@@ -67,10 +67,10 @@ func listen(c ListenerConfig) (*Listener, error) {
 // unmapped converts an IPv4-mapped IPv6 address to plain IPv4.
 func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
 
-// Bounds of the exponential backoff after a failed accept.
+// acceptBackoff is the exponential backoff after a failed accept.
 var acceptBackoff = wait.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 
-// accept hands connections to the loops until the listener is closed. When accept fails, usually for lack of file
+// accept hands connections to the event loops until the listener is closed. After a failure, usually for lack of file
 // descriptors, it backs off: existing connections continue, and new ones wait in the kernel's backlog.
 func (s *Server) accept(ln *Listener) {
 	for failures := 0; ; {
@@ -93,6 +93,7 @@ func (s *Server) accept(ln *Listener) {
 	}
 }
 
+// acceptFailed counts a failure, and logs it at a limited rate.
 func (s *Server) acceptFailed(ln *Listener, err error) {
 	s.acceptErrors.Add(1)
 	if s.acceptLog.allow(time.Now()) {
@@ -110,7 +111,7 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 		return nil
 	}
 	c := newConn(ln, remote)
-	if !s.limits.enter(c, fileOf(nc)) { // counts c, unless it exceeds a limit on connections
+	if counted := s.limits.enter(c, descriptorOf(nc)); !counted { // c would exceed a limit on connections
 		_ = nc.Close()
 		return nil
 	}
@@ -122,7 +123,8 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 }
 
 // register assigns c to a loop, and waits until the loop has opened it. c must already be counted in s.limits, and register
-// undoes that if it fails. nc is closed in either case: gnet duplicates the descriptor and closes the original.
+// undoes that if it fails. nc is closed in either case: gnet, the event loop library, duplicates the descriptor and closes
+// the original.
 func (s *Server) register(nc net.Conn, c *Conn) error {
 	_, err := s.gnet.EnrollContext(nc, c)
 	if err != nil {
@@ -151,9 +153,9 @@ func (s *Server) admit(ln *Listener, from netip.Addr) bool {
 	return delay <= 0 || wait.Sleep(s.stop, delay)
 }
 
-// fileOf returns the connection's file descriptor, or 0 if it is unavailable. The kernel assigns the lowest free one, so
-// the value is also a lower bound on the number in use, and is compared with Options.MaxFile.
-func fileOf(nc net.Conn) (fd int) {
+// descriptorOf returns the connection's file descriptor, or 0 if it is unavailable. The kernel assigns the lowest free
+// descriptor, so a high one shows that the process is near its open file limit; see Options.FdLimit.
+func descriptorOf(nc net.Conn) (fd int) {
 	if raw, err := nc.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(x uintptr) { fd = int(x) }) // after an error, fd stays 0
 	}

@@ -20,11 +20,11 @@ var (
 	errLoginMemory  = errors.New("memory for unauthenticated connections is exhausted")
 )
 
-// restricted reports whether c has yet to log in.
-func (c *Conn) restricted() bool { return c.listener.requiresLogin && c.principal.Load() == nil }
+// mustLogIn reports whether c has yet to log in.
+func (c *Conn) mustLogIn() bool { return c.listener.requiresLogin && c.principal.Load() == nil }
 
 // awaitsLoginReply reports whether c has yet to log in, and already has the one request in flight that it is allowed.
-func (c *Conn) awaitsLoginReply() bool { return c.inFlight > 0 && c.restricted() }
+func (c *Conn) awaitsLoginReply() bool { return c.inFlight > 0 && c.mustLogIn() }
 
 // pendingLogin is the state of a restricted connection. Loop only.
 type pendingLogin struct {
@@ -42,13 +42,14 @@ func (l *loop) awaitLogin(c *Conn) {
 // chargeLogin runs after each flush of a connection whose login is pending. It updates the connection's charge in the login
 // budget, or calls endLogin if the client has authenticated.
 func (l *loop) chargeLogin(c *Conn) {
-	if !c.restricted() {
+	if !c.mustLogIn() {
 		l.endLogin(c)
 		return
 	}
-	n := c.inBytes + c.in.restN // inBytes has the unanswered requests and the partial frame, and restN the held input
+	// inputBytes counts the unanswered requests and the partial frame. heldBytes counts input that was read before c paused.
+	n := c.inputBytes + c.in.heldBytes
 	if c.tls != nil {
-		n += tlsMemory(c.tls.received)
+		n += tlsMemory(c.tls.receivedBytes)
 	}
 	l.s.logins.set(&c.login.memory, n)
 }
@@ -66,20 +67,20 @@ func (l *loop) endLogin(c *Conn) {
 //
 // The victim is chosen by three rules, in this order:
 //
-//  1. A connection that holds more than largeLogin goes before the others.
+//  1. A connection that holds more than largeLoginBytes goes before the others.
 //  2. A connection from an address that has unusually many connections goes before the others (fair.Pending.Victim).
 //  3. The connection whose charge has been unchanged for the longest time goes first.
 type loginBudget struct {
-	limit int64
+	limitBytes int64 // the bound on the sum of all charges
 
 	mu           sync.Mutex
-	used         int64
-	large, small fair.Pending[source, *loginCharge] // the charges above largeLogin, and the others; least recently changed first
+	usedBytes    int64
+	large, small fair.Pending[source, *loginCharge] // the charges above largeLoginBytes, and the others; least recently changed first
 	evictions    int64
 }
 
-// largeLogin is more memory than an ordinary handshake or login takes.
-const largeLogin = 128 << 10
+// largeLoginBytes is the charge above which a connection is evicted first. An ordinary handshake or login takes less memory.
+const largeLoginBytes = 128 << 10
 
 // loginCharge is the memory that one connection is charged in a loginBudget. It is guarded by loginBudget.mu.
 type loginCharge struct {
@@ -100,7 +101,7 @@ func (b *loginBudget) set(c *loginCharge, n int) {
 		b.remove(c)
 		b.add(c, n)
 	}
-	for b.used > b.limit {
+	for b.usedBytes > b.limitBytes {
 		entry := b.large.Victim()
 		if entry == nil {
 			entry = b.small.Victim()
@@ -118,7 +119,7 @@ func (b *loginBudget) set(c *loginCharge, n int) {
 }
 
 func (b *loginBudget) listFor(bytes int) *fair.Pending[source, *loginCharge] {
-	if bytes > largeLogin {
+	if bytes > largeLoginBytes {
 		return &b.large
 	}
 	return &b.small
@@ -128,14 +129,14 @@ func (b *loginBudget) add(c *loginCharge, n int) {
 	if n > 0 {
 		c.bytes = n
 		c.element = b.listFor(n).Add(c.source, c)
-		b.used += int64(n)
+		b.usedBytes += int64(n)
 	}
 }
 
 func (b *loginBudget) remove(c *loginCharge) {
 	if c.element != nil {
 		b.listFor(c.bytes).Remove(c.element)
-		b.used -= int64(c.bytes)
+		b.usedBytes -= int64(c.bytes)
 		c.bytes, c.element = 0, nil
 	}
 }
@@ -143,5 +144,5 @@ func (b *loginBudget) remove(c *loginCharge) {
 func (b *loginBudget) stats() (used, evictions int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used, b.evictions
+	return b.usedBytes, b.evictions
 }

@@ -11,16 +11,17 @@ import (
 	"millrace/net/wait"
 )
 
-// loop is the state of one gnet event loop. Its goroutine enters this file in two ways: traffic handles input from a
-// client, and pass handles everything else, such as replies, posted tasks and ticks.
+// loop is the state of one gnet event loop. Its goroutine enters this file in two ways. The method handleTraffic
+// handles input from a client. The method pass handles everything else, such as replies, posted tasks and timer ticks; one
+// call of it is "a pass".
 //
 // Other goroutines hand the loop work through the lists answers and posted, and then call notify to get a pass (inbox.go).
 // Only the loop's own goroutine touches the fields under "Loop only".
 type loop struct {
-	s     *Server
-	index int
-	ev    gnet.EventLoop
-	epoll int // gnet's epoll for this loop; see pause_linux.go
+	s         *Server
+	index     int
+	eventLoop gnet.EventLoop
+	epollFd   int // gnet's epoll for this loop; see pause_linux.go
 
 	wakeupSocket  *os.File    // our end of the wakeup socket pair
 	wakeupPending atomic.Bool // notify has asked for a pass, and that pass has not ended
@@ -31,42 +32,43 @@ type loop struct {
 	sparePosted []postedTask // reused as the next posted
 	backlogged  bool         // backlog is not empty
 
-	ticked           atomic.Bool               // the periodic timer has fired, so the next pass sweeps
+	ticked           atomic.Bool               // the periodic timer has fired, so the next pass checks deadlines (sweep)
 	hasConns         atomic.Bool               // conns is not empty
-	pinged           atomic.Bool               // Server.Ping awaits an answer
-	check            atomic.Pointer[loopCheck] // the task that Server.StuckLoops waits for, or nil
-	numMemoryWaiters atomic.Int64              // connections in memoryWaiters
+	pingPending      atomic.Bool               // Server.Ping awaits an answer
+	stuckCheck       atomic.Pointer[loopCheck] // the probe task that Server.StuckLoops waits for, or nil
+	numMemoryWaiters atomic.Int64              // the number of connections in memoryWaiters
 	stopped          atomic.Bool               // the loop has exited; see runAfterStop
 	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
 
-	n         counters
-	durations [apiKeys]wait.HistogramCounters
+	// Metrics.
+	n         counters                                     // for Stats
+	durations [numAPIKeys]wait.HistogramCounters           // of requests, by API key
 	phases    [timedAPIs][PhaseIdle]wait.HistogramCounters // by API key and Phase; PhaseIdle is last and not recorded
 
 	// Loop only.
-	now           time.Time // when the current pass or input began
-	conns         []*Conn
-	closedTraffic closedTraffic
-	backlog       turnQueue[postedTask] // the tasks for which a pass had no time
-	dirty         []*Conn               // to be flushed by this pass
-	requeued      []*Conn               // to be served by the next pass
-	spareRequeued []*Conn               // reused as the next requeued
-	spareAnswers  []*Request            // reused as the next answers
-	passSent      int                   // bytes sent since the pass began
-	sweepAt       int                   // index in conns of the next connection to sweep
-	draining      bool                  // shutting down: no new frames begin
-	gather        gather                // the pieces of the next sendmsg
-	sockets       socketWatch           // enforces Options.MaxSocketBytes
-	memoryWaiters map[*account][]*Conn  // paused for the process's input budget
-	prober        prober                // checks whether file ranges are in the page cache
-	scratch       *tlsScratch           // nil until the first TLS connection
+	now            time.Time             // when the current pass or input began
+	conns          []*Conn               // the open connections, each at the index Conn.slot
+	closedTraffic  closedTraffic         // the traffic of recently closed connections
+	backlog        turnQueue[postedTask] // the tasks for which a pass had no time
+	dirty          []*Conn               // to be flushed by this pass
+	requeued       []*Conn               // to be served by the next pass
+	spareRequeued  []*Conn               // reused as the next requeued
+	spareAnswers   []*Request            // reused as the next answers
+	passSentBytes  int                   // bytes sent since the pass began
+	nextSweepIndex int                   // index in conns of the next connection to sweep
+	draining       bool                  // shutting down: no new frames begin
+	gather         gather                // the pieces of the next sendmsg
+	sockets        socketWatch           // enforces Options.MaxSocketBytes
+	memoryWaiters  map[*account][]*Conn  // by user: connections paused until request memory is free
+	prober         prober                // checks whether file ranges are in the page cache
+	scratch        *tlsScratch           // buffers for TLS; nil until the first TLS connection
 }
 
-// pass takes the work from each list once. It runs when the wakeup socket is readable. Work that arrives too late is left for
+// pass does one round of the pending work. It runs when the wakeup socket is readable. Work that arrives too late is left for
 // another pass, so that the sockets are served in between.
 func (l *loop) pass() {
 	l.now = time.Now()
-	l.passSent = 0
+	l.passSentBytes = 0
 	// Take the work from other goroutines.
 	l.runPosted()
 	l.takeAnswers() // after runPosted, because most answers come from the posted tasks
@@ -75,7 +77,9 @@ func (l *loop) pass() {
 	if ticked {
 		l.sweep()
 	}
-	if ticked || l.sockets.due { // due: so much has been sent that the sockets must be measured before the next tick
+	// sockets.measurementDue is set when so much has been sent that measuring the kernel's socket queues cannot wait for
+	// the next tick.
+	if ticked || l.sockets.measurementDue {
 		l.limitSockets()
 	}
 	l.resumeMemoryWaiters()
@@ -105,27 +109,27 @@ func (l *loop) serveDirty() {
 
 // serveRequeued serves the connections that requeue has listed. One that is requeued meanwhile waits for the next pass.
 func (l *loop) serveRequeued() {
-	again := l.requeued
+	conns := l.requeued
 	l.requeued = l.spareRequeued[:0]
-	for _, c := range again {
+	for _, c := range conns {
 		c.requeued = false
 		l.serveInPass(c)
 	}
-	clear(again)
-	l.spareRequeued = again
+	clear(conns)
+	l.spareRequeued = conns
 }
 
 // hasPendingWork reports whether another pass is needed. notify has no effect during a pass, so hasPendingWork must cover
-// every reason for calling it. l.empty covers the answers and the posted tasks.
+// every reason for calling notify. l.inboxEmpty covers the answers and the posted tasks.
 func (l *loop) hasPendingWork() bool {
-	return len(l.requeued) > 0 || len(l.dirty) > 0 || l.sockets.due || l.ticked.Load() || l.canResumeWaiters() || !l.empty()
+	return len(l.requeued) > 0 || len(l.dirty) > 0 || l.sockets.measurementDue || l.ticked.Load() || l.canResumeWaiters() || !l.inboxEmpty()
 }
 
 // runAfterStop does, on the caller's goroutine, the work handed to a loop that has exited. All connections are closed
 // by then, so this only releases references and runs late callbacks. One goroutine does it at a time and repeats until
 // the lists are empty.
 func (l *loop) runAfterStop() {
-	for !l.empty() {
+	for !l.inboxEmpty() {
 		if !l.runningAfterStop.CompareAndSwap(false, true) {
 			return // the goroutine that is running checks the lists again when it has finished
 		}
@@ -155,7 +159,7 @@ func (l *loop) requeue(c *Conn) {
 // serveInPass resumes and flushes c, or requeues it if this pass has already sent passBytes. Without that limit a thousand
 // busy connections would keep the loop from polling its sockets.
 func (l *loop) serveInPass(c *Conn) {
-	if l.passSent >= passBytes {
+	if l.passSentBytes >= passBytes {
 		l.requeue(c)
 		return
 	}
@@ -170,10 +174,10 @@ func (l *loop) serveInPass(c *Conn) {
 // resumeAndFlush resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
-		c.consuming = true // resume consumes the held input
+		c.consuming = true // resume consumes the input that was held while c was paused
 		err = l.resume(c)
 		c.consuming = false
-		err = l.refuse(c, err) // nil unless c must be closed at once; see consumeAndFlush
+		err = l.handleInputError(c, err) // keeps err only if c must be closed at once; see consumeAndFlush
 		if err != nil {
 			return err
 		}
@@ -181,8 +185,8 @@ func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	return l.flush(c)
 }
 
-// traffic consumes everything that gnet has read from c, and then flushes the responses that are ready.
-func (l *loop) traffic(c *Conn) gnet.Action {
+// handleTraffic consumes everything that gnet has read from c, and then flushes the responses that are ready.
+func (l *loop) handleTraffic(c *Conn) gnet.Action {
 	l.now = time.Now()
 	const allBytes = -1
 	data, _ := c.g.Next(allBytes) // Next fails only if asked for more than gnet has
@@ -216,28 +220,29 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 		err = l.consumeOrHold(c, data)
 	}
 	c.consuming = false
-	// refuse does nothing if err is nil. If only the next frame is at fault, it clears err, and c is closed after the
-	// earlier responses have been sent.
-	err = l.refuse(c, err)
+	// If only the next frame is at fault and earlier requests are in flight, closing c now would lose their responses. In that
+	// case refuse returns nil, and c is closed after those responses have been sent. Otherwise refuse returns err unchanged.
+	err = l.handleInputError(c, err)
 	if err != nil {
 		return err
 	}
 	return l.flush(c)
 }
 
-// consumeOrHold consumes data unless earlier input is held. gnet may deliver one more read after c was paused.
+// consumeOrHold consumes data, unless c is paused and holds unconsumed input. gnet may deliver one more read after c was
+// paused, and that data is then held behind the earlier input.
 func (l *loop) consumeOrHold(c *Conn, data []byte) error {
-	if isHolding := c.in.rest != nil; isHolding {
+	if isHolding := c.in.heldBuffer != nil; isHolding {
 		return l.hold(c, data)
 	}
 	return l.consume(c, data)
 }
 
-// close closes c from outside its OnTraffic callback. It runs loop.closed, and so removes c from l.conns, before it
+// close closes c from outside its OnTraffic callback. It runs loop.cleanUpClosed, and so removes c from l.conns, before it
 // returns.
 func (l *loop) close(c *Conn, err error) {
 	l.logClose(c, err)
-	if err := l.ev.Close(c.g); err != nil {
+	if err := l.eventLoop.Close(c.g); err != nil {
 		l.s.log.Debug("failed to close a connection", "remote", c.remote, "err", err)
 	}
 }

@@ -13,14 +13,14 @@ var clockOrigin = time.Now()
 // pauses a muted connection before its next frame. The requests stay in the socket meanwhile, so they take no memory from
 // other clients.
 type mute struct {
-	until atomic.Int64 // nanoseconds since clockOrigin; 0 if the connection has not been muted
-	total atomic.Int64 // nanoseconds of all mutes, including the rest of the current one
-	timer *time.Timer  // wakes the loop at until; loop only
+	untilNanos atomic.Int64 // the end of the mute, counted from clockOrigin; 0 if the connection has not been muted
+	totalNanos atomic.Int64 // the sum of all mutes, including the rest of the current one
+	timer      *time.Timer  // wakes the connection when the mute ends; used only by the loop's goroutine
 }
 
 // left returns how long the mute lasts after now.
 func (m *mute) left(now time.Time) time.Duration {
-	until := m.until.Load()
+	until := m.untilNanos.Load()
 	if until == 0 {
 		return 0
 	}
@@ -42,27 +42,27 @@ func (c *Conn) Mute(d time.Duration) {
 	}
 	until := int64(time.Since(clockOrigin) + d)
 	for {
-		old := c.mute.until.Load()
+		old := c.mute.untilNanos.Load()
 		if old >= until {
 			return
 		}
-		if c.mute.until.CompareAndSwap(old, until) {
+		if c.mute.untilNanos.CompareAndSwap(old, until) {
 			// The total grows by d, or only by the extension if an earlier mute is still running.
 			extension := until - old
-			c.mute.total.Add(min(extension, int64(d)))
+			c.mute.totalNanos.Add(min(extension, int64(d)))
 			return
 		}
 	}
 }
 
-// muted reports whether c is muted. If it is, muted also sets a timer, which wakes c when the mute ends.
-func (l *loop) muted(c *Conn) bool {
+// scheduleWakeIfMuted reports whether c is muted. If so, it sets a timer that wakes c when the mute ends.
+func (l *loop) scheduleWakeIfMuted(c *Conn) bool {
 	left := c.mute.left(l.now)
 	switch {
 	case left == 0:
 		return false
 	case c.mute.timer == nil:
-		c.mute.timer = time.AfterFunc(left, func() { l.wake(c) })
+		c.mute.timer = time.AfterFunc(left, func() { l.wakeConn(c) })
 	default:
 		c.mute.timer.Reset(left)
 	}
@@ -75,8 +75,8 @@ func (s *Server) Unmute() {
 	for _, l := range s.loops {
 		l.post(TaskFunc(func() {
 			for _, c := range l.conns {
-				c.mute.total.Add(-int64(c.mute.left(l.now))) // the rest of the mute does not happen
-				if wasMuted := c.mute.until.Swap(0) != 0; wasMuted {
+				c.mute.totalNanos.Add(-int64(c.mute.left(l.now))) // the rest of the mute does not happen
+				if wasMuted := c.mute.untilNanos.Swap(0) != 0; wasMuted {
 					l.markDirty(c) // resumes c
 				}
 			}
@@ -94,7 +94,7 @@ const maxReplyDelay = 5 * time.Second
 // clientWaits is false for request versions from before KIP-219. Their clients do not wait but expect the broker to have
 // waited, so ThrottleMs also delays the response.
 func (r *Request) ThrottleMs(clientWaits bool) int32 {
-	if r.Conn.mute.until.Load() == 0 {
+	if r.Conn.mute.untilNanos.Load() == 0 {
 		return 0
 	}
 	left := r.Conn.mute.left(time.Now())

@@ -43,7 +43,7 @@ type Options struct {
 	MaxProduceBytes int
 	MaxControlBytes int // the size limit for requests other than Produce; default 16 MiB
 
-	MaxLoginBytes int // the limit for requests before a login; default 512 KiB
+	MaxLoginBytes int // the size limit for requests before a login; default 512 KiB
 	// LoginTimeout is how long a client may take for the TLS handshake, and again for its login; default 10 s.
 	LoginTimeout time.Duration
 	// MaxLoginMemory bounds the memory of all connections in a TLS handshake or before a login; default a quarter of
@@ -53,26 +53,26 @@ type Options struct {
 	HandshakeRefused func(Client, error)
 
 	// NodeAPIKey, if not 0, is the API key of the request with which another node of the cluster opens a connection. Such a
-	// request is admitted even if clients have used up the request memory. The handler must therefore end it before Begin
-	// returns, as Request.Detach does.
+	// request is admitted even if clients have used up the request memory. So that it holds none of that memory, the handler
+	// must end it before Handler.Begin returns, as Request.Detach does.
 	NodeAPIKey int16
 
-	// The limits of one connection. A connection that reaches any of them is paused.
+	// The limits of one connection. A connection that reaches any of them is paused: the server stops reading from it.
 	MaxConnBytes    int // unanswered request bytes; default 32 MiB; one frame is always admitted
 	MaxConnRequests int // requests whose response has not been sent; default 1,000
 	MaxConnQueued   int // unsent in-memory response bytes; default 8 MiB
 
 	// The budgets of all connections together. Each has a reserve of the same size on top, so twice as much memory may be
-	// in use. The reserve is for users who hold little, and for work that has begun.
+	// in use. The reserve is for users who hold little memory, and for finishing work that has begun.
 	MaxInputBytes  int64 // unanswered request bytes; default 256 MiB
 	MaxOutputBytes int64 // unsent in-memory response bytes, excluding log data; default 256 MiB
 
 	// MaxSocketBytes bounds the bytes in the kernel's queues of all sockets, plus the ciphertext that waits for room in
 	// those queues; default unlimited.
 	MaxSocketBytes int64
-	// MaxFile is the lowest file descriptor number with which a new connection is refused; default unlimited. The kernel
+	// FdLimit is the file descriptor number at or above which a new connection is refused; default unlimited. The kernel
 	// assigns the lowest free number, so a high one means that the process is near its open file limit.
-	MaxFile int
+	FdLimit int
 
 	// Limits returns the maximum number of connections, in total and from the given address. It is called for every new
 	// connection. Nil means no limits.
@@ -87,16 +87,16 @@ type Options struct {
 	// The connection limits do not apply to nodes. But a node can be recognized only by its first request, which has the key
 	// NodeAPIKey. On a listener that serves nodes, a connection that is over a limit is therefore kept until its first request
 	// arrives (admission.go). If that request has the key NodeAPIKey, the handler must detach or fail it.
-	ServesNodes func(*Listener) bool
-	MaxReserve  int // how many connections over a limit are kept in that way; default 256
+	ServesNodes       func(*Listener) bool
+	MaxOverLimitConns int // how many connections over a limit may wait for their first request; default 256
 
 	// Admit limits the rate of new connections, and is called for each. If ok is false the connection is closed.
-	// Otherwise the listener waits before it serves this connection and accepts the next. Nil means no limit.
+	// Otherwise the listener pauses for wait before it serves this connection and accepts the next. Nil means no limit.
 	Admit func(ln *Listener, from netip.Addr) (wait time.Duration, ok bool)
 
 	// FrameTimeout is how long a request may take to arrive, in addition to the time its bytes take at MinByteRate;
-	// default 30 s. While request memory is short, a request that makes no progress for a sixth of FrameTimeout also
-	// times out.
+	// default 30 s. While request memory is short, a stalled request must give its memory up sooner, so it also times out
+	// after a sixth of FrameTimeout without progress.
 	FrameTimeout      time.Duration
 	SlowReaderTimeout time.Duration // like FrameTimeout, for reading queued responses; default 30 s
 	MinByteRate       int           // bytes per second that clients must sustain; default 16 KiB
@@ -119,8 +119,8 @@ const (
 	defaultControlBytes = 16 << 20
 )
 
-// complete fills in the defaults and validates the options.
-func (o *Options) complete() error {
+// applyDefaultsAndValidate fills in the defaults and validates the options.
+func (o *Options) applyDefaultsAndValidate() error {
 	if o.Handler == nil {
 		return errors.New("server: no handler")
 	}
@@ -135,7 +135,7 @@ func (o *Options) complete() error {
 	o.MaxConnQueued = cmp.Or(o.MaxConnQueued, 8<<20)
 	o.MaxInputBytes = cmp.Or(o.MaxInputBytes, 256<<20)
 	o.MaxOutputBytes = cmp.Or(o.MaxOutputBytes, 256<<20)
-	o.MaxReserve = cmp.Or(o.MaxReserve, 256)
+	o.MaxOverLimitConns = cmp.Or(o.MaxOverLimitConns, 256)
 	o.MaxLoginBytes = cmp.Or(o.MaxLoginBytes, 512<<10)
 	o.MaxLoginMemory = cmp.Or(o.MaxLoginMemory, max(o.MaxInputBytes/4, 4<<20))
 	o.LoginTimeout = cmp.Or(o.LoginTimeout, 10*time.Second)

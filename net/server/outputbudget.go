@@ -15,22 +15,25 @@ import (
 // Waiting alone does not bound a user with many connections: each connection may always have one response, and handlers
 // that reply later do not wait. The connections of a user that exceeds its share are therefore closed (overOutputShare).
 //
-// There are two shares. A user's share comes from the type usage (account.go), which divides the budget of the process:
-// usage.admits is true while the total is below the budget or the user holds little, and usage.exceeds is true if the user
-// holds most of what the other users leave. A connection's fair share is an equal part of three quarters of the budget
-// (exceedsFairShare).
+// The budget of the process, Options.MaxOutputBytes, is divided in two ways:
+//
+//   - Among users, by the rules of the type usage (account.go). A user may build another response while the total is below
+//     the budget, or while the user holds little (usage.admits). A user exceeds its share if it holds most of the memory
+//     that the other users leave (usage.exceeds).
+//   - Among connections. A connection's fair share is three quarters of the budget, divided by the number of connections
+//     (exceedsFairShare). A connection at or above its fair share is closed if its client stops reading.
 
 const (
-	// smallOutput is the size up to which the bytes of a response are not charged. They take less memory than their
+	// smallOutputBytes is the size up to which a response is not charged. Such a response takes less memory than its
 	// Request struct, which is charged instead.
-	smallOutput = inlineFrame
-	// A connection's backlog is its Request structs whose responses are unsent. backlogStep is how many of them
-	// chargeBacklog charges at a time.
+	smallOutputBytes = inlineFrameBytes
+	// backlogStep is the number of requests by which the charge for a connection's backlog rises or falls. The backlog is
+	// the Request structs whose responses are unsent; see chargeBacklog.
 	backlogStep = 4
 	// shedTimeout is how long a client may read nothing while memory is short.
 	shedTimeout = 5 * time.Second
-	// minFairShare is how many response bytes a connection may always have queued.
-	minFairShare = 64 << 10
+	// minFairShareBytes is how many response bytes a connection may always have queued.
+	minFairShareBytes = 64 << 10
 )
 
 var errOutputShed = errors.New("memory for responses is exhausted and the client is not reading")
@@ -42,64 +45,65 @@ func (r *Request) chargeOutput() {
 	for i := range r.parts {
 		n += r.parts[i].allocatedBytes()
 	}
-	if n <= smallOutput {
+	if n <= smallOutputBytes {
 		return
 	}
-	r.output = n
-	r.Conn.outBytes.Add(int64(n))
-	r.account.output.Add(int64(n))
-	r.Conn.loop.s.outBytes.Add(int64(n))
+	r.outputCharge = n
+	r.Conn.outputBytes.Add(int64(n))
+	r.account.outputBytes.Add(int64(n))
+	r.Conn.loop.s.outputBytes.Add(int64(n))
 }
 
 // chargeBacklog charges the user and the process for the backlog of c: the Request structs whose responses are still
 // unsent, at minRequestBytes each. Their number is rounded down to a multiple of backlogStep. chargeBacklog runs after a
 // flush, so that a response that is sent at once touches no shared counter.
 func (c *Conn) chargeBacklog() {
-	charged := c.unsent / backlogStep * backlogStep
-	c.setBacklog(charged * minRequestBytes)
+	charged := c.unsentResponses / backlogStep * backlogStep
+	c.setBacklogCharge(charged * minRequestBytes)
 }
 
-func (c *Conn) unchargeBacklog() { c.setBacklog(0) }
+func (c *Conn) unchargeBacklog() { c.setBacklogCharge(0) }
 
-// setBacklog changes the charge for the backlog of c to n bytes.
-func (c *Conn) setBacklog(n int) {
-	if n != c.backlog {
-		c.account.Load().output.Add(int64(n - c.backlog))
-		c.loop.s.outBytes.Add(int64(n - c.backlog))
-		c.backlog = n
+// setBacklogCharge changes the charge for the backlog of c to n bytes.
+func (c *Conn) setBacklogCharge(n int) {
+	if n != c.backlogBytes {
+		c.account.Load().outputBytes.Add(int64(n - c.backlogBytes))
+		c.loop.s.outputBytes.Add(int64(n - c.backlogBytes))
+		c.backlogBytes = n
 	}
 }
 
 // overOutputShare reports whether c has unsent responses while its user holds more than its share of the response memory.
 // The response that is being sent does not count, so that a single response may have any size.
 func (l *loop) overOutputShare(c *Conn) bool {
-	if c.unsent == 0 {
+	if c.unsentResponses == 0 {
 		return false
 	}
-	if nothingCharged := c.backlog == 0 && c.outBytes.Load() == 0; nothingCharged {
+	if nothingCharged := c.backlogBytes == 0 && c.outputBytes.Load() == 0; nothingCharged {
 		return false
 	}
-	u := l.s.outputUsage()
-	own := c.account.Load().output.Load()
-	if c.head.ready { // leave out the response that is being sent
-		u.total -= int64(c.head.output)
-		own -= int64(c.head.output)
+	process := l.s.outputUsage()
+	userBytes := c.account.Load().outputBytes.Load()
+	if c.head.ready { // the oldest request is answered, so its response is the one that is being sent
+		process.total -= int64(c.head.outputCharge)
+		userBytes -= int64(c.head.outputCharge)
 	}
-	// Even when memory is exhausted, a user may keep minFairShare.
-	return own > minFairShare && u.exceeds(own, outputShare)
+	// Even when memory is exhausted, a user may keep minFairShareBytes.
+	return userBytes > minFairShareBytes && process.exceeds(userBytes, outputShare)
 }
 
 // unchargeOutput undoes chargeOutput and resumes a handler that was waiting for the budget.
 func (l *loop) unchargeOutput(r *Request) {
-	if r.output == 0 {
+	if r.outputCharge == 0 {
 		return
 	}
 	c := r.Conn
-	l.s.outBytes.Add(int64(-r.output))
-	r.account.output.Add(int64(-r.output))
-	c.outBytes.Add(int64(-r.output))
-	r.output = 0
-	// The handler resumes only at half of the limit at which it began to wait.
+	l.s.outputBytes.Add(int64(-r.outputCharge))
+	r.account.outputBytes.Add(int64(-r.outputCharge))
+	c.outputBytes.Add(int64(-r.outputCharge))
+	r.outputCharge = 0
+	// The handler resumes only below half of the limit at which it began to wait, so that it does not wait again after
+	// every response.
 	if c.outputBlocked.Load() && c.hasOutputBudget(l.s.o.MaxConnQueued/2) {
 		c.runOutputWaiter()
 	}
@@ -108,11 +112,11 @@ func (l *loop) unchargeOutput(r *Request) {
 // hasOutputBudget reports whether another response may be built for c, given a per-connection limit. A client that has
 // read all of its responses is always served, even if other clients have exhausted the process's budget.
 func (c *Conn) hasOutputBudget(limit int) bool {
-	unsentBytes := c.outBytes.Load()
+	unsentBytes := c.outputBytes.Load()
 	if unsentBytes == 0 {
 		return true
 	}
-	return unsentBytes < int64(limit) && c.loop.s.outputUsage().admits(c.account.Load().output.Load())
+	return unsentBytes < int64(limit) && c.loop.s.outputUsage().admits(c.account.Load().outputBytes.Load())
 }
 
 // AwaitOutputBudget reports whether the next response may be built now. If not, t runs once on the loop when the budget
@@ -140,8 +144,8 @@ func (c *Conn) AwaitOutputBudget(t Task) bool {
 	c.outputWaiter = nil
 	c.outputBlocked.Store(false)
 	c.mu.Unlock()
-	// If the loop saw outputBlocked while it was briefly set, it has paused c. Let it look at c again.
-	c.loop.wake(c)
+	// If the loop saw outputBlocked while it was briefly set, the loop has paused c. Wake the loop, so that it resumes c.
+	c.loop.wakeConn(c)
 	return true
 }
 
@@ -159,8 +163,8 @@ func (c *Conn) runOutputWaiter() {
 
 // readProgress records when a client was last seen to read.
 type readProgress struct {
-	since  time.Time // zero if it has not been sampled
-	unsent int       // bytes in the socket's send queue at that time
+	lastReadAt     time.Time // zero if the send queue has not been sampled yet
+	sendQueueBytes int       // bytes in the socket's send queue at that time
 }
 
 // shouldShed reports whether c should be closed because it holds scarce memory and its client has stopped reading.
@@ -169,8 +173,8 @@ func (l *loop) shouldShed(c *Conn) bool {
 		c.readProgress = readProgress{}
 		return false
 	}
-	// A full socket (c.armed) shows that the client is at fault, so it gets less time. If the socket has room, the responses
-	// wait behind a request that is still unanswered, which may be the server's fault.
+	// A full socket (c.armed) shows that the client is at fault, so the client gets less time. If the socket has room, the
+	// responses wait behind a request that is still unanswered, which may be the server's fault.
 	limit := l.s.o.SlowReaderTimeout
 	if c.armed {
 		limit = min(limit, shedTimeout)
@@ -184,11 +188,11 @@ func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
 	// Writability is too coarse a signal: a socket becomes writable only when a third of its buffer, possibly
 	// megabytes, is free.
 	unsent, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ)
-	if err != nil || c.readProgress.since.IsZero() || unsent != c.readProgress.unsent {
-		c.readProgress = readProgress{since: l.now, unsent: unsent}
+	if err != nil || c.readProgress.lastReadAt.IsZero() || unsent != c.readProgress.sendQueueBytes {
+		c.readProgress = readProgress{lastReadAt: l.now, sendQueueBytes: unsent}
 		return false
 	}
-	return l.now.Sub(c.readProgress.since) > limit
+	return l.now.Sub(c.readProgress.lastReadAt) > limit
 }
 
 // exceedsFairShare reports whether c holds memory that other connections need. There are two cases:
@@ -199,12 +203,12 @@ func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
 func (l *loop) exceedsFairShare(c *Conn) bool {
 	s := l.s
 	threshold := s.o.MaxOutputBytes / 4 * 3
-	if s.outBytes.Load() >= threshold {
-		own := c.outBytes.Load()
-		connections := max(s.limits.open.Load(), 1)
-		if own >= max(threshold/connections, minFairShare) {
+	if s.outputBytes.Load() >= threshold {
+		own := c.outputBytes.Load()
+		connections := max(s.limits.openConns.Load(), 1)
+		if own >= max(threshold/connections, minFairShareBytes) {
 			return true
 		}
 	}
-	return c.outputBlocked.Load() && s.userShort(c)
+	return c.outputBlocked.Load() && s.userShortOfMemory(c)
 }

@@ -83,7 +83,7 @@ func settled(t *testing.T, s *Server) int64 {
 	t.Helper()
 	last, since := int64(-1), time.Now()
 	runtest.Until(t, 10*time.Second, "answers are no longer made", func() bool {
-		if n := s.outBytes.Load(); n != last {
+		if n := s.outputBytes.Load(); n != last {
 			last, since = n, time.Now()
 		}
 		return last > 0 && time.Since(since) > 100*time.Millisecond
@@ -146,7 +146,7 @@ func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
 		for range 20 {
 			good.want(int32(next), numbered(int32(next), size))
 			next++
-			peak = max(peak, s.outBytes.Load())
+			peak = max(peak, s.outputBytes.Load())
 		}
 		st := s.Stats()
 		return st.Shed > 0 && st.OutputBytes < budget/4*3

@@ -87,7 +87,7 @@ func TestAFloodOfPipelinedRequestsTakesTurnsWithAnotherConnection(t *testing.T) 
 		} else if begun.Add(1) == 1 {
 			_, _ = ready.Load().Write(requestFrame(quietKey, 2, nil))
 		}
-		for start := time.Now(); time.Since(start) < beginTime; {
+		for start := time.Now(); time.Since(start) < beginTurnTime; {
 		}
 		respond(r, nil)
 	})})

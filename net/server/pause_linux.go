@@ -35,8 +35,9 @@ func epollOf(g gnet.Conn) (int, error) {
 	return int(v.Int()), nil
 }
 
+// setInterest sets the events that the loop's epoll reports for fd.
 func (l *loop) setInterest(fd int, events uint32) error {
-	err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Fd: int32(fd), Events: events})
+	err := unix.EpollCtl(l.epollFd, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Fd: int32(fd), Events: events})
 	if err != nil {
 		return fmt.Errorf("epoll_ctl mod on the loop's epoll: %w", err)
 	}

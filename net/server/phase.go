@@ -20,7 +20,7 @@ const (
 	PhaseQueue       Phase = iota // waiting behind earlier requests, or running on a CPU
 	PhaseDisk                     // waiting for this node's disk
 	PhaseReplication              // waiting for other replicas
-	PhaseSend                     // the response is next on its connection, and not yet all in the socket
+	PhaseSend                     // the response is first in its connection's queue, and not yet completely written
 	// PhaseIdle is a wait that says nothing about the broker's speed, such as a long poll. It is not recorded.
 	PhaseIdle
 )
@@ -32,9 +32,9 @@ const timedAPIs = wire.KeyFetch + 1
 
 // phaseTimer divides the life of a request into phases. Its times count from Request.Arrived.
 type phaseTimer struct {
-	current Phase
-	since   time.Duration // the age of the request when the current phase began
-	spent   [PhaseIdle + 1]time.Duration
+	current    Phase
+	phaseStart time.Duration // the age of the request when the current phase began
+	spent      [PhaseIdle + 1]time.Duration
 }
 
 // Enter ends the request's current phase and begins p. Only the owner of the request may call it: the handler until the
@@ -44,12 +44,13 @@ func (r *Request) Enter(p Phase) { r.EnterAt(p, time.Since(r.Arrived)) }
 // EnterAt is Enter for a change that happened when the request had the given age. A phase cannot begin before its predecessor.
 func (r *Request) EnterAt(p Phase, age time.Duration) {
 	t := &r.timer
-	age = max(age, t.since)
-	t.spent[t.current] += age - t.since
-	t.current, t.since = p, age
+	age = max(age, t.phaseStart)
+	t.spent[t.current] += age - t.phaseStart
+	t.current, t.phaseStart = p, age
 }
 
-// timed reports whether the phases of r are recorded. The conversion to uint16 excludes negative API keys.
+// timed reports whether r is a Produce or Fetch request that has not failed. Only the phases of such requests are recorded.
+// The conversion to uint16 excludes negative API keys.
 func (r *Request) timed() bool { return uint16(r.Header.APIKey) < timedAPIs && !r.failed }
 
 // beginSend is called when r becomes the head of its connection's queue. If r is already answered, it has been in PhaseSend
@@ -57,7 +58,7 @@ func (r *Request) timed() bool { return uint16(r.Header.APIKey) < timedAPIs && !
 // left out, because the earlier requests have recorded it.
 func (r *Request) beginSend(now time.Time) {
 	if r.ready && r.timed() {
-		r.timer.since = max(r.timer.since, now.Sub(r.Arrived))
+		r.timer.phaseStart = max(r.timer.phaseStart, now.Sub(r.Arrived))
 	}
 }
 

@@ -50,7 +50,7 @@ func TestAResponseBehindALongPollIsNotCountedAsSlowToSend(t *testing.T) {
 func TestErrorsAreCountedByAPIAndCode(t *testing.T) {
 	s := new(Server)
 	r := &Request{Header: wire.RequestHeader{APIKey: 3}, Conn: &Conn{loop: &loop{s: s}}}
-	for _, code := range []int16{0, 6, 6, -1, -7, errorCodes} {
+	for _, code := range []int16{0, 6, 6, -1, -7, numErrorCodes} {
 		r.CountError(code)
 	}
 	if got := maps.Collect(s.Errors()); !maps.Equal(got, map[ErrorKey]int64{{3, 6}: 2, {3, -1}: 3}) {

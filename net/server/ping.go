@@ -6,32 +6,32 @@ import "time"
 // idle loop answers too. Ping does not wait for the answers.
 func (s *Server) Ping() (answered []bool) {
 	for _, l := range s.loops {
-		pending := l.pinged.Swap(true)
+		pending := l.pingPending.Swap(true)
 		if !pending {
-			l.post(TaskFunc(func() { l.pinged.Store(false) }))
+			l.post(TaskFunc(func() { l.pingPending.Store(false) }))
 		}
 		answered = append(answered, !pending)
 	}
 	return answered
 }
 
-// loopCheck is a task that an event loop has not run yet.
+// loopCheck stands for a task that StuckLoops has posted to an event loop.
 type loopCheck struct {
-	posted time.Time
-	done   chan struct{}
+	postedAt time.Time
+	done     chan struct{} // closed when the loop runs the task
 }
 
 // StuckLoops posts a task to each event loop, and returns the number of loops that have not run it within limit. It blocks
 // for at most that long. Concurrent calls share one task for each loop. It must not be called on an event loop.
-func (s *Server) StuckLoops(limit time.Duration) (n int) {
+func (s *Server) StuckLoops(limit time.Duration) (stuck int) {
 	var checks []*loopCheck
 	for _, l := range s.loops {
-		c := &loopCheck{posted: time.Now(), done: make(chan struct{})}
-		if !l.check.CompareAndSwap(nil, c) {
-			// The task of another call is pending, so wait for that one. c is nil if the loop has run it just now.
-			c = l.check.Load()
+		c := &loopCheck{postedAt: time.Now(), done: make(chan struct{})}
+		if l.stuckCheck.CompareAndSwap(nil, c) {
+			l.post(TaskFunc(func() { close(l.stuckCheck.Swap(nil).done) }))
 		} else {
-			l.post(TaskFunc(func() { close(l.check.Swap(nil).done) }))
+			// The task of another call is pending, so wait for that one. Load returns nil if the loop has run it just now.
+			c = l.stuckCheck.Load()
 		}
 		if c != nil {
 			checks = append(checks, c)
@@ -42,9 +42,9 @@ func (s *Server) StuckLoops(limit time.Duration) (n int) {
 		// choose an expired timer over a task that is done.
 		select {
 		case <-c.done:
-		case <-time.After(max(time.Until(c.posted.Add(limit)), time.Millisecond)):
-			n++
+		case <-time.After(max(time.Until(c.postedAt.Add(limit)), time.Millisecond)):
+			stuck++
 		}
 	}
-	return n
+	return stuck
 }

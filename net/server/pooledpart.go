@@ -15,7 +15,7 @@ func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 // bytes are copied to a smaller buffer, and b returns to its pool at once.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
 	wholeResponse := from == 0 && len(b.B) > 0
-	mostlyUnused := cap(b.B) > max(2*len(b.B), firstBytes) // an earlier response has made b large
+	mostlyUnused := cap(b.B) > max(2*len(b.B), initialBufferBytes) // b has grown for an earlier, larger response
 	if wholeResponse && mostlyUnused {
 		defer bytebufferpool.Put(b)
 		small := getBuffer(len(b.B))

@@ -49,11 +49,11 @@ func (c *Conn) SetPrincipal(p Principal) {
 	}
 }
 
-// User returns the party whose share of the node's resources the connection uses. It may be called from any goroutine
-// and does not allocate.
+// User returns the user to whom the connection's use of the node's resources is charged; see userOf. It may be called from
+// any goroutine and does not allocate.
 func (c *Conn) User() fair.User { return userOf(c.Principal(), c.host) }
 
-// User returns the party whose share of the node's resources the client uses. A call from another broker, which has
+// User returns the user to whom the client's use of the node's resources is charged. A call from another broker, which has
 // neither a principal nor an address, gets fair.Node.
 func (c Client) User() fair.User { return userOf(c.Principal, c.Host) }
 

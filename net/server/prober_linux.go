@@ -20,7 +20,7 @@ type prober struct {
 
 var pageSize = int64(os.Getpagesize())
 
-// resident reports whether n bytes at off are in the page cache.
+// resident reports whether the n bytes at position off of the file fd are in the page cache.
 //
 // With cachestat, it counts the cached pages. That count includes pages that are still being read from disk, so resident
 // also tries to read the last byte.
@@ -28,16 +28,17 @@ var pageSize = int64(os.Getpagesize())
 // Without cachestat, it tries to read the first and the last byte. That is less reliable, because those two pages may be
 // cached only from reading a batch header.
 func (p *prober) resident(fd int, off int64, n int) bool {
-	cached := p.has(fd, off, n) // sets noCachestat if it finds cachestat unavailable
+	cached := p.cachedOrLoading(fd, off, n) // sets noCachestat if it finds cachestat unavailable
 	if !cached && p.noCachestat {
 		cached = p.readable(fd, off)
 	}
 	return cached && p.readable(fd, off+int64(n)-1)
 }
 
-// has reports whether every page of a range is cached or being read. It returns false if cachestat is unavailable.
+// cachedOrLoading asks cachestat whether every page of a range is cached or being read from disk. It returns false if
+// cachestat is unavailable.
 // Unlike a trial read, it does not trigger the kernel's own read-ahead, which uses small pages.
-func (p *prober) has(fd int, off int64, n int) bool {
+func (p *prober) cachedOrLoading(fd int, off int64, n int) bool {
 	if p.noCachestat {
 		return false
 	}
@@ -56,20 +57,20 @@ func (p *prober) has(fd int, off int64, n int) bool {
 
 // readable makes a trial read, and reports whether the byte at off can be read without blocking. The end of the file
 // counts as readable, so that sendfile gets to report a file that is too short. On a file system without RWF_NOWAIT, such
-// as tmpfs, no byte counts as readable, so all ranges go to the goroutines that read from disk for the loops.
+// as tmpfs, no byte counts as readable, so the event loops hand all ranges to the goroutines that read from disk.
 func (p *prober) readable(fd int, off int64) bool {
-	const wait = false
-	_, err := p.readNow(fd, p.trialByte[:], off, wait)
+	const mayBlock = false
+	_, err := p.readAt(fd, p.trialByte[:], off, mayBlock)
 	return err == nil
 }
 
-// readNow reads into b. If wait is set, that is an ordinary read, which may block on the disk. Otherwise readNow returns
+// readAt reads into b from position off. If mayBlock is set, the read may wait for the disk. Otherwise readAt returns
 // EAGAIN if no data is cached or the file system does not support non-blocking reads.
-func (p *prober) readNow(fd int, b []byte, off int64, wait bool) (int, error) {
+func (p *prober) readAt(fd int, b []byte, off int64, mayBlock bool) (int, error) {
 	p.iovec[0].Base = unsafe.SliceData(b)
 	p.iovec[0].SetLen(len(b))
 	var flags uintptr = unix.RWF_NOWAIT
-	if wait {
+	if mayBlock {
 		flags = 0
 	}
 	for {

@@ -9,9 +9,11 @@ import (
 	"millrace/net/wire"
 )
 
+// The values of Request.state. A Request in the pool is in stateFree, and one that has its reply is in stateAnswered.
+//
 // A request is in stateBegin while Handler.Begin runs, and then in stateWaiting until the reply. The replying code cannot
-// tell whether Begin is still running, so the state decides how the reply reaches the loop. In stateBegin, the loop picks up
-// the reply when Begin returns. In stateWaiting, the reply is handed to the loop with a wakeup.
+// tell whether Begin is still running, so the state decides how the reply reaches the connection's event loop. In
+// stateBegin, the loop picks up the reply when Begin returns. In stateWaiting, the reply is handed to the loop with a wakeup.
 const (
 	stateFree uint32 = iota
 	stateBegin
@@ -19,14 +21,14 @@ const (
 	stateAnswered
 )
 
-// inlineFrame is the largest frame, in bytes, that is stored inside its Request.
-const inlineFrame = 512
+// inlineFrameBytes is the largest frame, in bytes, that is stored inside its Request.
+const inlineFrameBytes = 512
 
-// keepParts is the largest capacity of parts that a recycled Request retains.
-const keepParts = 64
+// maxRetainedParts is the largest capacity of the slice Request.parts that a recycled Request retains.
+const maxRetainedParts = 64
 
-// clientIDMax is the length in bytes at which client IDs are truncated.
-const clientIDMax = 256
+// maxClientIDBytes is the length in bytes at which client IDs are truncated.
+const maxClientIDBytes = 256
 
 // Request is one frame from one connection. Replying ends the handler's ownership: afterwards the handler must not
 // touch the Request or any slice of its frame.
@@ -37,8 +39,8 @@ type Request struct {
 	Arrived time.Time // when the frame was complete
 	State   any       // reserved for the handler
 	Meter   Meter     // set by the handler if a quota limits the response
-	// Shortened is nil unless this is a Produce request larger than Options.MaxFrameBytes. The batches that did not fit
-	// have then lost their records, and only their headers are in Body.
+	// Shortened is nil unless this is a Produce request larger than Options.MaxFrameBytes. The server has then dropped
+	// the records of the batches that did not fit, and only the headers of those batches are in Body.
 	Shortened *wire.ProduceShortener
 
 	state atomic.Uint32
@@ -47,25 +49,27 @@ type Request struct {
 
 	topics requestTopics // written by the handler until the reply, and then read by the loop
 
-	// Once the loop has received the reply, all fields below are loop only. Before that, there are two exceptions:
-	//   - frame and charge belong to the handler.
-	//   - The replying goroutine writes parts, output, delay, failed, last and reason.
-	next       *Request // the request after this one on the connection
-	frame      *buffer  // nil if the frame is inline or freed
-	account    *account
-	charge     int // bytes charged to the input budgets of the user and the process
-	connCharge int // bytes charged to the input budget of the connection
-	queued     int // bytes of memory in parts
-	output     int // bytes charged to the output budgets
-	parts      []Part
-	part       int           // the part being sent
-	sent       int           // bytes of that part already sent
-	delay      time.Duration // how long the response is held back; set by DelayReply
-	ready      bool          // the loop has accepted the reply
-	failed     bool          // the connection closes when this request reaches the head of the queue
-	last       bool          // set by ReplyAndClose: the request becomes failed once its parts are sent
-	reason     string        // why the connection closes
-	inline     [inlineFrame]byte
+	// Once the loop has received the reply, only the loop uses the fields below. Before that, others use some of them:
+	//   - frame and inputCharge belong to the handler.
+	//   - The replying goroutine writes parts, outputCharge, delay, failed, closeAfterSend and reason.
+	//
+	// A charge is memory that is counted against a budget. The process, each user and each connection have budgets.
+	next           *Request               // the request after this one on the connection
+	frame          *buffer                // nil if the frame is inline or freed
+	account        *account               // the counters of the user who is charged
+	inputCharge    int                    // bytes charged to the input budgets of the user and the process
+	connCharge     int                    // bytes charged to the input budget of the connection
+	queuedBytes    int                    // bytes of memory in parts
+	outputCharge   int                    // bytes charged to the output budgets
+	parts          []Part                 // the response
+	partIndex      int                    // the index in parts of the part being sent
+	sentBytes      int                    // bytes of that part already sent
+	delay          time.Duration          // how long the response is held back; set by DelayReply
+	ready          bool                   // the loop has accepted the reply
+	failed         bool                   // the connection closes when this request reaches the head of the queue
+	closeAfterSend bool                   // set by ReplyAndClose: the request becomes failed once its parts are sent
+	reason         string                 // why the connection closes
+	inline         [inlineFrameBytes]byte // holds a small frame
 }
 
 var requests = sync.Pool{New: func() any { return new(Request) }}
@@ -96,8 +100,9 @@ func (r *Request) ReplyBytes(b []byte, release func()) {
 // ReplyCopy sends a copy of b as the complete response. A response may stay queued for a long time, so a right-sized
 // copy is cheaper than pinning the caller's encoding buffer, which has grown to the largest response so far.
 func (r *Request) ReplyCopy(b []byte) {
-	if len(b) > pooledMax {
-		// Bypass the free list of large buffers: frames need it, and responses may be held for a long time.
+	if len(b) > maxPooledBytes {
+		// Allocate instead of taking a large buffer from the free list. Incoming frames need those buffers, and a response
+		// could hold one for a long time.
 		r.Reply(Part{Bytes: append([]byte(nil), b...)})
 		return
 	}
@@ -106,7 +111,7 @@ func (r *Request) ReplyCopy(b []byte) {
 	r.Reply(Part{Bytes: into.b[:n], Ref: into})
 }
 
-// ReplyNothing ends the request without a response (acks=0). It keeps its place in the order.
+// ReplyNothing ends the request without a response (acks=0). The request keeps its place in the connection's queue.
 func (r *Request) ReplyNothing() { r.Reply() }
 
 // Fail closes the connection after all earlier responses have been sent. reason is logged at debug level.
@@ -117,7 +122,7 @@ func (r *Request) Fail(reason string) {
 
 // ReplyAndClose sends b as the complete response, and then closes the connection as Fail does.
 func (r *Request) ReplyAndClose(b []byte, reason string) {
-	r.last, r.reason = true, reason
+	r.closeAfterSend, r.reason = true, reason
 	r.ReplyBytes(b, nil)
 }
 
@@ -125,7 +130,7 @@ func (r *Request) ReplyAndClose(b []byte, reason string) {
 // charged afterwards:
 //
 //	FreeFrame    still the whole frame
-//	Hold         the number of bytes that the handler names
+//	Hold         the number of bytes that the handler passes to Hold
 //	ReplaceBody  the size of the new body
 
 // FreeFrame frees the frame before the reply, so that a handler that has copied what it needs does not hold the memory
@@ -139,7 +144,7 @@ func (r *Request) FreeFrame() {
 
 // Hold frees the frame of a request that is about to wait. From then on the input budgets of the user and the process are
 // charged for the n bytes that the handler keeps, instead of for the frame. Body becomes invalid, and so does whatever
-// aliases it. Header stays valid, but its ClientID is cut to inlineFrame bytes. Hold must be called before the reply, and
+// aliases it. Header stays valid, but its ClientID is cut to inlineFrameBytes bytes. Hold must be called before the reply, and
 // does not allocate.
 func (r *Request) Hold(n int) {
 	if r.frame != nil {
@@ -159,7 +164,7 @@ func (r *Request) ReplaceBody(body []byte) {
 	r.Body = body
 }
 
-// ClientID returns the ID field of Client. It allocates only if the ID differs from that of the previous request.
+// ClientID returns the client ID, as in Client().ID. It allocates only if the ID differs from that of the previous request.
 func (r *Request) ClientID() string { return r.Conn.clientID(r.Header.ClientID) }
 
 // Client returns the sender of the request.
@@ -172,11 +177,12 @@ func (r *Request) Client() Client {
 	}
 }
 
-// complete ends the request with the response, which the caller has written to r.
+// complete ends the request with the response, which the caller has written to r. It records the request's timing, charges
+// the response to the output budgets, and publishes it after any delay.
 func (r *Request) complete() {
 	age := time.Since(r.Arrived)
 	r.Conn.loop.recordDuration(r.Header.APIKey, age)
-	// A delay for a quota counts as idle time, so the send phase begins only after it.
+	// The time of a request is measured by phase. A delay for a quota counts as idle time, so the send phase begins only after it.
 	r.EnterAt(PhaseIdle, age)
 	r.EnterAt(PhaseSend, age+r.delay)
 	r.chargeOutput()
@@ -194,7 +200,7 @@ func (r *Request) publish() {
 		return // Handler.Begin is still running, and the loop picks up the reply when it returns
 	}
 	if r.state.CompareAndSwap(stateWaiting, stateAnswered) {
-		r.Conn.loop.answered(r)
+		r.Conn.loop.postAnswer(r)
 		return
 	}
 	panic(fmt.Sprintf("server: request with API key %d and correlation ID %d was answered twice (state %d)",
@@ -203,17 +209,17 @@ func (r *Request) publish() {
 
 // releaseParts releases the references of the unsent parts.
 func (r *Request) releaseParts() {
-	for i := r.part; i < len(r.parts); i++ {
+	for i := r.partIndex; i < len(r.parts); i++ {
 		r.parts[i].release()
 	}
-	r.part = len(r.parts)
+	r.partIndex = len(r.parts)
 }
 
 // recycle returns the request to its pool.
 func (r *Request) recycle() {
 	r.frame.Release() // r.frame may be nil
 	parts := r.parts[:0]
-	if cap(parts) > keepParts {
+	if cap(parts) > maxRetainedParts {
 		parts = nil
 	}
 	// The fields are reset one by one, because assigning a whole Request would also clear the bytes of inline.
@@ -227,13 +233,13 @@ func (r *Request) recycle() {
 	r.next = nil
 	r.frame = nil
 	r.account = nil
-	r.charge, r.connCharge = 0, 0
-	r.queued, r.output = 0, 0
+	r.inputCharge, r.connCharge = 0, 0
+	r.queuedBytes, r.outputCharge = 0, 0
 	r.parts = parts
-	r.part, r.sent = 0, 0
+	r.partIndex, r.sentBytes = 0, 0
 	r.delay = 0
 	r.ready = false
-	r.failed, r.last = false, false
+	r.failed, r.closeAfterSend = false, false
 	r.reason = ""
 	r.state.Store(stateFree)
 	requests.Put(r)

@@ -7,9 +7,10 @@ import (
 )
 
 // This file sends large file ranges with sendfile. sendfile blocks if the data is not in the page cache, which would stall
-// every connection of the loop. So each piece is checked first, and a missing piece is loaded by a reader goroutine. Checks
-// and loads stop at the end of a block, an aligned 2 MiB of the file. A parameter named sent is the number of bytes of the
-// part that have already been sent.
+// every connection of the loop. So the loop first checks that the next piece of the range is cached. If it is not, a reader
+// goroutine loads it (coldread.go). Checks and loads stop at the end of a block, an aligned 2 MiB of the file.
+//
+// A file range is one Part of a response. A parameter named sent is the number of bytes of the part that have already been sent.
 
 // warmRange is the prefix of the current file range that is known to be in the page cache, because a check found it there
 // or a reader goroutine loaded it.
@@ -21,23 +22,23 @@ type warmRange struct {
 	part    *Part
 	end     int  // position in the part up to which data is cached
 	reading bool // a reader goroutine is loading more
-	next    int  // the value of end once the reader has finished
+	readEnd int  // the value of end once the reader has finished
 }
 
 // covers reports whether the next n bytes of p are known to be in the page cache.
 func (w *warmRange) covers(p *Part, sent, n int) bool { return w.part == p && sent+n <= w.end }
 
-// sendFile sends at most left bytes of the file range p, which is the current part of the response at the head of c's
-// queue. wait reports that the bytes must be loaded first or that the socket is full. In both cases the connection is
-// flushed again when it can continue.
-func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error) {
+// sendFile sends at most maxBytes of a file range, which must be the current part of the connection's oldest unsent response.
+// mustWait is true if the bytes must be loaded first or the socket is full. In both cases the connection is flushed again
+// when it can continue.
+func (l *loop) sendFile(c *Conn, p *Part, maxBytes int) (n int, mustWait bool, err error) {
 	r := c.head
-	want := l.cachedBytes(c, p, r.sent, left)
+	want := l.cachedBytes(c, p, r.sentBytes, maxBytes)
 	if want == 0 {
 		l.loadBlock(c) // readDone resumes sending
 		return 0, true, nil
 	}
-	off := p.Off + int64(r.sent)
+	off := p.Off + int64(r.sentBytes)
 	for {
 		n, err = unix.Sendfile(c.fd, p.Fd, &off, want)
 		if err != unix.EINTR {
@@ -45,13 +46,13 @@ func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error
 		}
 	}
 	switch {
-	case err == unix.EAGAIN: // the socket is full
+	case err == unix.EAGAIN: // the socket is full; arm asks for a flush when it is writable again
 		return 0, true, l.s.writable.arm(c)
 	case err != nil:
 		p.reportDiskError(err)
 		return 0, false, fmt.Errorf("sendfile at %d: %w", off, err)
 	case n == 0:
-		return 0, false, errShortFile(p, r.sent)
+		return 0, false, errShortFile(p, r.sentBytes)
 	}
 	l.n.fileBytes.Add(int64(n))
 	l.advanceOutput(c, n)
@@ -72,12 +73,12 @@ func (l *loop) cachedBytes(c *Conn, p *Part, sent, limit int) int {
 	return n
 }
 
-// loadBlock starts to load the file range at the head of c's queue, up to the end of its current block.
+// loadBlock starts to load the file range that the connection is sending, up to the end of the current block.
 func (l *loop) loadBlock(c *Conn) {
 	r := c.head
-	p := &r.parts[r.part]
-	off := p.Off + int64(r.sent)
-	l.readCold(c, r, r.part, r.sent, min(p.Len-r.sent, int(blockAfter(off)-off)))
+	p := &r.parts[r.partIndex]
+	off := p.Off + int64(r.sentBytes)
+	l.readCold(c, r, r.partIndex, r.sentBytes, min(p.Len-r.sentBytes, int(blockAfter(off)-off)))
 }
 
 // errShortFile returns the error for a file that ends within a response's range. The response's size has already been sent,
@@ -103,7 +104,7 @@ func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 		}
 	}
 	off := p.Off + int64(sent)
-	n := min(p.Len-sent, turnBytes, int(blockAfter(off)-off)) // turnBytes is the most that c sends in one turn
+	n := min(p.Len-sent, turnBytes, int(blockAfter(off)-off)) // after turnBytes, the loop serves other connections
 	if !l.prober.resident(p.Fd, off, n) {
 		return false
 	}

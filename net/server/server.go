@@ -15,8 +15,8 @@ import (
 	"millrace/net/wait"
 )
 
-// readBuffer is the size in bytes of each loop's gnet read buffer.
-const readBuffer = 64 << 10
+// readBufferBytes is the size in bytes of each loop's gnet read buffer.
+const readBufferBytes = 64 << 10
 
 // Server is a set of listeners and the loops that serve their connections.
 type Server struct {
@@ -28,28 +28,29 @@ type Server struct {
 	gnet       *gnet.Client // gnet's loops without its acceptor; see the package comment
 	loops      []*loop
 	listeners  []*Listener
-	writable   *writable     // the auxiliary epoll, which waits until full sockets can be written again
-	readers    *readerPools  // the goroutines that load file ranges into the page cache
-	limits     limits        // counts the connections and enforces their limits
-	logins     loginBudget   // bounds the memory of clients that have not authenticated
-	handshakes handshakes    // the state that TLS handshakes share
-	accounts   accounts      // the memory that each user holds
-	shortage   shortageTimes // since when request memory has been short
+	writable   *writableWatcher // an auxiliary epoll instance, which waits until full sockets can be written again
+	readers    *readerPools     // the goroutines that load file ranges into the page cache
+	limits     limits           // counts the connections and enforces their limits
+	logins     loginBudget      // bounds the memory of clients that have not authenticated
+	handshakes handshakes       // the state that TLS handshakes share
+	accounts   accounts         // the memory that each user holds
+	shortage   shortageTimes    // since when request memory has been short
 
 	stopping    atomic.Bool  // gnet is being stopped
 	inputBytes  atomic.Int64 // bytes of memory in unanswered requests
-	outBytes    atomic.Int64 // bytes of memory in unsent responses
+	outputBytes atomic.Int64 // bytes of memory in unsent responses
 	socketBytes atomic.Int64 // bytes in the kernel's queues, as last measured
 
+	// Totals since the start, and the latest refusal of a connection.
 	accepted, refused, acceptErrors, loginTimeouts atomic.Int64
 	lastRefusal                                    atomic.Pointer[Refusal]
 
-	acceptLog, refuseLog, badFrameLog, shedLog onceAMinute
+	acceptLog, refuseLog, badFrameLog, shedLog onceAMinute // each limits the rate of one kind of log message
 
-	stop       chan struct{}  // closed when shutdown begins
-	acceptors  sync.WaitGroup // the goroutines that accept, and those of TLS handshakes
-	ticking    sync.WaitGroup // the goroutine of tickLoops
-	shutdownMu sync.Mutex     // serializes Shutdown
+	stop          chan struct{}  // closed when shutdown begins
+	acceptors     sync.WaitGroup // the goroutines that accept, and those of TLS handshakes
+	tickGoroutine sync.WaitGroup // the goroutine of tickLoops
+	shutdownMu    sync.Mutex     // serializes Shutdown
 
 	closeGrace time.Duration // how long clients get to close their side at shutdown; set before the loops drain
 }
@@ -57,7 +58,7 @@ type Server struct {
 // Start binds all listeners and returns once they accept connections. It fails if a listener cannot be bound or gnet
 // does not behave as this package requires, and then leaves nothing running.
 func Start(o Options) (*Server, error) {
-	if err := o.complete(); err != nil {
+	if err := o.applyDefaultsAndValidate(); err != nil {
 		return nil, err
 	}
 	s := &Server{o: o, handler: o.Handler, log: o.Logger, stop: make(chan struct{})}
@@ -71,23 +72,23 @@ func Start(o Options) (*Server, error) {
 		s.listeners = append(s.listeners, ln)
 	}
 	var err error
-	if s.writable, err = startWritable(); err != nil {
+	if s.writable, err = startWritableWatcher(); err != nil {
 		s.closeListeners()
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	s.readers = &readerPools{size: o.Readers, pools: map[any]*readers{}}
+	s.readers = &readerPools{readersPerPool: o.Readers, pools: map[any]*readerPool{}}
 	if err := s.startLoops(); err != nil {
 		s.closeListeners()
 		s.stopAll()
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	s.logins.limit = o.MaxLoginMemory
-	// Allow half as many concurrent TLS key exchanges as there are loops, so that they leave processors for the loops. One
-	// address may use all of them while no other waits.
+	s.logins.limitBytes = o.MaxLoginMemory
+	// Allow half as many concurrent TLS key exchanges as there are loops, so that they leave processors for the loops. There
+	// is no lower limit per client address: one address may run all the exchanges while no other address waits.
 	exchanges := int64(max(o.Loops/2, 1))
 	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges /* perUser */)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
-	s.ticking.Go(s.tickLoops)
+	s.tickGoroutine.Go(s.tickLoops)
 	for _, ln := range s.listeners {
 		s.acceptors.Go(func() { s.accept(ln) })
 	}
@@ -98,10 +99,10 @@ func Start(o Options) (*Server, error) {
 // second. This package does not need the pool. Only a program that has no other use for gnet may call StopGnetPool.
 func StopGnetPool() { goroutine.DefaultWorkerPool.Release() }
 
-// startLoops starts gnet's loops, and wraps each in a loop. Each gets one end of a socket pair, its wakeup socket, through
-// which other goroutines can wake it.
+// startLoops starts gnet's event loops, and creates a value of the type loop for each. Each event loop polls one end of a
+// socket pair. Other goroutines wake it by writing to the other end, loop.wakeupSocket.
 func (s *Server) startLoops() error {
-	client, err := gnet.NewClient(&events{s: s}, gnet.WithNumEventLoop(s.o.Loops), gnet.WithReadBufferCap(readBuffer),
+	client, err := gnet.NewClient(&events{s: s}, gnet.WithNumEventLoop(s.o.Loops), gnet.WithReadBufferCap(readBufferBytes),
 		gnet.WithLogger(gnetLog{s.log}))
 	if err != nil {
 		return fmt.Errorf("event loops: %w", err)
@@ -112,23 +113,23 @@ func (s *Server) startLoops() error {
 	s.gnet = client
 	for i := range s.o.Loops {
 		l := &loop{s: s, index: i}
-		ours, theirs, err := socketPair()
+		writeEnd, polledEnd, err := socketPair()
 		if err != nil {
 			return err
 		}
-		l.wakeupSocket = ours
+		l.wakeupSocket = writeEnd
 		s.loops = append(s.loops, l)
 		// gnet picks the loop with the fewest connections, so each loop gets one wakeup socket.
-		wakeup, err := client.EnrollContext(theirs, l)
+		wakeup, err := client.EnrollContext(polledEnd, l)
 		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
 		// During the enrollment, events.OnOpen has set l.ev to the gnet loop that got the socket. If loopOf finds an earlier
 		// loop with the same value, gnet has put two wakeup sockets on one of its loops.
-		if l.ev == nil || s.loopOf(l.ev) != l {
+		if l.eventLoop == nil || s.loopOf(l.eventLoop) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
-		if l.epoll, err = epollOf(wakeup); err != nil {
+		if l.epollFd, err = epollOf(wakeup); err != nil {
 			return fmt.Errorf("event loop %d cannot pause reads; unsupported gnet version: %w", i, err)
 		}
 	}
@@ -138,7 +139,7 @@ func (s *Server) startLoops() error {
 // loopOf returns the loop that wraps ev, or nil.
 func (s *Server) loopOf(ev gnet.EventLoop) *loop {
 	for _, l := range s.loops {
-		if l.ev == ev {
+		if l.eventLoop == ev {
 			return l
 		}
 	}
@@ -175,12 +176,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		l.post(TaskFunc(l.drain))
 	}
 	err := s.awaitDrained(ctx)
-	s.ticking.Wait() // tickLoops ends once s.stop is closed
-	s.stopAll()      // also closes the connections that are still open because ctx has ended
+	s.tickGoroutine.Wait() // tickLoops ends once s.stop is closed
+	s.stopAll()            // also closes the connections that are still open because ctx has ended
 	return err
 }
 
-// stopAll stops the loops, the readers and the auxiliary epoll, and then does the work that the loops have not done.
+// stopAll stops the loops, the readers and the auxiliary epoll, and then runs the work that is still queued for the loops.
 func (s *Server) stopAll() {
 	if s.gnet != nil {
 		s.stopping.Store(true) // from here on, a failure to wake a loop is expected

@@ -122,7 +122,7 @@ func TestALongClientIDIsCut(t *testing.T) {
 	frame[12], frame[13] = 0x01, 0x91       // 401 bytes
 	c.send(frame)
 	c.want(1, nil)
-	if a := <-got; len(a.ID) != clientIDMax || a.ConnID == 0 {
+	if a := <-got; len(a.ID) != maxClientIDBytes || a.ConnID == 0 {
 		t.Fatalf("client id of %d bytes, connection %d", len(a.ID), a.ConnID)
 	}
 }

@@ -147,7 +147,7 @@ func TestUnreadResponsesOfOneUserAreBounded(t *testing.T) {
 			}
 			runtest.Until(t, 10*time.Second, "the responses are within the budget", func() bool {
 				st := s.Stats()
-				return st.Shed > 0 && st.OutputBytes+(st.InFlight-conns)*inlineFrame <= 4*budget
+				return st.Shed > 0 && st.OutputBytes+(st.InFlight-conns)*inlineFrameBytes <= 4*budget
 			})
 			other := dialTinyWindowFrom(t, s, 3)
 			for i := range int32(20) {

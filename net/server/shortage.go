@@ -21,8 +21,8 @@ type Shortage struct {
 
 // shortageTimes records when the states of a Shortage began. A time is zero while its state does not hold.
 type shortageTimes struct {
-	mu                 sync.Mutex
-	waiting, exhausted time.Time
+	mu                           sync.Mutex
+	waitingSince, exhaustedSince time.Time
 }
 
 // observe records one sample: the usage of request memory, and the number of connections that wait for it. The reserve
@@ -30,8 +30,8 @@ type shortageTimes struct {
 func (s *shortageTimes) observe(now time.Time, u usage, waiters int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waiting = holdsSince(s.waiting, now, waiters > 0)
-	s.exhausted = holdsSince(s.exhausted, now, u.free() < u.budget/32)
+	s.waitingSince = holdsSince(s.waitingSince, now, waiters > 0)
+	s.exhaustedSince = holdsSince(s.exhaustedSince, now, u.free() < u.budget/32) // the reserve is as large as the budget
 }
 
 // holdsSince returns the time since which a state has held, or zero if it does not hold now. since is the previous result.
@@ -45,15 +45,15 @@ func holdsSince(since, now time.Time, holds bool) time.Time {
 	return since
 }
 
-// at returns the durations of the Shortage.
-func (s *shortageTimes) at(now time.Time) (x Shortage) {
+// durationsAt returns a Shortage in which only Waiting and Exhausted are set.
+func (s *shortageTimes) durationsAt(now time.Time) (x Shortage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.waiting.IsZero() {
-		x.Waiting = now.Sub(s.waiting)
+	if !s.waitingSince.IsZero() {
+		x.Waiting = now.Sub(s.waitingSince)
 	}
-	if !s.exhausted.IsZero() {
-		x.Exhausted = now.Sub(s.exhausted)
+	if !s.exhaustedSince.IsZero() {
+		x.Exhausted = now.Sub(s.exhaustedSince)
 	}
 	return x
 }
@@ -61,15 +61,15 @@ func (s *shortageTimes) at(now time.Time) (x Shortage) {
 // Shortage returns the lack of request memory, or the zero Shortage if there is none. The state is sampled periodically,
 // by tickLoops.
 func (s *Server) Shortage() Shortage {
-	x := s.shortage.at(time.Now())
+	x := s.shortage.durationsAt(time.Now())
 	if x != (Shortage{}) {
 		x.User, x.UserBytes = s.accounts.largest((*account).requestMemory)
 	}
 	return x
 }
 
-// memoryWaiters returns the number of connections that are paused for request memory.
-func (s *Server) memoryWaiters() (n int64) {
+// countMemoryWaiters returns the number of connections that are paused for request memory.
+func (s *Server) countMemoryWaiters() (n int64) {
 	for _, l := range s.loops {
 		n += l.numMemoryWaiters.Load()
 	}

@@ -16,11 +16,12 @@ import (
 // of the limit. The sweep, a loop's periodic visit to each connection (deadline.go), also measures the sockets that are
 // paused or were not empty. Each measurement is charged to the server's total and to the account of the connection's user.
 //
-// Above half of the limit, socket memory is "short". The kernel is then told to accept little unsent data, so responses wait
-// in the server's own queues, where log data takes no memory. Above the limit, the users who hold the most lose connections.
+// Above half of the limit there is a shortage. The kernel is then told to accept little unsent data, so responses wait in
+// the server's own queues. Log data takes no memory there, because a queued response only refers to it. Above the limit, the
+// users who hold the most lose connections.
 
 const (
-	// restrictedUnsentBytes is TCP_NOTSENT_LOWAT while socket memory is short. The kernel may exceed it by one packet.
+	// restrictedUnsentBytes is TCP_NOTSENT_LOWAT during a shortage. The kernel may exceed it by one packet.
 	restrictedUnsentBytes = 16 << 10
 	// maxOrphanBytes is how much unsent data a closed connection may leave to the kernel, which keeps it for minutes.
 	maxOrphanBytes = 4 << 10
@@ -28,19 +29,19 @@ const (
 
 var errSocketMemory = errors.New("memory for socket buffers is exhausted")
 
-// socketMemory is what is known about the queues of one socket. Loop only.
+// socketMemory is what is known about the queues of one socket. Only the connection's event loop uses it.
 type socketMemory struct {
-	bytes      int64    // the memory of the queues at the last measurement
-	account    *account // to which bytes is charged
-	sent       int      // bytes written since the last measurement
-	restricted bool     // TCP_NOTSENT_LOWAT is set
+	measuredBytes int64    // the memory of the queues at the last measurement
+	account       *account // the account that is charged with measuredBytes
+	sentBytes     int      // bytes written since the last measurement
+	restricted    bool     // TCP_NOTSENT_LOWAT is set
 }
 
-// socketWatch is the state with which one loop enforces Options.MaxSocketBytes. Loop only.
+// socketWatch is the state with which one loop enforces Options.MaxSocketBytes. Only that loop uses it.
 type socketWatch struct {
-	sent  int64 // bytes sent since the loop last measured all of its sockets
-	due   bool  // the loop's next pass (iteration) measures them
-	short bool  // socket memory is short, so each socket gets TCP_NOTSENT_LOWAT before its next write
+	sentBytes      int64 // bytes sent since the loop last measured all of its sockets
+	measurementDue bool  // the loop's next iteration measures all of its sockets
+	shortage       bool  // there is a shortage, so each socket gets TCP_NOTSENT_LOWAT before its next write
 }
 
 // noteSent records that n bytes have been written to the socket of c, and schedules a measurement when one is due.
@@ -50,22 +51,22 @@ func (l *loop) noteSent(c *Conn, n int) {
 	if limit == 0 {
 		return
 	}
-	c.socket.sent += n
-	w.sent += int64(n)
+	c.socket.sentBytes += n
+	w.sentBytes += int64(n)
 	// Together, the loops send about a quarter of the limit between two measurements.
-	if !w.due && w.sent > limit/4/int64(len(l.s.loops)) {
-		w.due = true
-		l.notify() // schedules a pass, which calls limitSockets
+	if !w.measurementDue && w.sentBytes > limit/4/int64(len(l.s.loops)) {
+		w.measurementDue = true
+		l.notify() // schedules an iteration of the loop, which calls limitSockets
 	}
 }
 
-// restrictIfShort sets TCP_NOTSENT_LOWAT on the socket of c while socket memory is short, and resets it afterwards. It is
+// restrictDuringShortage sets TCP_NOTSENT_LOWAT on the socket of c during a shortage, and resets it afterwards. It is
 // called before each write.
-func (l *loop) restrictIfShort(c *Conn) {
-	if c.socket.restricted == l.sockets.short {
+func (l *loop) restrictDuringShortage(c *Conn) {
+	if c.socket.restricted == l.sockets.shortage {
 		return
 	}
-	c.socket.restricted = l.sockets.short
+	c.socket.restricted = l.sockets.shortage
 	unsent := 0 // the system's default
 	if c.socket.restricted {
 		unsent = restrictedUnsentBytes
@@ -73,10 +74,12 @@ func (l *loop) restrictIfShort(c *Conn) {
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) // the limit still holds without it
 }
 
-// measureSocket updates the charge for the socket of c, which includes the ciphertext that the socket has yet to accept.
+// measureSocket updates the charge for the socket of c. The charge covers the kernel's receive and send queues, and the TLS
+// ciphertext that the socket has yet to accept.
 func (l *loop) measureSocket(c *Conn) {
 	info := socketMemoryInfo(c.fd)
-	l.chargeSocket(c, int64(info[unix.SK_MEMINFO_RMEM_ALLOC])+int64(info[unix.SK_MEMINFO_WMEM_QUEUED])+int64(c.tls.heldBytes()))
+	kernelBytes := int64(info[unix.SK_MEMINFO_RMEM_ALLOC]) + int64(info[unix.SK_MEMINFO_WMEM_QUEUED])
+	l.chargeSocket(c, kernelBytes+int64(c.tls.heldBytes()))
 }
 
 // socketMemoryInfo returns the kernel's SO_MEMINFO, or zeros if the call fails.
@@ -92,21 +95,21 @@ func socketMemoryInfo(fd int) (info [unix.SK_MEMINFO_VARS]uint32) {
 func (l *loop) chargeSocket(c *Conn, bytes int64) {
 	m := &c.socket
 	if m.account != nil {
-		m.account.socket.Add(-m.bytes)
+		m.account.socketBytes.Add(-m.measuredBytes)
 	}
-	l.s.socketBytes.Add(bytes - m.bytes)
-	m.bytes = bytes
+	l.s.socketBytes.Add(bytes - m.measuredBytes)
+	m.measuredBytes = bytes
 	m.account = c.account.Load()
-	m.sent = 0 // the new charge covers what was written so far
+	m.sentBytes = 0 // the new charge covers what was written so far
 	if m.account != nil {
-		m.account.socket.Add(bytes)
+		m.account.socketBytes.Add(bytes)
 	}
 }
 
 // sweepSocket measures the socket of c if its queues can change although nothing is written to it: unread input collects
 // while c is paused, and a queue that was not empty may have drained.
 func (l *loop) sweepSocket(c *Conn) {
-	mayChange := c.paused || c.socket.bytes > 0
+	mayChange := c.paused || c.socket.measuredBytes > 0
 	if l.s.o.MaxSocketBytes > 0 && mayChange {
 		l.measureSocket(c)
 	}
@@ -120,18 +123,18 @@ func (l *loop) limitSockets() {
 	if limit == 0 {
 		return
 	}
-	if w.due || s.socketBytes.Load() > limit {
-		w.sent, w.due = 0, false
+	if w.measurementDue || s.socketBytes.Load() > limit {
+		w.sentBytes, w.measurementDue = 0, false
 		for _, c := range l.conns {
-			if c.socket.sent > 0 || c.socket.bytes > 0 {
+			if c.socket.sentBytes > 0 || c.socket.measuredBytes > 0 {
 				l.measureSocket(c)
 			}
 		}
 	}
 	total := s.socketBytes.Load()
-	// A shortage begins above half of the limit, but ends only at a quarter.
-	staysShort := w.short && total > limit/4
-	w.short = total > limit/2 || staysShort
+	// A shortage begins above half of the limit, but ends only at a quarter, so that the state does not flap.
+	staysShort := w.shortage && total > limit/4
+	w.shortage = total > limit/2 || staysShort
 	// A loop that is draining for shutdown closes its connections anyway.
 	if total > limit && !l.draining {
 		l.shedSockets()
@@ -141,15 +144,17 @@ func (l *loop) limitSockets() {
 // shedSockets closes connections, the fullest first, until the total is within the limit or this loop has no candidate
 // left. A connection is a candidate if its user holds more than half as much socket memory as the user who holds the most.
 func (l *loop) shedSockets() {
-	_, most := l.s.accounts.largest(func(a *account) int64 { return a.socket.Load() })
-	var full []*Conn
+	_, largestUserBytes := l.s.accounts.largest(func(a *account) int64 { return a.socketBytes.Load() })
+	var candidates []*Conn
 	for _, c := range l.conns {
-		if m := &c.socket; m.bytes > 0 && m.account != nil && m.account.socket.Load() > most/2 {
-			full = append(full, c)
+		m := &c.socket
+		isCharged := m.measuredBytes > 0 && m.account != nil
+		if isCharged && m.account.socketBytes.Load() > largestUserBytes/2 {
+			candidates = append(candidates, c)
 		}
 	}
-	slices.SortFunc(full, func(a, b *Conn) int { return cmp.Compare(b.socket.bytes, a.socket.bytes) })
-	for _, c := range full {
+	slices.SortFunc(candidates, func(a, b *Conn) int { return cmp.Compare(b.socket.measuredBytes, a.socket.measuredBytes) })
+	for _, c := range candidates {
 		if l.s.socketBytes.Load() <= l.s.o.MaxSocketBytes {
 			return
 		}
@@ -161,7 +166,7 @@ func (l *loop) shedSockets() {
 // releaseSocket ends the charge for a connection that is being closed. If the client has left responses unread, the
 // connection is reset, so that the kernel frees them.
 func (l *loop) releaseSocket(c *Conn) {
-	mayHoldMuch := c.socket.bytes+int64(c.socket.sent) > maxOrphanBytes // otherwise the system call is not needed
+	mayHoldMuch := c.socket.measuredBytes+int64(c.socket.sentBytes) > maxOrphanBytes // otherwise the system call is not needed
 	// A detached socket is still in use by its new owner (Request.Detach). At shutdown, clients must get their responses.
 	mustStayIntact := c.detached || l.draining
 	if mayHoldMuch && !mustStayIntact {

@@ -7,17 +7,17 @@ import (
 
 // Stats holds the server's statistics. The fields of the first group are gauges; the rest count events since Start.
 type Stats struct {
-	Connections int64 // open
+	Connections int64 // open connections
 	InFlight    int64 // requests whose response has not been sent
 	Paused      int64 // connections paused by backpressure or by a quota
-	Waiting     int64 // connections paused for request memory
+	Waiting     int64 // connections paused until request memory is available
 	InputBytes  int64 // bytes of memory in unanswered requests
 	OutputBytes int64 // bytes of memory in unsent responses
 	SocketBytes int64 // bytes in the kernel's socket queues, as last measured
 	Handshakes  int64 // TLS handshakes in progress
 	LoginBytes  int64 // estimated bytes of memory in handshakes and in connections that have yet to log in
 
-	Accepted     int64 // connections
+	Accepted     int64 // connections accepted
 	Refused      int64 // connections refused by a limit
 	AcceptErrors int64 // failed accepts, usually for lack of file descriptors
 
@@ -26,11 +26,12 @@ type Stats struct {
 	LoginTimeouts       int64 // connections closed: a handshake or a login took too long
 	LoginEvictions      int64 // connections closed: memory for handshakes and logins exhausted
 
-	Requests    int64
-	BytesIn     int64
-	BytesOut    int64
-	FileBytes   int64 // the part of BytesOut sent by sendfile
-	ColdReads   int64 // file ranges that were not in the page cache
+	Requests  int64
+	BytesIn   int64
+	BytesOut  int64
+	FileBytes int64 // the part of BytesOut sent by sendfile
+	ColdReads int64 // file ranges to be sent that were not in the page cache
+
 	SlowSenders int64 // connections closed: a request took too long to arrive
 	SlowReaders int64 // connections closed: no progress on queued output
 	Idle        int64 // connections closed: idle
@@ -40,8 +41,8 @@ type Stats struct {
 	Failed      int64 // connections closed by the handler
 }
 
-// counters are the statistics of one loop, so that loops do not share cache lines.
-// Written on the loop, read by anyone.
+// counters are one event loop's part of the Stats fields of the same names. Each loop has its own, so that loops do not share
+// cache lines. Only the loop writes them, and any goroutine may read them.
 type counters struct {
 	inFlight, paused                                    atomic.Int64
 	requests, bytesIn, bytesOut, fileBytes, coldReads   atomic.Int64
@@ -53,10 +54,10 @@ type counters struct {
 // Stats returns the current statistics. The fields are not an atomic snapshot.
 func (s *Server) Stats() Stats {
 	st := Stats{
-		Connections:  s.limits.open.Load(),
-		Waiting:      s.memoryWaiters(),
+		Connections:  s.limits.openConns.Load(),
+		Waiting:      s.countMemoryWaiters(),
 		InputBytes:   s.inputBytes.Load(),
-		OutputBytes:  s.outBytes.Load(),
+		OutputBytes:  s.outputBytes.Load(),
 		SocketBytes:  s.socketBytes.Load(),
 		Accepted:     s.accepted.Load(),
 		Refused:      s.refused.Load(),
@@ -97,6 +98,7 @@ func (o *onceAMinute) allow(now time.Time) bool {
 	if last != nil && now.Sub(*last) < time.Minute {
 		return false
 	}
-	escaping := now // &now would move now to the heap in every call, including those that return above
-	return o.last.CompareAndSwap(last, &escaping)
+	// Store the address of a copy. Taking the parameter's address would allocate in every call, even those that return above.
+	heapCopy := now
+	return o.last.CompareAndSwap(last, &heapCopy)
 }

@@ -102,7 +102,7 @@ func stallOverTLS(t *testing.T, level, option, value int) (held, charged int) {
 		c.Post(TaskFunc(func() {
 			before := socketMemoryInfo(c.fd)
 			c.loop.measureSocket(c)
-			held, charged = c.tls.heldBytes(), int(c.socket.bytes)-int(before[unix.SK_MEMINFO_WMEM_QUEUED]+before[unix.SK_MEMINFO_RMEM_ALLOC])
+			held, charged = c.tls.heldBytes(), int(c.socket.measuredBytes)-int(before[unix.SK_MEMINFO_WMEM_QUEUED]+before[unix.SK_MEMINFO_RMEM_ALLOC])
 			full <- c.armed && before == socketMemoryInfo(c.fd)
 		}))
 		return <-full
@@ -129,7 +129,7 @@ func TestHeldCiphertextCountsAsSocketMemoryOverTLS(t *testing.T) {
 
 func TestUnsentAnswersToKeyUpdatesAreBounded(t *testing.T) {
 	var m memoryConn
-	for answer := make([]byte, 27); len(m.out) <= maxControlOutput; {
+	for answer := make([]byte, 27); len(m.out) <= maxControlBytes; {
 		if _, err := m.Write(answer); err == errCiphertextFull {
 			return
 		}

@@ -5,8 +5,9 @@ import (
 	"io"
 )
 
-// decrypt consumes the ciphertext that gnet has read from c. While much of a large request frame is still missing, it also
-// reads more from the socket itself, up to readTurn bytes, after which the loop serves other connections.
+// decrypt consumes the ciphertext that gnet, the event loop library, has read from the connection. While much of a large
+// request frame is still missing, decrypt also reads more from the socket itself. It stops after readTurnBytes, so that the
+// loop can serve other connections.
 //
 // epoll would not report a complete TLS record that is left inside crypto/tls. decrypt therefore decrypts all complete
 // records, even if c pauses for backpressure meanwhile. The plaintext is then held until c resumes, like the input of a
@@ -17,16 +18,16 @@ func (l *loop) decrypt(c *Conn, ciphertext []byte) error {
 	bytesRead := 0
 	for {
 		t.buffers.in = ciphertext
-		t.received += len(ciphertext)
+		t.receivedBytes += len(ciphertext)
 		bytesRead += len(ciphertext)
 		if err := l.decryptBuffered(c); err != nil {
 			return err
 		}
-		if c.detached || t.ended {
+		if c.detached || t.clientClosed {
 			return nil // the handler has taken the socket, or the client has sent close_notify
 		}
-		socketDrained := len(ciphertext) < readBuffer // the last read did not fill its buffer
-		if socketDrained || bytesRead >= readTurn || !c.in.wantsDirectRead() {
+		socketDrained := len(ciphertext) < readBufferBytes // the last read did not fill its buffer
+		if socketDrained || bytesRead >= readTurnBytes || !c.in.wantsDirectRead() {
 			return nil // gnet reports any further input
 		}
 		ciphertext = l.tlsScratch().cipherIn[:]
@@ -76,15 +77,16 @@ func (t *tlsSession) read(b []byte) (n int, err error) {
 	n = copy(b, t.unread) // plaintext from before the server adopted the connection comes first
 	t.unread = t.unread[n:]
 	for n < len(b) && err == nil {
-		var more int
-		available := len(t.buffers.in)
-		more, err = t.conn.Read(b[n:])
-		n += more
-		// Limit the ciphertext that yields no plaintext, because crypto/tls may be buffering it.
-		t.withoutData += available - len(t.buffers.in)
-		if more > 0 {
-			t.withoutData = 0
-		} else if t.withoutData > maxWithoutData {
+		var decrypted int
+		ciphertextBefore := len(t.buffers.in)
+		decrypted, err = t.conn.Read(b[n:])
+		n += decrypted
+		// Count the ciphertext that crypto/tls has taken since it last returned plaintext. crypto/tls may be buffering all of it,
+		// so the read fails if a client sends too much.
+		t.bytesWithoutData += ciphertextBefore - len(t.buffers.in)
+		if decrypted > 0 {
+			t.bytesWithoutData = 0
+		} else if t.bytesWithoutData > maxBytesWithoutData {
 			err = errWithoutData
 		}
 	}
@@ -92,7 +94,7 @@ func (t *tlsSession) read(b []byte) (n int, err error) {
 	case nil, errNoInput: // b is full, or the ciphertext is used up
 		return n, nil
 	case io.EOF: // close_notify
-		t.ended = true
+		t.clientClosed = true
 		return n, nil
 	}
 	return n, fmt.Errorf("decrypt: %w", err)

@@ -17,19 +17,21 @@ import (
 // The plaintext stays in the connection's queue. It counts as sent only when the socket has accepted all of the piece's
 // ciphertext.
 
-// sendEncrypted is sendSome for a TLS connection. It encrypts and sends the next piece of the responses, of about left
-// bytes at most. If the socket has yet to accept the previous piece, it sends the rest of that piece instead. n is the
-// plaintext that now counts as sent. wait reports that nothing more can be sent until the socket has room or file data has
-// been loaded.
-func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
+// sendEncrypted is sendSome for a TLS connection. It encrypts and sends the next piece of the responses, which has at most
+// about maxBytes. If the socket has yet to accept the previous piece, it sends the rest of that piece instead.
+//
+// n is the number of plaintext bytes that now count as sent. wait reports that nothing more can be sent until the socket has
+// room or file data has been loaded.
+func (l *loop) sendEncrypted(c *Conn, maxBytes int) (n int, wait bool, err error) {
 	t := c.tls
-	if t.sealed == 0 { // no piece is under way
+	// t.sealedBytes is the plaintext size of the piece that is being sent, or 0 if there is none.
+	if t.sealedBytes == 0 {
 		g := &l.gather
 		defer g.reset()
-		if err := l.collect(c, min(left, c.sealBytes())); err != nil {
+		if err := l.collect(c, min(maxBytes, c.sealBytes())); err != nil {
 			return 0, true, err
 		}
-		if g.n == 0 {
+		if g.iovCount == 0 { // the gather is empty
 			return 0, true, nil // the next bytes are being loaded from the disk, and sending resumes when they are there
 		}
 		if err := t.seal(g, l.tlsScratch()); err != nil {
@@ -37,10 +39,10 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 			return 0, false, fmt.Errorf("encrypt: %w", err)
 		}
 		// Count only the overhead of TLS here. advanceOutput counts the plaintext.
-		l.n.bytesOut.Add(int64(len(t.buffers.out) - t.sealed))
+		l.n.bytesOut.Add(int64(len(t.buffers.out) - t.sealedBytes))
 	}
-	wasHeld := t.heldBytes()
-	more := c.head.unsentExceeds(t.sealed) // the response continues after this piece
+	heldBefore := t.heldBytes()
+	more := c.head.unsentExceeds(t.sealedBytes) // the response continues after this piece
 	sent, err := t.transmit(c.fd, more)
 	if err != nil {
 		return 0, false, err
@@ -48,12 +50,12 @@ func (l *loop) sendEncrypted(c *Conn, left int) (n int, wait bool, err error) {
 	if len(t.buffers.out) > 0 {
 		// The socket is full. The rest of the piece is sent when it becomes writable.
 		if sent > 0 {
-			c.stall.moved = l.now // progress postpones the timeout for slow readers
+			c.stall.lastSentAt = l.now // progress postpones the timeout for slow readers
 		}
-		l.noteSent(c, t.heldBytes()-wasHeld) // newly held ciphertext counts as memory of the socket
+		l.noteSent(c, t.heldBytes()-heldBefore) // newly held ciphertext counts as memory of the socket
 		return 0, true, l.s.writable.arm(c)
 	}
-	n, t.sealed = t.sealed, 0
+	n, t.sealedBytes = t.sealedBytes, 0
 	l.advanceOutput(c, n)
 	return n, false, nil
 }
@@ -67,23 +69,23 @@ func (c *Conn) sealBytes() int {
 }
 
 // collectPiece copies the next bytes of the large file range p from the page cache into the gather, because TLS cannot use
-// sendfile. sent is the number of bytes of p that have been sent already. It copies at most left bytes.
+// sendfile. sent is the number of bytes of p that have been sent already. It copies at most maxBytes.
 //
 // If the bytes are not cached, collectPiece copies nothing. If the gather is also empty, so that there is nothing else to
 // send, collectPiece starts to load the bytes.
-func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
+func (l *loop) collectPiece(c *Conn, p *Part, sent, maxBytes int) error {
 	g := &l.gather
-	n := l.cachedBytes(c, p, sent, min(left, scratchSize-g.used))
+	n := l.cachedBytes(c, p, sent, min(maxBytes, scratchSize-g.scratchUsed))
 	if n == 0 {
-		if g.n == 0 {
+		if g.iovCount == 0 {
 			l.loadBlock(c)
 		}
 		return nil
 	}
-	into := g.space(n)
+	into := g.scratchSpace(n)
 	off := p.Off + int64(sent)
 	const knownCached = true
-	got, err := l.prober.readNow(p.Fd, into, off, knownCached)
+	got, err := l.prober.readAt(p.Fd, into, off, knownCached)
 	switch {
 	case err != nil:
 		p.reportDiskError(err)
@@ -91,35 +93,36 @@ func (l *loop) collectPiece(c *Conn, p *Part, sent, left int) error {
 	case got == 0:
 		return errShortFile(p, sent)
 	}
-	g.used += got
+	g.scratchUsed += got
 	g.add(into[:got])
 	return nil
 }
 
 // unsentExceeds reports whether more than n bytes of the response remain to be sent.
 func (r *Request) unsentExceeds(n int) bool {
-	n += r.sent // count from the start of the current part, r.part, of which r.sent bytes have been sent
-	for i := r.part; i < len(r.parts) && n >= 0; i++ {
+	// Count from the start of the current part, r.partIndex, so add the bytes of that part that have been sent.
+	n += r.sentBytes
+	for i := r.partIndex; i < len(r.parts) && n >= 0; i++ {
 		n -= r.parts[i].size()
 	}
 	return n < 0
 }
 
-// seal encrypts the gather into the loop's scratch memory. Afterwards t.buffers.out is the ciphertext, and t.sealed is the
+// seal encrypts the gather into the loop's scratch memory. Afterwards t.buffers.out is the ciphertext, and t.sealedBytes is the
 // size of the plaintext.
 //
-// Each record is copied twice. crypto/tls copies it into a buffer of its own, to append the content type, and encrypts it
+// Each TLS record is copied twice. crypto/tls copies it into a buffer of its own, to append the content type, and encrypts it
 // there. memoryConn.Write copies it again, because that buffer is valid only during the call. Write could send the record
 // instead, but a system call and a packet for each record cost more than a copy within the CPU cache.
 func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 	m := &t.buffers
 	m.out = append(scratch.cipherOut[:0], m.out...) // what crypto/tls has already written, such as a key update, comes first
 	m.sealing = true
-	m.control = 0 // the alerts and key updates leave with this piece, so the count of their bytes starts anew
+	m.controlBytes = 0 // the alerts and key updates leave with this piece, so the count of their bytes starts anew
 	defer func() { m.sealing = false }()
-	t.sealed = g.bytes
+	t.sealedBytes = g.bytes
 	scratch.plainOut.Reset(t.conn)
-	for _, iov := range g.iov[:g.n] {
+	for _, iov := range g.iov[:g.iovCount] {
 		if _, err := scratch.plainOut.Write(unsafe.Slice(iov.Base, iov.Len)); err != nil {
 			return err
 		}
@@ -153,12 +156,12 @@ func (t *tlsSession) transmit(fd int, more bool) (n int, err error) {
 	switch {
 	case len(out) == 0: // all was sent, or the connection has failed
 		t.dropOutput()
-	case t.held == nil:
+	case t.heldOutput == nil:
 		// The rest must leave the scratch memory, which the next connection overwrites. The extra room is for the alerts and
 		// key updates that crypto/tls may append meanwhile.
-		t.held = getBuffer(len(out) + maxControlOutput)
-		t.buffers.out = t.held.b[:copy(t.held.b, out)]
-	default: // the rest is in t.held already
+		t.heldOutput = getBuffer(len(out) + maxControlBytes)
+		t.buffers.out = t.heldOutput.b[:copy(t.heldOutput.b, out)]
+	default: // the rest is in t.heldOutput already
 		t.buffers.out = out
 	}
 	return n, err
@@ -166,21 +169,22 @@ func (t *tlsSession) transmit(fd int, more bool) (n int, err error) {
 
 // heldBytes returns the memory of the ciphertext that waits for room in the socket. t may be nil.
 func (t *tlsSession) heldBytes() int {
-	if t == nil || t.held == nil {
+	if t == nil || t.heldOutput == nil {
 		return 0
 	}
-	return len(t.held.b)
+	return len(t.heldOutput.b)
 }
 
+// dropOutput discards the unsent ciphertext, and frees its buffer.
 func (t *tlsSession) dropOutput() {
-	t.held.Release()
-	t.held, t.buffers.out = nil, nil
+	t.heldOutput.Release()
+	t.heldOutput, t.buffers.out = nil, nil
 }
 
 // end tries to send the alert close_notify, and frees the session's output. OpenSSL reports a connection that ends without
 // the alert as an error. No alert is sent if the socket is full, or in the middle of a piece. end may be called twice.
 func (t *tlsSession) end(fd int) {
-	if t.sealed == 0 { // no piece is under way
+	if t.sealedBytes == 0 { // no piece is under way
 		_ = t.conn.CloseWrite() // queues the alert; if it fails, an earlier alert is in the buffer and is sent instead
 		if len(t.buffers.out) > 0 {
 			const more = false

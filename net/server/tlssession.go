@@ -19,37 +19,38 @@ const (
 	// restrictedSealBytes is the largest piece while socket memory is short (socketmemory_linux.go). It is smaller because
 	// the part of a piece that the socket does not accept stays in memory.
 	restrictedSealBytes = 2 * tlsconf.RecordBytes
-	// maxControlOutput bounds the alerts and the answers to key updates that wait to be sent with the next piece.
-	maxControlOutput = 4 << 10
-	// maxWithoutData bounds the ciphertext that a client may send without yielding plaintext. It is more than the largest
-	// record. Without it, crypto/tls would keep up to 256 KiB of an unfinished handshake message.
-	maxWithoutData = tlsconf.RecordBytes + 4<<10
+	// maxControlBytes bounds the alerts and the answers to key updates that wait to be sent with the next piece.
+	maxControlBytes = 4 << 10
+	// maxBytesWithoutData bounds the ciphertext that a client may send without yielding plaintext. It exceeds the largest
+	// TLS record. Without this bound, crypto/tls would keep up to 256 KiB of an unfinished handshake message.
+	maxBytesWithoutData = tlsconf.RecordBytes + 4<<10
 )
 
 // tlsSession is the TLS state of a connection after its handshake. Its tls.Conn reads from and writes to memory buffers,
-// and the loop moves the ciphertext between those and the socket (tlsinput.go, tlsoutput.go). Loop only.
+// and the event loop moves the ciphertext between those and the socket (tlsinput.go, tlsoutput.go). Only the connection's event
+// loop uses it.
 type tlsSession struct {
 	conn    *tls.Conn
 	socket  *tlsconf.Socket // the transport of conn; it forwards to buffers, or to a real socket after detach
 	buffers memoryConn
 	unread  []byte // plaintext that another component read from conn before Server.Adopt; it is the first input
 
-	// sealed is the number of plaintext bytes at the head of the connection's queue whose ciphertext is in buffers.out.
+	// sealedBytes is the number of plaintext bytes at the head of the connection's queue whose ciphertext is in buffers.out.
 	// They count as sent only when the socket has all of that ciphertext. So, as on a plaintext connection, an empty queue
 	// means that the socket has accepted every response.
-	sealed int
-	held   *buffer // takes the place of the loop's scratch memory for buffers.out while the socket is full
+	sealedBytes int
+	heldOutput  *buffer // holds buffers.out while the socket is full; otherwise buffers.out is in the loop's tlsScratch
 
-	handshakeBytes int // bytes received during the handshake, to estimate the session's memory
-	withoutData    int // bytes that crypto/tls has taken since it last returned plaintext
+	handshakeBytes   int // bytes received during the handshake, to estimate the session's memory
+	bytesWithoutData int // bytes that crypto/tls has taken since it last returned plaintext
 
-	received int  // bytes of ciphertext since the connection was opened, to estimate the memory of a login
-	ended    bool // the client has sent close_notify
+	receivedBytes int  // bytes of ciphertext since the connection was opened, to estimate its memory until it has logged in
+	clientClosed  bool // the client has sent close_notify
 }
 
 // tlsScratch is the memory that the TLS connections of one loop use in turn.
 type tlsScratch struct {
-	cipherIn, plainIn [readBuffer]byte
+	cipherIn, plainIn [readBufferBytes]byte
 	plainOut          *bufio.Writer                            // lets small parts share a TLS record
 	cipherOut         [maxSealBytes + tlsconf.RecordBytes]byte // with room for the headers and tags of the records
 }
@@ -64,9 +65,9 @@ func (l *loop) tlsScratch() *tlsScratch {
 
 // memoryConn is a transport that never blocks: the loop provides the input and takes the output.
 type memoryConn struct {
-	in, out []byte // ciphertext that has yet to be decrypted, and to be sent
-	sealing bool   // tlsSession.seal is encrypting responses; any other write is an alert or a key update
-	control int    // bytes of alerts and key updates written since the last piece of responses
+	in, out      []byte // ciphertext that waits to be decrypted (in) or sent (out)
+	sealing      bool   // tlsSession.seal is encrypting responses; any other write is an alert or a key update
+	controlBytes int    // bytes of alerts and key updates written since the last piece of responses
 }
 
 var (
@@ -90,8 +91,8 @@ func (m *memoryConn) Read(b []byte) (int, error) {
 // client could otherwise grow the buffer without limit by requesting key updates.
 func (m *memoryConn) Write(b []byte) (int, error) {
 	if !m.sealing {
-		m.control += len(b)
-		if m.control > maxControlOutput {
+		m.controlBytes += len(b)
+		if m.controlBytes > maxControlBytes {
 			return 0, errCiphertextFull
 		}
 	}

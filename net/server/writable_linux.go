@@ -7,19 +7,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writable tells a loop when a full socket can be written again. gnet has no callback for that, so the server has an
+// writableWatcher tells a loop when a full socket can be written again. gnet has no callback for that, so the server has an
 // auxiliary epoll with a goroutine of its own. A connection whose socket is full is "armed": it is registered here for one
 // event, and is not flushed until that event arrives. The event carries the connection ID rather than the descriptor,
 // because descriptors are reused.
-type writable struct {
-	epoll int
-	stop  int // eventfd that ends the goroutine
-	mu    sync.Mutex
-	conns map[uint64]*Conn // the registered connections by ID; guarded by mu
-	done  chan struct{}    // closed when the goroutine has ended
+type writableWatcher struct {
+	epollFd int
+	stopFd  int // an eventfd; writing to it ends the goroutine
+	mu      sync.Mutex
+	conns   map[uint64]*Conn // the registered connections by ID; guarded by mu
+	done    chan struct{}    // closed when the goroutine has ended
 }
 
-func startWritable() (*writable, error) {
+// startWritableWatcher creates the epoll and starts its goroutine.
+func startWritableWatcher() (*writableWatcher, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("epoll_create: %w", err)
@@ -29,28 +30,28 @@ func startWritable() (*writable, error) {
 		_ = unix.Close(epoll)
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	// Connection IDs start at 1, so ID 0 identifies the eventfd.
+	// The eventfd is registered with the ID 0, which no connection has because their IDs start at 1.
 	if err := unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, stop, &unix.EpollEvent{Events: unix.EPOLLIN}); err != nil {
 		_, _ = unix.Close(epoll), unix.Close(stop)
 		return nil, fmt.Errorf("epoll_ctl add eventfd: %w", err)
 	}
-	w := &writable{epoll: epoll, stop: stop, conns: map[uint64]*Conn{}, done: make(chan struct{})}
+	w := &writableWatcher{epollFd: epoll, stopFd: stop, conns: map[uint64]*Conn{}, done: make(chan struct{})}
 	go w.run()
 	return w, nil
 }
 
 // run wakes the loops of connections that have become writable. It blocks in epoll_wait on its own thread, because the
 // runtime's poller would deliver the event late when all processors are busy.
-func (w *writable) run() {
+func (w *writableWatcher) run() {
 	defer close(w.done)
 	events := make([]unix.EpollEvent, 256)
 	for {
-		n, err := unix.EpollWait(w.epoll, events, -1)
+		n, err := unix.EpollWait(w.epollFd, events, -1)
 		if err == unix.EINTR {
 			continue
 		}
 		if err != nil {
-			panic(fmt.Sprintf("server: epoll_wait on descriptor %d: %v", w.epoll, err))
+			panic(fmt.Sprintf("server: epoll_wait on descriptor %d: %v", w.epollFd, err))
 		}
 		for i := range events[:n] {
 			id := eventID(&events[i])
@@ -75,7 +76,7 @@ func (w *writable) run() {
 func eventID(e *unix.EpollEvent) uint64 { return uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32 }
 
 // arm requests one wakeup for c when its socket becomes writable. It must run on c's event loop.
-func (w *writable) arm(c *Conn) error {
+func (w *writableWatcher) arm(c *Conn) error {
 	ev := unix.EpollEvent{Events: unix.EPOLLOUT | unix.EPOLLONESHOT, Fd: int32(uint32(c.id)), Pad: int32(uint32(c.id >> 32))}
 	op := unix.EPOLL_CTL_MOD
 	if !c.inEpoll {
@@ -86,28 +87,28 @@ func (w *writable) arm(c *Conn) error {
 		c.inEpoll = true
 	}
 	c.armed = true
-	c.stall.wait(c.loop.now) // starts the timeout for a client that does not read
-	if err := unix.EpollCtl(w.epoll, op, c.fd, &ev); err != nil {
+	c.stall.begin(c.loop.now) // starts the timeout for a client that does not read
+	if err := unix.EpollCtl(w.epollFd, op, c.fd, &ev); err != nil {
 		return fmt.Errorf("epoll_ctl on the writable set: %w", err)
 	}
 	return nil
 }
 
 // forget removes a connection whose descriptor is about to be closed. It must run on c's event loop.
-func (w *writable) forget(c *Conn) {
+func (w *writableWatcher) forget(c *Conn) {
 	if !c.inEpoll {
 		return
 	}
 	c.inEpoll = false
-	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // an error means that it was not registered
+	_ = unix.EpollCtl(w.epollFd, unix.EPOLL_CTL_DEL, c.fd, nil) // an error means that it was not registered
 	w.mu.Lock()
 	delete(w.conns, c.id)
 	w.mu.Unlock()
 }
 
-// close ends the goroutine.
-func (w *writable) close() {
-	_, _ = unix.Write(w.stop, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // any nonzero 8-byte value makes an eventfd readable
+// close ends the goroutine, waits for it, and closes both descriptors.
+func (w *writableWatcher) close() {
+	_, _ = unix.Write(w.stopFd, []byte{1, 0, 0, 0, 0, 0, 0, 0}) // any nonzero 8-byte value makes an eventfd readable
 	<-w.done
-	_, _ = unix.Close(w.epoll), unix.Close(w.stop)
+	_, _ = unix.Close(w.epollFd), unix.Close(w.stopFd)
 }

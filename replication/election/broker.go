@@ -9,19 +9,23 @@ import (
 
 // This file has the events of a broker's life cycle: registration, heartbeats and unregistration. Each event builds its
 // Decision in a draft. It first changes the broker there. It then edits each partition that has a replica on the broker
-// (draft.affected). draft.review completes an edit: it updates the ISR, elects a leader if there is none, and adds the record.
+// (draft.affectedPartitions). draft.review completes an edit: it updates the ISR, elects a leader if there is none, and adds
+// the record.
+//
+// The ELR are a partition's eligible leader replicas (KIP-966): former members of the ISR that still have every committed
+// record.
 
 // Reasons for the changes that a broker's life cycle causes.
 const (
-	reasonRegistered     = "broker registered"
-	reasonUnregistered   = "broker unregistered"
-	reasonUnfenced       = "broker unfenced"
-	reasonSessionExpired = "broker missed its heartbeats"
-	reasonPortClosed     = "broker's port is closed"
-	reasonShutdown       = "controlled shutdown"
-	reasonLogDirFailed   = "log dir failed"
-	reasonMetadataLag    = "broker does not apply the metadata"
-	reasonRestarted      = "broker has restarted"
+	reasonRegistered        = "broker registered"
+	reasonUnregistered      = "broker unregistered"
+	reasonUnfenced          = "broker unfenced"
+	reasonSessionExpired    = "broker missed its heartbeats"
+	reasonConnectionRefused = "broker's port is closed"
+	reasonShutdown          = "controlled shutdown"
+	reasonLogDirFailed      = "log dir failed"
+	reasonMetadataLag       = "broker does not apply the metadata"
+	reasonRestarted         = "broker has restarted"
 )
 
 // Registration is a broker process's request to join the cluster.
@@ -29,16 +33,17 @@ type Registration struct {
 	ID          isr.BrokerID
 	Incarnation UUID   // random for each process
 	LogDirs     []UUID // the log dirs that the process has locked; a wiped disk must have a new ID
-	// Replaces is the epoch of the broker's registration in the process's copy of the metadata, or isr.NoBrokerEpoch.
-	// It keeps a delayed request of a dead process from displacing its successor.
+	// Replaces is the epoch of the broker's previous registration, as this process has found it in its copy of the metadata,
+	// or isr.NoBrokerEpoch. The check of this field keeps a delayed request of a dead process from displacing its successor.
 	Replaces isr.BrokerEpoch
 	// CleanShutdownEpoch is the broker epoch of the previous process if that flushed all logs before it exited, and
-	// otherwise isr.NoBrokerEpoch (KIP-966). A process must durably remove that proof before it writes to a log.
+	// otherwise isr.NoBrokerEpoch (KIP-966). A process must durably remove the marker of that clean shutdown before it
+	// writes to a log.
 	CleanShutdownEpoch isr.BrokerEpoch
 	// Damaged lists the partitions whose logs may lack records that were once on disk, because they are corrupt,
 	// missing or restored from a backup. The broker must remember them across restarts until Register has succeeded.
 	Damaged []PartitionID
-	// PredecessorExited is set by a controller that knows that the process of the replaced registration has exited. It
+	// PredecessorExited is set if the controller knows that the broker's previous process has exited. The field
 	// is not part of the broker's request.
 	PredecessorExited bool
 }
@@ -58,7 +63,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	old, known := st.Broker(r.ID)
 	switch {
 	case !known:
-		old.ID = r.ID // old is otherwise zero, like an unregistered broker; onLogDirs needs the ID
+		old.ID = r.ID // old is otherwise zero, like an unregistered broker; isInLogDirs needs the ID
 	case old.Incarnation == r.Incarnation: // a repeated request
 		return old.Epoch, Decision{}, nil
 	case old.Epoch != r.Replaces:
@@ -71,10 +76,10 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		// The old process has died without being fenced. Brokers that fail together must leave the ISRs together, so
 		// wait until it is known which other brokers have failed, and fence them too.
 		d.session(r.ID).presumeDead(now, reasonRestarted)
-		if d.awaitsOthers() {
+		if d.mustDelayFencing() {
 			return isr.NoBrokerEpoch, Decision{}, ErrAwaitingBrokers
 		}
-		d.fenceLost(r.ID) // fences all that are presumed dead except r.ID, which gets its new registration below
+		d.fencePresumedDead(r.ID) // fences all that are presumed dead except r.ID, which gets its new registration below
 	}
 	b := Broker{ID: r.ID, Incarnation: r.Incarnation, Status: Fenced, LogDirs: r.LogDirs}
 	if staysActive(st, old, r) {
@@ -88,10 +93,10 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		damaged[id] = true
 	}
 	cleanShutdown := known && r.CleanShutdownEpoch == old.Epoch
-	for p := range d.affected() {
+	for p := range d.affectedPartitions() {
 		e := newEdit(p, reasonRegistered)
 		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
-		mayLackRecords := damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed
+		mayLackRecords := damaged[p.ID] || !isInLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed
 		isOneOfSeveral := len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID)
 		if mayLackRecords {
 			// The replica must be in neither the ISR nor the ELR.
@@ -108,11 +113,11 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	// The broker epoch is the offset that the RegisterBroker record will have in the metadata log.
 	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)+len(d.brokerRecords)))
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
-	*d.session(r.ID) = session{lastHeartbeat: now, heard: true} // the registration counts as a heartbeat
+	*d.session(r.ID) = session{lastHeartbeat: now, hasSentHeartbeat: true} // the registration counts as a heartbeat
 	return b.Epoch, d.finish(), nil
 }
 
-// mayStillRun reports whether the process of the registration old may be running beside the one that has sent r.
+// mayStillRun reports whether the broker's previous process, which made the old registration, may still be running.
 func mayStillRun(old Broker, r Registration) bool {
 	if !old.Status.Running() || r.PredecessorExited {
 		return false
@@ -154,7 +159,7 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 	}
 	d := c.draft(st, now)
 	d.brokers = append(d.brokers, Broker{ID: id}) // the zero Status means unregistered
-	for p := range d.affected() {
+	for p := range d.affectedPartitions() {
 		e := newEdit(p, reasonUnregistered)
 		e.disqualify(id)
 		d.review(&e)
@@ -166,15 +171,15 @@ func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (D
 }
 
 // survivesCrash reports whether a crash loses none of the records that a replica of p has counted as stored. That holds
-// with the durability flush, and with replicated if there is only one replica, because both count only records on disk.
+// if only records on disk count as stored: with the durability isr.Flush, and with isr.Replicated if p has only one replica.
 func survivesCrash(p *Partition) bool {
 	replicatedAlone := p.Durability == isr.Replicated && len(p.Replicas) == 1
 	return p.Durability == isr.Flush || replicatedAlone
 }
 
-// onLogDirs reports whether b's replica of p is certainly in one of dirs. A replica that is not assigned to a log dir
-// yet may be in any log dir of b, so dirs must then include all of those.
-func onLogDirs(p *Partition, b *Broker, dirs []UUID) bool {
+// isInLogDirs reports whether the broker's replica of the partition is certainly in one of dirs. A replica that is not
+// assigned to a log dir yet may be in any of the broker's log dirs, so dirs must then include all of those.
+func isInLogDirs(p *Partition, b *Broker, dirs []UUID) bool {
 	if dir := p.directory(b.ID); dir != (UUID{}) {
 		return slices.Contains(dirs, dir)
 	}
@@ -188,8 +193,8 @@ type Heartbeat struct {
 	// NextMetadataOffset is the offset after the last record of the metadata log that the broker has applied.
 	NextMetadataOffset int64
 	WantShutdown       bool
-	FailedLogDirs      []UUID // all that have failed in this process (KIP-858)
-	Condition          Condition
+	FailedLogDirs      []UUID    // all log dirs that have failed since the process started (KIP-858)
+	Condition          Condition // the broker's report on its own health
 }
 
 // Heartbeat renews a broker's session and returns its new status, or ErrStaleBrokerEpoch.
@@ -205,35 +210,35 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	d := c.draft(st, now)
 	d.renew(now, h)
 	// The broker is caught up if it has applied the last Decision that changed its registration.
-	caughtUp := h.NextMetadataOffset >= d.session(h.ID).changedBefore
+	caughtUp := h.NextMetadataOffset >= d.session(h.ID).lastChangeEndOffset
 	var sameLogDirs []UUID // for changeBroker, nil means that the log dirs are unchanged
 	switch {
-	case h.failsLogDir(b):
+	case h.reportsNewDirFailure(b):
 		d.failLogDirs(b, without(b.LogDirs, h.FailedLogDirs...))
 	case h.WantShutdown && b.Status == Active:
 		d.changeBroker(b, Stopping, sameLogDirs, reasonShutdown)
-		d.reviewEach(d.affected(), reasonShutdown)
+		d.reviewEach(d.affectedPartitions(), reasonShutdown)
 	case h.WantShutdown && b.Status == Fenced, // it is in no ISR, so it need not be Stopping first
 		b.Status == Stopping && caughtUp:
 		d.changeBroker(b, Stopped, sameLogDirs, reasonShutdown)
 	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
-		// The lag must be well below the limit at which Tick would fence the broker again.
+		// The lag must be below half of the limit at which Tick fences a broker, so that it is not fenced again at once.
 		d.changeBroker(b, Active, sameLogDirs, reasonUnfenced)
-		d.reviewEach(d.affected(), reasonUnfenced)
+		d.reviewEach(d.affectedPartitions(), reasonUnfenced)
 	}
 	return d.broker(h.ID).Status, d.finish(), nil
 }
 
-// ChangesNothing reports whether all that Controller.Heartbeat would do with h is to renew the session of b. The caller
-// may then answer with b.Status while a commit is under way, and call Renew afterwards.
+// ChangesNothing reports whether Controller.Heartbeat would only renew the broker's session. The caller may then answer
+// with b.Status without waiting for a metadata commit that is under way, and call Renew afterwards.
 func (h Heartbeat) ChangesNothing(b Broker) bool {
 	remainsActive := b.Status == Active && !h.WantShutdown
 	keepsStatus := remainsActive || b.Status == Stopped
-	return h.Epoch == b.Epoch && !h.failsLogDir(b) && keepsStatus
+	return h.Epoch == b.Epoch && !h.reportsNewDirFailure(b) && keepsStatus
 }
 
-// failsLogDir reports whether h names a failed log dir that b's registration still lists as working.
-func (h Heartbeat) failsLogDir(b Broker) bool {
+// reportsNewDirFailure reports whether the heartbeat names a failed log dir that the registration still lists as working.
+func (h Heartbeat) reportsNewDirFailure(b Broker) bool {
 	return slices.ContainsFunc(h.FailedLogDirs, func(dir UUID) bool { return slices.Contains(b.LogDirs, dir) })
 }
 
@@ -241,8 +246,8 @@ func (h Heartbeat) failsLogDir(b Broker) bool {
 // leaves its ISR and ELR.
 func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	d.changeBroker(b, b.Status, remaining, reasonLogDirFailed)
-	for p := range d.affected() {
-		if !onLogDirs(&p, &b, remaining) {
+	for p := range d.affectedPartitions() {
+		if !isInLogDirs(&p, &b, remaining) {
 			e := newEdit(p, reasonLogDirFailed)
 			e.disqualify(b.ID)
 			d.review(&e)

@@ -52,8 +52,8 @@ type connectivity struct {
 	demoted []isr.BrokerID
 
 	// A newly reported link counts as cut only after a wait, in which further reports are collected (updateConnectivity).
-	collecting bool          // that wait is in progress
-	newSince   time.Duration // when it began
+	collecting      bool          // such a wait is in progress
+	collectingSince time.Duration // when the wait began
 }
 
 // reportedLinks returns the links between active brokers that one of their ends reports as cut.
@@ -68,7 +68,8 @@ func (d *draft) reportedLinks() map[link]bool {
 			}
 			// Skip an outdated report. If b had not yet applied the latest change to the other broker's registration, the
 			// report may be about the time before that broker became active.
-			if s.nextOffset < d.session(id).changedBefore {
+			hasSeenChange := s.nextMetadataOffset >= d.session(id).lastChangeEndOffset
+			if !hasSeenChange {
 				continue
 			}
 			if reported == nil {
@@ -94,9 +95,9 @@ func (d *draft) updateConnectivity() bool {
 	case len(known) == len(reported): // no link is new
 		c.collecting = false
 	case !c.collecting: // the first new link starts the wait
-		c.collecting, c.newSince = true, d.now
+		c.collecting, c.collectingSince = true, d.now
 		cut = known
-	case d.now-c.newSince < d.timeouts.Session/3: // still waiting
+	case d.now-c.collectingSince < d.timeouts.Session/3: // still waiting
 		cut = known
 	default: // the wait is over, so the new links count too
 		c.collecting = false
@@ -117,21 +118,25 @@ func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 	if len(links) == 0 {
 		return nil
 	}
-	leads := map[isr.BrokerID]int{}
+	ledPartitions := map[isr.BrokerID]int{}
 	for p := range d.st.PartitionsWhere(ledBy(endsOf(links)...)) {
-		leads[p.Leader]++
+		ledPartitions[p.Leader]++
 	}
-	for open := maps.Clone(links); len(open) > 0; {
-		degree := map[isr.BrokerID]int{}
-		for l := range open {
+	for uncovered := maps.Clone(links); len(uncovered) > 0; {
+		degree := map[isr.BrokerID]int{} // the number of uncovered links at each broker
+		for l := range uncovered {
 			degree[l[0]]++
 			degree[l[1]]++
 		}
-		worst := slices.MaxFunc(slices.Collect(maps.Keys(degree)), func(a, b isr.BrokerID) int {
-			return cmp.Or(cmp.Compare(degree[a], degree[b]), cmp.Compare(leads[b], leads[a]), cmp.Compare(a, b))
+		chosen := slices.MaxFunc(slices.Collect(maps.Keys(degree)), func(a, b isr.BrokerID) int {
+			return cmp.Or(
+				cmp.Compare(degree[a], degree[b]),               // the most links
+				cmp.Compare(ledPartitions[b], ledPartitions[a]), // then the fewest partitions
+				cmp.Compare(a, b),                               // then the highest ID
+			)
 		})
-		cover = append(cover, worst)
-		maps.DeleteFunc(open, func(l link, _ bool) bool { return l[0] == worst || l[1] == worst })
+		cover = append(cover, chosen)
+		maps.DeleteFunc(uncovered, func(l link, _ bool) bool { return l[0] == chosen || l[1] == chosen })
 	}
 	return cover
 }

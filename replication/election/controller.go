@@ -34,10 +34,11 @@ type Timeouts struct {
 	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
 	Session time.Duration
 	// CandidateWait is how long an election without an ISR waits for further candidates after the first one is
-	// available. It waits only a third of that if all running replicas have described their logs, and one is proven to have
-	// every committed record.
+	// available. Little is gained by waiting if all running replicas have described their logs, and one is proven to have
+	// every committed record. The election then waits only a third as long.
 	CandidateWait time.Duration
-	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
+	// QueryRetry is the interval at which the controller repeats an unanswered LogQuery, its request that a replica
+	// describe its log.
 	QueryRetry time.Duration
 }
 
@@ -45,7 +46,7 @@ type Timeouts struct {
 // has last confirmed it. That is longer than it takes to elect a new controller.
 func (t Timeouts) Lease() time.Duration { return 2 * t.Session }
 
-// maxMetadataLag returns for how long a broker's metadata may stand still before the broker is fenced.
+// maxMetadataLag returns for how long a broker may fail to apply new metadata before it is fenced.
 func (t Timeouts) maxMetadataLag() time.Duration { return 3 * t.Session }
 
 // DefaultTimeouts returns the time limits for production, which assume a heartbeat every 250 ms.
@@ -65,7 +66,7 @@ type Controller struct {
 	sessions map[isr.BrokerID]*session
 	lastTick time.Duration
 	links    connectivity // which brokers cannot reach each other
-	leaders  leaderReview // the state of MoveLeaders
+	leaders  leaderReview // what MoveLeaders remembers between calls
 
 	// pending holds the elections that wait for replicas to answer a LogQuery. pendingOrder has the same elections, in the
 	// order in which the ticks will review them. It may still have elections that have ended.
@@ -80,7 +81,7 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 		timeouts: t,
 		sessions: map[isr.BrokerID]*session{},
 		lastTick: now,
-		leaders:  leaderReview{deposed: map[PartitionID]time.Duration{}},
+		leaders:  leaderReview{nextDeposalAt: map[PartitionID]time.Duration{}},
 		pending:  map[PartitionID]*pendingElection{},
 	}
 	d := c.draft(st, now)
@@ -91,7 +92,7 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 	return c, d.finish()
 }
 
-// Tick fences the brokers whose sessions have expired or whose metadata stands still, and continues the pending
+// Tick fences the brokers whose sessions have expired or that have stopped applying metadata, and continues the pending
 // elections. It visits the partitions only if it fences a broker.
 func (c *Controller) Tick(st State, now time.Duration) Decision {
 	d := c.draft(st, now)
@@ -101,7 +102,8 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 	lateness := max(now-c.lastTick-c.timeouts.Session/4, 0)
 	c.lastTick = now
 
-	// Presume the brokers dead whose sessions have expired. Sessions last longer while no broker at all is heard.
+	// A broker whose session has expired is presumed dead. Sessions last longer while all brokers are silent; see
+	// allSilentFactor.
 	timeout := c.timeouts.Session
 	if c.HasOwnBroker && d.allSilentSince(now-timeout/2) {
 		timeout *= allSilentFactor
@@ -114,20 +116,20 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 		}
 	}
 
-	// Fence the brokers that are presumed dead. If none is fenced, fence at most one whose metadata stands still.
-	reason := d.fenceLost(noBroker)
+	// Fence the brokers that are presumed dead. If none is fenced, fence at most one that has stopped applying metadata.
+	reason := d.fencePresumedDead(noBroker)
 	if reason == "" {
 		reason = d.fenceOneLagging()
 	}
-	if fenced := reason != ""; fenced {
-		d.reviewEach(d.affected(), reason)
+	if reason != "" { // a broker was fenced
+		d.reviewEach(d.affectedPartitions(), reason)
 	} else {
 		d.reviewPending()
 	}
 	return d.finish()
 }
 
-// fenceOneLagging fences the first broker whose metadata stands still while that of the others advances. It returns the
+// fenceOneLagging fences the first broker that has stopped applying metadata while the others keep up. It returns the
 // reason, or "" if there is no such broker.
 func (d *draft) fenceOneLagging() (reason string) {
 	for b := range d.st.Brokers() {
@@ -139,7 +141,7 @@ func (d *draft) fenceOneLagging() (reason string) {
 	return ""
 }
 
-// allSilentFactor multiplies the session timeout while no broker is heard, not even the one in the controller's own
+// allSilentFactor multiplies the session timeout while no heartbeat arrives, not even from the broker in the controller's own
 // process. The fault is then more likely the controller's: under load its timer may run while its request handlers do
 // not. Fencing every broker would also give no partition a new leader.
 const allSilentFactor = 3
@@ -171,12 +173,14 @@ func (c *Controller) Steady(st State, now time.Duration) bool {
 		if s == nil {
 			return false
 		}
-		mayBeDead := s.lostBecause != "" || now-s.lastHeartbeat >= c.timeouts.Session/2
+		mayBeDead := s.presumedDeadReason != "" || now-s.lastHeartbeat >= c.timeouts.Session/2
 		if mayBeDead || s.condition.HasFault(c.timeouts.Session) {
 			return false
 		}
 	}
-	linksIntact := len(c.links.cut) == 0 && !c.links.collecting // collecting: a reported link does not count as cut yet
+	// A link between two brokers is cut if they cannot reach each other. While reports are being collected, a link has been
+	// reported but does not count as cut yet.
+	linksIntact := len(c.links.cut) == 0 && !c.links.collecting
 	return len(c.pending) == 0 && linksIntact
 }
 
@@ -221,7 +225,7 @@ func (d *draft) changeBroker(b Broker, status Status, logDirs []UUID, reason str
 	}
 	d.brokers = append(d.brokers, b)
 	record := BrokerChange{ID: b.ID, Epoch: b.Epoch, Status: status, LogDirs: logDirs, Reason: reason}
-	if status == Active && logDirs == nil { // the broker is unfenced; see brokerRecords
+	if status == Active && logDirs == nil { // an unfencing must precede the records about partitions; see brokerRecords
 		d.decision.Records = append(d.decision.Records, record)
 	} else {
 		d.brokerRecords = append(d.brokerRecords, record)
@@ -233,7 +237,7 @@ func (d *draft) changeBroker(b Broker, status Status, logDirs []UUID, reason str
 func (d *draft) finish() Decision {
 	d.decision.Records = append(d.decision.Records, d.brokerRecords...)
 	for _, b := range d.brokers {
-		d.session(b.ID).changedBefore = d.st.NextOffset() + int64(len(d.decision.Records))
+		d.session(b.ID).lastChangeEndOffset = d.st.NextOffset() + int64(len(d.decision.Records))
 	}
 	return d.decision
 }

@@ -26,26 +26,29 @@
 // restarts. Heartbeats make it active. A broker that is not active is in no ISR. A broker is fenced again:
 //
 //   - when it has been silent for the session timeout;
-//   - when its port is closed, without waiting for that timeout;
-//   - when its metadata stands still while that of the others advances.
+//   - when it refuses connections, without waiting for that timeout;
+//   - when its copy of the metadata stops advancing while that of the other brokers advances.
 //
 // Fencing a healthy broker costs an election, but no data. Brokers that fail together are fenced together (session.go).
 //
 // # Elections
 //
-// While the ISR is below min.insync.replicas the high watermark stands still, so a replica that leaves then keeps every
-// committed record. Such replicas are the eligible leader replicas (ELR, KIP-966). A partition without a leader gets:
+// While the ISR is below min.insync.replicas the high watermark cannot advance. A replica that leaves the ISR during that
+// time therefore keeps every committed record. Such replicas are the eligible leader replicas (ELR, KIP-966). A partition
+// without a leader gets:
 //
 //  1. the fittest member of the ISR (see Fitness below);
 //  2. else a replica that is proven to have every committed record (evidence.go). The controller asks all running
-//     replicas for their logs, and waits up to Timeouts.CandidateWait for them and for the members of the ELR;
+//     replicas for a report on their logs. It waits up to Timeouts.CandidateWait for the reports, and for the members of
+//     the ELR;
 //  3. else, on request or with unclean.leader.election.enable, the longest log among all replicas.
 //
 // A replica leaves the ELR when it is known that it may have lost records: its log dir has failed or was replaced, its
-// log is damaged, or its broker crashed and the durability is not flush.
+// log is damaged, or its broker has crashed.
 //
-// With the durability flush a crash loses no records, so the replica stays in the ELR. But a disk that was rolled back
-// looks the same as one that lost power. Such a member of the ELR is therefore marked as unverified.
+// The exception is a topic whose durability setting is "flush", so that records are on disk before they are acknowledged.
+// A crash then loses no committed records, and the replica stays in the ELR. But a disk that was rolled back looks the same
+// as one that lost power. A member of the ELR whose broker has crashed is therefore marked as unverified.
 //
 // Step 2 needs one of these sets of reports from the members of the ELR:
 //
@@ -53,8 +56,8 @@
 //   - the reports of max(2, min.insync.replicas) members;
 //   - the reports of all members.
 //
-// The longest of those logs is the reference, unless another replica's high watermark is beyond its end. Without a
-// reference, the partition waits.
+// The longest of those logs is taken to have every committed record, and is called the reference. A log cannot be the
+// reference if another replica's high watermark is beyond its end. Without a reference, the partition waits for a leader.
 //
 // A replica outside the ELR can win step 2 only if it has stored all committed records of the reference. A higher last
 // epoch is not enough, because a leader commits records of earlier epochs without writing any in its own (Figure 8 of
@@ -71,9 +74,10 @@
 //
 // # Reassignment
 //
-// A reassignment grows, catches up, then shrinks (KIP-455). One record adds the new replicas and marks those to be
-// removed. The record that takes the last new replica into the ISR also drops the marked ones, and names a new leader if
-// the old one is among them. Until then the replication factor, which limits min.insync.replicas, is the original one.
+// A reassignment adds replicas, waits for them to catch up, and then removes the old ones (KIP-455). One record adds the
+// new replicas and marks those to be removed. The record that takes the last new replica into the ISR also drops the
+// marked ones, and names a new leader if the old one is among them. Until then the replication factor, which limits
+// min.insync.replicas, is the original one.
 //
 // The reassignment waits until every new replica is in the ISR. It then completes if all target replicas are in sync. If
 // some are not, it completes only if the remaining ISR has at least min.insync.replicas members, and at least as many
@@ -95,26 +99,26 @@
 // # Differences from Kafka
 //
 // A change of min.insync.replicas clears the ELR only if the ISR is then large enough. In all other cases the high
-// watermark still stands still, and clearing the ELR could leave an offline partition without any candidate.
+// watermark still cannot advance, and clearing the ELR could leave an offline partition without any candidate.
 //
 // Kafka cancels a reassignment even if that takes the ISR below the minimum. It also loses track of the original replicas
 // when one reassignment replaces another.
 //
 // Kafka moves a member of the ELR that has crashed to LastKnownELR, and never elects it cleanly. Here an unverified member
-// is in both lists.
+// is in both the ELR and LastKnownELR.
 //
 // A partition with one replica is always led by it when it is available, because there is no other copy to wait for.
 //
-// A refused AlterPartition raises the partition epoch, and a registration names the one that it replaces. Both keep a
-// delayed request from taking effect.
+// A refused AlterPartition raises the partition epoch, and a broker's registration names the registration that it replaces.
+// Both rules keep a delayed request from taking effect.
 //
 // # Limits
 //
-// A crash just after a topic's durability has changed to flush is taken to be harmless, although
+// A crash just after a topic's durability has changed to "flush" is taken to be harmless, although
 // the records from before the change may not have been flushed yet.
 //
 // A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. If the
-// others then crash, the partition needs two of them.
+// remaining members then crash, an election needs the reports of at least two of them.
 //
 // A replica whose broker has not crashed is trusted unless another replica's high watermark contradicts it.
 //

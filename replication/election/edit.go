@@ -8,8 +8,11 @@ import (
 	"millrace/segment/invariant"
 )
 
-// This file turns a change to a partition into a record. An event starts an edit, makes its own changes to it, and
-// passes it to draft.review, which restores the invariants of the package and compares the result with the old state.
+// This file turns a change to a partition into a metadata record. The handler of an event, such as the fencing of a broker,
+// starts an edit, makes its own changes to the edit, and passes it to draft.review. (A draft is the Decision that the handler
+// is building.) review restores the invariants of the package, and compares the result with the old state.
+//
+// ELR stands for eligible leader replicas (KIP-966): replicas outside the ISR that still have every committed record.
 
 // edit is a change to one partition that is being made. Its slices are replaced, never modified.
 type edit struct {
@@ -23,16 +26,17 @@ type edit struct {
 type editKind uint8
 
 const (
-	ifChanged editKind = iota // only if a field has changed
-	always                    // in any case, because the partition epoch must rise
-	unclean                   // in any case, and the record says that the new leader may lack committed records
+	recordIfChanged editKind = iota // only if a field has changed
+	recordAlways                    // in any case, because the partition epoch must rise
+	recordUnclean                   // in any case, and the record says that the new leader may lack committed records
 )
 
 func newEdit(p Partition, reason string) edit { return edit{Partition: p, old: p, reason: reason} }
 
-// setISR replaces the ISR, updates the ELR, and leaves the partition without a leader if the leader is not among
-// members. The high watermark cannot advance while the ISR is below the minimum, so the replicas that leave then keep
-// every committed record, and become eligible leaders (KIP-966). An ISR that reaches the minimum clears the ELR.
+// setISR replaces the ISR, updates the ELR, and leaves the partition without a leader if the leader is not among members.
+//
+// The high watermark cannot advance while the ISR is smaller than min.insync.replicas. If the new ISR is that small, the
+// replicas that leave it therefore keep every committed record, and enter the ELR. Otherwise the ELR is cleared.
 func (e *edit) setISR(members []isr.BrokerID) {
 	former := e.ISR
 	e.ISR = members
@@ -66,7 +70,8 @@ func without[T comparable](s []T, removed ...T) []T {
 
 // available reports whether the replica of p on a broker can be the leader or be in the ISR.
 func (d *draft) available(p *Partition, id isr.BrokerID) bool {
-	b, dir := d.broker(id), p.directory(id)
+	b := d.broker(id)
+	dir := p.directory(id)
 	if b.Status != Active {
 		return false
 	}
@@ -74,8 +79,8 @@ func (d *draft) available(p *Partition, id isr.BrokerID) bool {
 	return slices.Contains(b.LogDirs, dir) || mayUseAnyDir
 }
 
-// affected iterates over the partitions that have a replica on a broker that the draft has changed.
-func (d *draft) affected() iter.Seq[Partition] {
+// affectedPartitions iterates over the partitions that have a replica on a broker that the draft has changed.
+func (d *draft) affectedPartitions() iter.Seq[Partition] {
 	ids := make([]isr.BrokerID, len(d.brokers))
 	for i, b := range d.brokers {
 		ids[i] = b.ID
@@ -132,15 +137,15 @@ func (d *draft) addPartitionChange(e *edit) {
 	c := PartitionChange{
 		ID:          e.ID,
 		Leader:      LeaderUnchanged,
-		ISR:         changed(e.old.ISR, e.ISR),
-		ELR:         changed(e.old.ELR, e.ELR),
-		Unverified:  changed(e.old.Unverified, e.Unverified),
-		Directories: changed(e.old.Directories, e.Directories),
-		Replicas:    changed(e.old.Replicas, e.Replicas),
-		Adding:      changed(e.old.Adding, e.Adding),
-		Removing:    changed(e.old.Removing, e.Removing),
+		ISR:         listIfChanged(e.old.ISR, e.ISR),
+		ELR:         listIfChanged(e.old.ELR, e.ELR),
+		Unverified:  listIfChanged(e.old.Unverified, e.Unverified),
+		Directories: listIfChanged(e.old.Directories, e.Directories),
+		Replicas:    listIfChanged(e.old.Replicas, e.Replicas),
+		Adding:      listIfChanged(e.old.Adding, e.Adding),
+		Removing:    listIfChanged(e.old.Removing, e.Removing),
 		Reason:      e.reason,
-		Unclean:     e.kind == unclean,
+		Unclean:     e.kind == recordUnclean,
 	}
 	if c.Replicas != nil {
 		c.Directories = e.Directories // the two lists are parallel, so a record with replicas needs both
@@ -153,13 +158,14 @@ func (d *draft) addPartitionChange(e *edit) {
 	reassigns := c.Replicas != nil || c.Adding != nil || c.Removing != nil
 	c.Reassigned = reassigns && !e.Reassigning() // a reassignment ends with this change
 	changesISROrELR := c.ISR != nil || c.ELR != nil || c.Unverified != nil
-	if e.kind == always || reassigns || changesISROrELR || c.Leader != LeaderUnchanged || c.Directories != nil {
+	if e.kind == recordAlways || reassigns || changesISROrELR || c.Leader != LeaderUnchanged || c.Directories != nil {
 		d.decision.Records = append(d.decision.Records, c)
 	}
 }
 
-// changed returns the value of a record's field: nil if the list has not changed, and otherwise never nil.
-func changed[T comparable](old, next []T) []T {
+// listIfChanged returns the value for a list field of a PartitionChange, in which nil means "unchanged". It returns nil if
+// the two lists are equal, and otherwise a copy of next that is not nil even if it is empty.
+func listIfChanged[T comparable](old, next []T) []T {
 	if slices.Equal(old, next) {
 		return nil
 	}

@@ -9,18 +9,20 @@ import (
 )
 
 // This file elects leaders. An election from the ISR is immediate. Without an ISR, the controller must first ask the
-// replicas where their logs end (draft.gather), so the election stays pending over several events. Each report from a
+// replicas where their logs end (draft.gatherReports), so the election stays pending over several events. Each report from a
 // replica, and each tick, calls draft.review for the partition. That calls draft.elect again, until a leader is chosen.
 //
-// A draft is the Decision that one event is building. An edit is the change to one partition within it.
+// A draft is the Decision that one event is building. An edit is the change to one partition within it. The ELR are the
+// eligible leader replicas (KIP-966), which have left the ISR but should still have every committed record. A replica's
+// fitness says how well it would serve as the leader (fitness.go).
 
 // Reasons for elections.
 const (
-	reasonEligible  = "elected from the eligible leader replicas"
-	reasonUnclean   = "unclean election"
-	reasonSole      = "the only replica is back"
-	reasonPreferred = "preferred leader restored"
-	reasonWaiting   = "election without an ISR"
+	reasonEligible    = "elected from the eligible leader replicas"
+	reasonUnclean     = "unclean election"
+	reasonOnlyReplica = "the only replica is back"
+	reasonPreferred   = "preferred leader restored"
+	reasonWaiting     = "election without an ISR"
 )
 
 // pendingElection is an election without an ISR. It compares the logs of the candidates.
@@ -29,9 +31,9 @@ type pendingElection struct {
 	// leaderEpoch is the epoch in which the partition has no leader. Reports from other epochs are stale.
 	leaderEpoch      isr.LeaderEpoch
 	uncleanRequested bool           // ElectUnclean was called
-	blocked          bool           // the partition has already been reported in Decision.Blocked
+	reportedBlocked  bool           // the partition has already been reported in Decision.Blocked
 	deadline         time.Duration  // when to stop waiting for further candidates
-	queryAt          time.Duration  // when to repeat the queries
+	requeryAt        time.Duration  // when to repeat the queries
 	queried          []isr.BrokerID // the brokers that were asked since the queries were last repeated
 	reports          []LogReport    // the latest from each broker
 }
@@ -50,11 +52,11 @@ func (d *draft) elect(e *edit) {
 	switch {
 	case slices.ContainsFunc(e.ELR, available):
 		d.electEligible(e, uncleanAllowed)
-	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]): // original ignores a reassignment
+	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.originalReplicas()[0]): // original: the replicas before a reassignment
 		// The partition's only replica is back, but may have lost records. No other complete copy exists, so waiting
 		// cannot bring them back. The logs are still compared, because a replica that a reassignment is adding may have
 		// copied more than the original has left.
-		d.electLongest(e, reasonSole)
+		d.electLongest(e, reasonOnlyReplica)
 	case uncleanAllowed && slices.ContainsFunc(e.Replicas, available):
 		d.electLongest(e, reasonUnclean)
 	default:
@@ -68,13 +70,13 @@ func (d *draft) elect(e *edit) {
 func (d *draft) electEligible(e *edit, uncleanAllowed bool) {
 	leader := e.ELR[0] // a partition's only replica needs no comparison
 	if len(e.Replicas) > 1 {
-		reports, complete := d.gather(e, e.ELR) // asks all available replicas, and waits for ELR members that are down
+		reports, complete := d.gatherReports(e, e.ELR) // asks all available replicas, and waits for ELR members that are down
 		if !complete {
 			return // the election stays pending; the next report or tick continues it
 		}
 		safe := reports.safeLeaders(&e.Partition)
 		if len(safe) == 0 {
-			d.lackSafeLeader(e, uncleanAllowed)
+			d.handleNoSafeLeader(e, uncleanAllowed)
 			return
 		}
 		leader = d.safestLeader(&e.Partition, safe)
@@ -84,38 +86,41 @@ func (d *draft) electEligible(e *edit, uncleanAllowed bool) {
 	e.reason = reasonEligible
 }
 
-// lackSafeLeader handles an election in which no replica is proven to have every committed record. It holds an unclean
+// handleNoSafeLeader handles an election in which no replica is proven to have every committed record. It holds an unclean
 // election if that is allowed, and otherwise reports the partition as blocked, once.
-func (d *draft) lackSafeLeader(e *edit, uncleanAllowed bool) {
+func (d *draft) handleNoSafeLeader(e *edit, uncleanAllowed bool) {
 	p := d.pendingFor(e) // not nil, because the caller has gathered reports
 	if uncleanAllowed {
 		d.electLongest(e, reasonUnclean)
-	} else if !p.blocked {
-		p.blocked = true
+	} else if !p.reportedBlocked {
+		p.reportedBlocked = true
 		d.decision.Blocked = append(d.decision.Blocked, e.ID)
 	}
 }
 
 // electLongest holds an unclean election among all replicas. Once the reports are complete, it takes the log with the
-// highest last epoch and end offset. Logs that end below another replica's high watermark are left out (evidence.unrefuted).
+// highest last epoch and end offset. A log that ends below another replica's high watermark lacks committed records, so
+// evidence.reachingHighWatermark leaves it out.
 func (d *draft) electLongest(e *edit, reason string) {
 	if len(e.Replicas) == 1 {
 		e.electUnclean(e.Replicas[0], reason)
 		return
 	}
-	reports, complete := d.gather(e, e.Replicas)
+	reports, complete := d.gatherReports(e, e.Replicas)
 	if !complete || len(reports) == 0 {
 		return // the election stays pending; the next report or tick continues it
 	}
-	e.electUnclean(reports.unrefuted(&e.Partition).longest().Broker, reason)
+	e.electUnclean(reports.reachingHighWatermark(&e.Partition).longest().Broker, reason)
 }
 
-// electUnclean makes id's log authoritative. The former eligible leaders may differ from it, so they are eligible no more.
+// electUnclean makes a replica the leader and the only member of the ISR. The logs of the ELR may differ from the new
+// leader's log, so the ELR is cleared.
 func (e *edit) electUnclean(id isr.BrokerID, reason string) {
 	e.Leader = id
 	e.ISR = []isr.BrokerID{id}
 	e.ELR = nil
-	e.kind, e.reason = unclean, reason
+	e.kind = recordUnclean
+	e.reason = reason
 }
 
 // leaderlessEpoch returns the leader epoch that the partition will have if this edit leaves it without a leader. Losing
@@ -146,7 +151,7 @@ func (d *draft) startElection(e *edit) *pendingElection {
 	return p
 }
 
-// report returns the report that b has sent in its current broker epoch, or nil.
+// report returns the report that a broker has sent in its current broker epoch, or nil.
 func (p *pendingElection) report(b Broker) *LogReport {
 	for i := range p.reports {
 		if r := &p.reports[i]; r.Broker == b.ID && r.BrokerEpoch == b.Epoch {
@@ -164,8 +169,8 @@ const maxPendingPerTick = 2500
 // reviewed election goes to the back of the queue, so the next tick continues with the others.
 func (d *draft) reviewPending() {
 	reviewed := 0
-	// left keeps the loop from reaching the elections that it has put back.
-	for left := len(d.pendingOrder); left > 0 && reviewed < maxPendingPerTick; left-- {
+	// Count down from the queue's initial length, so that the loop does not reach the elections that it has put back.
+	for remaining := len(d.pendingOrder); remaining > 0 && reviewed < maxPendingPerTick; remaining-- {
 		pending := d.pendingOrder[0]
 		d.pendingOrder[0] = nil
 		d.pendingOrder = d.pendingOrder[1:]
@@ -179,7 +184,7 @@ func (d *draft) reviewPending() {
 		}
 		e := newEdit(p, reasonWaiting)
 		d.review(&e)
-		d.pendingOrder = append(d.pendingOrder, pending) // if the review has ended it, its next turn drops it
+		d.pendingOrder = append(d.pendingOrder, pending) // if the election has just ended, its next turn drops it
 		reviewed++
 	}
 }
@@ -246,13 +251,13 @@ func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit 
 	// Brokers report the other brokers that they cannot reach (condition.go). The link between two brokers counts as cut
 	// only some time after the first such report. Until then, give no leadership to either of them, because they might
 	// lose it again at once.
-	newlyCut := d.reportedLinks()
-	maps.DeleteFunc(newlyCut, func(l link, _ bool) bool { return d.links.cut[l] })
-	suspects := endsOf(newlyCut)
-	displaced := func(leader isr.BrokerID, replicas []isr.BrokerID) bool {
+	suspectLinks := d.reportedLinks()
+	maps.DeleteFunc(suspectLinks, func(l link, _ bool) bool { return d.links.cut[l] })
+	suspects := endsOf(suspectLinks) // the brokers at either end of those links
+	shouldRestore := func(leader isr.BrokerID, replicas []isr.BrokerID) bool {
 		return leader != replicas[0] && !slices.Contains(suspects, replicas[0])
 	}
-	for p := range st.PartitionsWhere(displaced) {
+	for p := range st.PartitionsWhere(shouldRestore) {
 		if len(d.decision.Records) >= limit {
 			break
 		}
@@ -261,6 +266,7 @@ func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit 
 	return d.finish()
 }
 
+// electPreferred adds the election of a partition's preferred leader to the draft. Its errors are those of ElectPreferred.
 func (d *draft) electPreferred(p Partition) error {
 	preferred := p.Replicas[0]
 	if p.Leader == preferred {

@@ -9,9 +9,9 @@ import (
 )
 
 // This file compares the logs of the replicas in an election without an ISR. The aim is a safe leader: one that has
-// every committed record. Membership in the ELR alone does not prove that, because a replica may have lost records
-// without knowing it, as when its disk was rolled back. Each replica therefore reports its log (isr.Summary), and the
-// reports are checked against each other. The rule is in safeLeaders.
+// every committed record. Membership in the ELR (eligible leader replicas, KIP-966) alone does not prove that. A replica
+// may have lost records without knowing it, as when its disk was rolled back. Each replica therefore reports its log
+// (isr.Summary), and the reports are checked against each other. The rule is in safeLeaders.
 //
 // A report has two ends. EndOffset is the log end offset. StoredOffset is the end of the records that count as stored
 // under the topic's durability, and is 0 if the log is damaged.
@@ -22,13 +22,14 @@ import (
 // evidence holds the reports of a partition's available replicas, in the order of the replicas.
 type evidence []*LogReport
 
-// gather asks every available replica for its log, and returns the answers so far. complete is false while the election
-// should wait for more: for the answer of an available replica, or for the return of a replica in awaited that is down.
+// gatherReports asks every available replica for its log, and returns the answers so far. complete is false while the
+// election should wait for more: for the answer of an available replica, or for the return of a replica in awaited that is down.
 // The wait lasts at most Timeouts.CandidateWait.
-func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, complete bool) {
-	p := d.startElection(e) // or continues the pending one
-	if d.now >= p.queryAt { // time to repeat the unanswered queries
-		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
+func (d *draft) gatherReports(e *edit, awaited []isr.BrokerID) (reports evidence, complete bool) {
+	pending := d.startElection(e)   // returns the partition's pending election if it already has one
+	if d.now >= pending.requeryAt { // time to repeat the unanswered queries
+		pending.queried = nil
+		pending.requeryAt = d.now + d.timeouts.QueryRetry
 	}
 	allAnswered := true // all available replicas have answered
 	awaitedIsDown := false
@@ -37,17 +38,17 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 			awaitedIsDown = awaitedIsDown || slices.Contains(awaited, id)
 			continue
 		}
-		if r := p.report(d.broker(id)); r != nil {
+		if r := pending.report(d.broker(id)); r != nil {
 			reports = append(reports, r)
 			continue
 		}
 		allAnswered = false
-		if !slices.Contains(p.queried, id) {
-			p.queried = append(p.queried, id)
-			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
+		if !slices.Contains(pending.queried, id) {
+			pending.queried = append(pending.queried, id)
+			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, pending.leaderEpoch})
 		}
 	}
-	deadline := p.deadline
+	deadline := pending.deadline
 	if allAnswered && len(reports.safeLeaders(&e.Partition)) > 0 {
 		// A safe leader is known, and only replicas that are down are missing. Their logs would matter only if more
 		// replicas had lost records than the ELR tolerates, so wait for a third of the usual time.
@@ -69,24 +70,24 @@ func compareLogs(a, b *LogReport) int {
 	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.EndOffset, b.EndOffset))
 }
 
-// afterUncleanElections reports whether r's log is known to be free of records that an unclean election has given up.
+// freeOfAbandonedRecords reports whether r's log is known to be free of records that an unclean election has given up.
 // That is so if there was no such election, or if the log's last record is from that election's epoch or a later one. An
 // empty log has no last epoch. It qualifies if its replica is in the ELR, and so has been in sync since the election.
-func afterUncleanElections(p *Partition, r *LogReport) bool {
+func freeOfAbandonedRecords(p *Partition, r *LogReport) bool {
 	if p.UncleanEpoch == 0 || r.LastEpoch >= p.UncleanEpoch {
 		return true
 	}
 	return r.LastEpoch == isr.NoLeaderEpoch && slices.Contains(p.ELR, r.Broker)
 }
 
-// unrefuted returns the reports of the logs that reach the highest reported high watermark. The others lack committed
-// records. A high watermark from before an unclean election does not count, because it may cover records that were given
-// up.
-func (v evidence) unrefuted(p *Partition) evidence {
+// reachingHighWatermark returns the reports of the logs that reach the highest reported high watermark. The others lack
+// committed records. A high watermark from before an unclean election does not count, because it may cover records that were
+// given up.
+func (v evidence) reachingHighWatermark(p *Partition) evidence {
 	var committed int64
 	for _, r := range v {
-		if afterUncleanElections(p, r) {
-			// The limit of EndOffset keeps a report from refuting itself, so at least one report remains.
+		if freeOfAbandonedRecords(p, r) {
+			// A high watermark counts only up to the end of its own log, so at least one report remains.
 			committed = max(committed, min(r.HighWatermark, r.EndOffset))
 		}
 	}
@@ -121,7 +122,7 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 // Any other replica is then safe if it is trusted, or if it contains the reference.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	// Drop the logs that lack committed records or may have diverged.
-	remaining := v.unrefuted(p)
+	remaining := v.reachingHighWatermark(p)
 	trusted := remaining.from(without(p.ELR, p.Unverified...))
 	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
@@ -138,19 +139,19 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 	best := eligible.longest()
 	// containBest has the replicas that have stored all committed records of best. It lacks best itself if best has not
 	// stored them all yet.
-	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !contains(p, r, best) })
+	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !storesCommittedOf(p, r, best) })
 	bestIsProven := slices.Contains(trusted, best) || slices.Contains(containBest, best)
 	if !bestIsProven && len(containBest) > 0 {
 		return containBest // best may not be flushed yet, so prefer the replicas that have stored the same records
 	}
 	return slices.DeleteFunc(remaining, func(r *LogReport) bool {
-		safe := r == best || slices.Contains(trusted, r) || contains(p, r, best)
+		safe := r == best || slices.Contains(trusted, r) || storesCommittedOf(p, r, best)
 		return !safe
 	})
 }
 
-// contains reports whether r has stored every committed record that best has.
-func contains(p *Partition, r, best *LogReport) bool {
+// storesCommittedOf reports whether the replica that sent r has stored every committed record of the log that best describes.
+func storesCommittedOf(p *Partition, r, best *LogReport) bool {
 	// Any record of best may be committed, unless best was the last leader and knows where the committed records end.
 	needed := isr.Position{Epoch: best.LastEpoch, End: best.EndOffset}
 	if best.Committed != nil {
@@ -167,7 +168,7 @@ func contains(p *Partition, r, best *LogReport) bool {
 	// r is long enough. It must also have the same records, which a common last epoch or r's own high watermark shows.
 	epochMatches := r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch
 	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && epochMatches
-	if !afterUncleanElections(p, r) {
+	if !freeOfAbandonedRecords(p, r) {
 		// Beyond the needed records, r may have some that an unclean election gave up. Electing r would bring them back.
 		return sameHistory && r.EndOffset == needed.End
 	}

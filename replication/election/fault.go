@@ -13,7 +13,7 @@ const (
 	reasonDamaged  = "replica is damaged"
 )
 
-// ReplicaFault is a running broker's report that one of its replicas cannot serve, although its log dir works.
+// ReplicaFault is a running broker's report that one of its replicas cannot serve requests, although its log dir works.
 type ReplicaFault struct {
 	Partition PartitionID
 	// Damaged says that the log may lack records that were once on disk. If it is false, the log is only closed or has
@@ -24,16 +24,17 @@ type ReplicaFault struct {
 	Repairable bool
 }
 
-// ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. A repeated or delayed report
-// loses no records. Nothing changes in three cases:
+// ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the eligible leader replicas (ELR). A
+// repeated or delayed report loses no records. Nothing changes in three cases:
 //
 //   - The replica is the partition's only one.
 //   - The replica is not damaged, and the ISR and the ELR have no other member. No other replica is then known to have
 //     the committed records.
 //   - The damage is repairable, and the ISR has no other member.
 //
-// A replica that is not damaged may stay in the ELR, since its successors may turn out to be worse. While it cannot
-// serve, it does not answer the controller's query for its log (LogQuery). Any other candidate is therefore elected first.
+// A replica that is not damaged may stay in the ELR, since the other replicas may turn out to be worse. That does not get it
+// elected while it is unusable: it then does not answer the controller's query for its log (LogQuery), so any other candidate
+// is elected first.
 func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Member, f ReplicaFault) (Decision, error) {
 	if b, known := st.Broker(broker.ID); !known || b.Epoch != broker.Epoch {
 		return Decision{}, ErrStaleBrokerEpoch
@@ -47,14 +48,15 @@ func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Memb
 		return Decision{}, nil // no other replica is known to be better
 	}
 	if f.Repairable && len(without(p.ISR, broker.ID)) == 0 {
-		// A successor would have to come from the ELR. It may be down, and lacks the records that are not committed yet.
+		// Keep the replica. A new leader would have to come from the ELR, whose members may be down and lack the records
+		// that are not committed yet.
 		return Decision{}, nil
 	}
 	e := newEdit(p, reasonUnusable)
 	if f.Damaged {
 		// Raise the partition epoch even if nothing else changes. That invalidates a leader's request to add the
 		// replica to the ISR, which may be under way.
-		e.reason, e.kind = reasonDamaged, always
+		e.reason, e.kind = reasonDamaged, recordAlways
 		e.disqualify(broker.ID)
 	} else {
 		e.setISR(without(p.ISR, broker.ID))

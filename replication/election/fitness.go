@@ -8,9 +8,11 @@ import (
 	"millrace/replication/isr"
 )
 
-// This file moves leaderships away from brokers that are alive but serve badly, and which a missed heartbeat would
-// therefore never replace. It ranks replicas by what their brokers report (condition.go). A link is cut if one of its
-// two brokers cannot reach the other.
+// This file moves leaderships away from brokers that are alive but serve badly. Such a broker still sends heartbeats, so it
+// is never fenced. The file ranks replicas by what their brokers report (condition.go).
+//
+// A link is the network path between two brokers. It is cut if one of them cannot reach the other. The controller then
+// demotes at least one of the two: that broker should lead nothing, so that all leaders can reach each other.
 
 // fitness says how well an available replica would serve as the leader. The values go from worst to best, and every
 // choice of a leader prefers the highest.
@@ -19,13 +21,14 @@ type fitness uint8
 const (
 	unwritable fitness = iota // its log dir is stalled, slow or full
 	lagging                   // it may not learn of its election, because its metadata does not advance
-	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
-	demoted                   // it can commit records, but of the two brokers of a cut link, its own was chosen to lead nothing
-	avoiding                  // its broker is in maintenance or draining
-	fit
+	cutOff                    // because of cut links, it cannot reach enough replicas for min.insync.replicas
+	demoted                   // it can commit records, but its broker is demoted because of a cut link
+	avoiding                  // its broker avoids leadership, because it is in maintenance or draining
+	fit                       // none of the above
 )
 
-// reasonsToMove holds the reason for moving a leadership away from a replica. A leader never ranks as lagging.
+// reasonsToMove holds, for each fitness below fit, the reason that is given for replacing such a leader. It has no entry for
+// lagging, because a leader never ranks as lagging.
 var reasonsToMove = [fit]string{
 	unwritable: "log dir stalled, slow or full",
 	cutOff:     "leader cannot reach its followers",
@@ -33,7 +36,7 @@ var reasonsToMove = [fit]string{
 	avoiding:   "broker is in maintenance or draining",
 }
 
-// fitness ranks the replica of p on a broker. Metadata lag does not count against the present leader: it is often
+// fitness ranks the replica of p on the broker id. Metadata lag does not count against the present leader: the lag is often
 // brief, and if it lasts, the broker is fenced.
 func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
 	switch {
@@ -60,7 +63,7 @@ func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
 	}
 	b := d.broker(id)
 	writableDirs := without(b.LogDirs, s.condition.UnwritableDirs...)
-	return onLogDirs(p, &b, writableDirs)
+	return isInLogDirs(p, &b, writableDirs)
 }
 
 // lacksFollowers reports whether cut links would keep a leader below the minimum ISR. If too few replicas are usable to
@@ -78,7 +81,8 @@ func (d *draft) lacksFollowers(p *Partition, leader isr.BrokerID) bool {
 	return reached < min(usable, p.EffectiveMinISR())
 }
 
-// fittest returns the first replica with the highest fitness among the available candidates, or isr.NoLeader.
+// fittest returns the available candidate with the highest fitness, or isr.NoLeader if there is none. Among equals it
+// chooses the first in p.Replicas.
 func (d *draft) fittest(p *Partition, candidates []isr.BrokerID) (best isr.BrokerID, highest fitness) {
 	best = isr.NoLeader
 	for _, id := range p.Replicas {
@@ -95,32 +99,34 @@ func (d *draft) fittest(p *Partition, candidates []isr.BrokerID) (best isr.Broke
 	return best, highest
 }
 
-// leaderReview says when MoveLeaders has to visit the partitions again.
+// leaderReview is what MoveLeaders remembers between calls, to decide when to visit the partitions again.
 type leaderReview struct {
-	nextOffset int64         // State.NextOffset at the last visit; 0 forces a visit
+	nextOffset int64         // the end of the metadata log (State.NextOffset) at the last visit; 0 forces a visit
 	repeatAt   time.Duration // when to look again even if nothing has changed
-	// deposed holds, for each partition whose leader was recently deposed, the earliest time of the next attempt. To
+	// nextDeposalAt holds, for each partition whose leader was recently deposed, the earliest time of the next attempt. To
 	// depose a leader is to empty the ISR, so that an election can choose a replica outside it; see moveLeader.
-	deposed map[PartitionID]time.Duration
+	nextDeposalAt map[PartitionID]time.Duration
 }
 
 // MoveLeaders moves up to limit leaderships to fitter replicas: off log dirs that are stalled, slow or full, off brokers with
 // cut links, and off brokers that avoid leadership. Call it after each Tick. It visits the partitions only while there
-// is such a broker. A leader stays unless its successor is fitter, so leaderships do not go round in a circle when all
-// disks are full.
+// is such a broker. A leader stays unless its successor is fitter, so leaderships do not keep moving when all disks are
+// full.
 func (c *Controller) MoveLeaders(st State, now time.Duration, limit int) Decision {
-	d, review := c.draft(st, now), &c.leaders
-	changed := d.updateConnectivity()
+	d := c.draft(st, now)
+	review := &c.leaders
+	linksChanged := d.updateConnectivity()
 	// Skip the visit if neither the links nor the metadata have changed since the last one, and that one is recent.
-	if !changed && review.nextOffset == st.NextOffset() && now < review.repeatAt {
+	if !linksChanged && review.nextOffset == st.NextOffset() && now < review.repeatAt {
 		return Decision{}
 	}
 	unfit := d.unfitBrokers()
 	if len(unfit) == 0 {
 		return Decision{}
 	}
-	maps.DeleteFunc(review.deposed, func(_ PartitionID, until time.Duration) bool { return until <= now })
-	review.nextOffset, review.repeatAt = st.NextOffset(), now+c.timeouts.Session
+	maps.DeleteFunc(review.nextDeposalAt, func(_ PartitionID, until time.Duration) bool { return until <= now })
+	review.nextOffset = st.NextOffset()
+	review.repeatAt = now + c.timeouts.Session
 	for p := range st.PartitionsWhere(ledBy(unfit...)) {
 		if len(d.decision.Records) >= limit {
 			break
@@ -154,38 +160,39 @@ func (d *draft) moveLeader(p Partition) {
 		return
 	}
 	e := newEdit(p, reasonsToMove[current])
-	if successor, f := d.fittest(&p, p.ISR); f > current {
+	if successor, successorFitness := d.fittest(&p, p.ISR); successorFitness > current {
 		// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would
-		// remove them too, but only after a time-out. They have lost no records, so they may enter the ELR.
+		// remove them too, but only after a time-out. They have lost no records, so they may become eligible leader
+		// replicas (ELR).
 		if current == unwritable {
 			e.setISR(without(e.ISR, p.Leader))
 		}
 		unreachable := func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] }
-		reached := slices.DeleteFunc(slices.Clone(e.ISR), unreachable)
+		reachable := slices.DeleteFunc(slices.Clone(e.ISR), unreachable)
 		// The unreachable members leave only if some replica could still be elected after the successor: another member
 		// of the ISR, or one of the ELR. With a minimum ISR of 1 there is no ELR.
-		if len(reached) > 1 || p.EffectiveMinISR() > 1 {
-			e.setISR(reached)
+		if len(reachable) > 1 || p.EffectiveMinISR() > 1 {
+			e.setISR(reachable)
 		}
 		e.Leader = successor
-		d.review(&e)
+		d.review(&e) // completes the edit, and adds its record to the decision
 		return
 	}
-	// No member of the ISR is fitter. But nothing is committed below the minimum ISR, so a replica outside the ISR may have
-	// every committed record. Only an election can tell, and it is held unless one of the following rules it out.
+	// No member of the ISR is fitter. But nothing is committed while the ISR is below its minimum size, so a replica outside
+	// the ISR may have every committed record. Only an election can tell. Hold one, unless a check below rules it out.
 	if current > cutOff || !p.UnderMinISR() {
 		return // the leader can commit records, or the ISR is large enough
 	}
-	if d.now < d.leaders.deposed[p.ID] {
+	if d.now < d.leaders.nextDeposalAt[p.ID] {
 		return // an election may return the same leader, so the attempts are spaced out
 	}
 	if _, best := d.fittest(&p, p.Replicas); best <= cutOff || len(p.ELR) == 0 {
 		return // no other replica could commit records either, or none is eligible
 	}
-	d.leaders.deposed[p.ID] = d.now + deposalInterval*d.timeouts.Session
+	d.leaders.nextDeposalAt[p.ID] = d.now + deposalIntervalSessions*d.timeouts.Session
 	e.setISR(nil) // moves the members to the ELR, so that review starts an election
 	d.review(&e)
 }
 
-// deposalInterval is the least time between two attempts to replace a leader from outside the ISR, in session timeouts.
-const deposalInterval = 6
+// deposalIntervalSessions is the least time between two attempts to depose a partition's leader, in session timeouts.
+const deposalIntervalSessions = 6

@@ -13,7 +13,7 @@ import (
 // raises the partition epoch. The new epoch tells the leader of the refusal, and keeps a delayed copy of the request from
 // succeeding later. The caller only logs the error.
 func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID, r isr.AlterPartition) (Decision, error) {
-	d := c.draft(st, now)
+	d := c.draft(st, now) // collects the records of the Decision
 	p, ok := st.Partition(id)
 	switch {
 	case !ok:
@@ -26,7 +26,7 @@ func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID,
 		return Decision{}, ErrInvalidUpdateVersion
 	}
 	e := newEdit(p, r.Reason)
-	e.kind = always // always add a record, so that the partition epoch rises even if the ISR stays the same
+	e.kind = recordAlways // always add a record, so that the partition epoch rises even if the ISR stays the same
 	members, err := d.checkMembers(&p, r.ISR)
 	if err == nil {
 		e.setISR(members)
@@ -45,8 +45,9 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 		if i < 0 {
 			continue
 		}
-		// A member of the current ISR needs no check: its fencing or restart would have changed the partition epoch. A
-		// new member may have restarted and lost its disk since the leader saw it catch up (KIP-841, KIP-903).
+		// A member of the current ISR needs no check: its fencing or restart would have changed the partition epoch, and
+		// AlterPartition would have refused the request. A new member may have restarted and lost its disk since the
+		// leader saw it catch up (KIP-841, KIP-903).
 		if !slices.Contains(p.ISR, id) {
 			eligible := d.available(p, id) && d.broker(id).Epoch == proposed[i].Epoch
 			if !eligible {
@@ -63,7 +64,8 @@ func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerI
 }
 
 // AssignDirectory records which log dir holds a broker's replica (KIP-858). A replica that was on a lost disk can join
-// the ISR only after this call. A replica that is in the ISR or ELR stays there, so the new dir must have all its records.
+// the ISR only after this call. A replica that is in the ISR, or among the eligible leader replicas (ELR, KIP-966), stays
+// there, so the new log dir must have all its records.
 func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID, broker isr.Member, dir UUID) (Decision, error) {
 	p, _ := st.Partition(id)
 	b, known := st.Broker(broker.ID)
@@ -83,8 +85,8 @@ func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID
 	return c.reviewOne(st, now, e), nil
 }
 
-// ConfigChanged adapts a partition to a new MinISR or UncleanElection. It must be called for each partition whose values
-// change, with a State that has the new ones.
+// ConfigChanged adapts a partition to a new MinISR or UncleanElection. It must be called for each partition for which one
+// of the two changes, with a State that has the new values.
 //
 // The Decision's records must be committed atomically with the config. A lower MinISR may let the high watermark advance.
 // The members of the ELR would then lack committed records, so the ELR must be cleared at the same moment.

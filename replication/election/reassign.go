@@ -13,7 +13,8 @@ import (
 //   - Adding lists the replicas that are not original.
 //   - Removing lists the replicas that are not in the target.
 //
-// Every review of the partition (edit.go) completes the reassignment if the target is in sync.
+// A draft is a Decision under construction, and an edit is its change to one partition. Every review of an edit (draft.review)
+// completes the reassignment if the target is in sync.
 
 // Reasons for the changes of a reassignment.
 const (
@@ -52,7 +53,7 @@ func (c *Controller) CancelReassignment(st State, now time.Duration, id Partitio
 	}
 	d := c.draft(st, now)
 	e := newEdit(p, reasonCancelled)
-	d.setTarget(&e, p.original())
+	d.setTarget(&e, p.originalReplicas())
 	// If added replicas are in the ISR or ELR, setTarget has only marked them for removal. A cancellation does not wait, so
 	// it fails unless the review below can remove them now.
 	if e.Reassigning() && !e.targetInSync() {
@@ -62,8 +63,8 @@ func (c *Controller) CancelReassignment(st State, now time.Duration, id Partitio
 	return d.finish(), nil
 }
 
-// original returns the replicas from before the reassignment. Replacing a reassignment does not change them.
-func (p *Partition) original() []isr.BrokerID { return without(p.Replicas, p.Adding...) }
+// originalReplicas returns the replicas from before the reassignment. Replacing a reassignment does not change them.
+func (p *Partition) originalReplicas() []isr.BrokerID { return without(p.Replicas, p.Adding...) }
 
 // setTarget makes target the goal of the reassignment. Replicas then lists the target first, followed by the replicas to
 // be removed.
@@ -72,7 +73,7 @@ func (p *Partition) original() []isr.BrokerID { return without(p.Replicas, p.Add
 // replica is dropped at once, unless it is in the ISR or ELR. The partition may then depend on it, so it stays, and is
 // listed in both Adding and Removing.
 func (d *draft) setTarget(e *edit, target []isr.BrokerID) {
-	original := e.original()
+	original := e.originalReplicas()
 	droppedAtOnce := func(id isr.BrokerID) bool {
 		return !slices.Contains(original, id) && !slices.Contains(e.ISR, id) && !slices.Contains(e.ELR, id)
 	}

@@ -2,7 +2,7 @@ package election
 
 import "millrace/replication/isr"
 
-// Decision is the result of an event.
+// Decision is what the Controller asks its caller to do in response to an event.
 type Decision struct {
 	// Records must be committed to the metadata log atomically, and in order.
 	Records []Record
@@ -44,18 +44,18 @@ type PartitionChange struct {
 	ID          PartitionID
 	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
 	ISR         []isr.BrokerID
-	ELR         []isr.BrokerID
-	Unverified  []isr.BrokerID // the members of the ELR whose brokers have crashed
+	ELR         []isr.BrokerID // the eligible leader replicas (KIP-966)
+	Unverified  []isr.BrokerID // the members of the ELR whose brokers have crashed, and so may have lost records
 	Directories []UUID         // the log dir of each replica; never nil if Replicas is set
 	Replicas    []isr.BrokerID
-	Adding      []isr.BrokerID
-	Removing    []isr.BrokerID
+	Adding      []isr.BrokerID // the replicas that a reassignment in progress adds
+	Removing    []isr.BrokerID // the replicas that a reassignment in progress removes
 
 	Reason string // for log messages
-	// Unclean says that the new leader may lack committed records. Its leader epoch becomes the partition's
-	// UncleanEpoch.
+	// Unclean says that the new leader may lack committed records. The new leader epoch then becomes the partition's
+	// UncleanEpoch, which records its latest unclean election.
 	Unclean bool
-	// Reassigned says that a reassignment ends with this change, whether it is completed or cancelled.
+	// Reassigned says that a reassignment ends with this change, whether it is completed or canceled.
 	Reassigned bool
 }
 
@@ -64,7 +64,8 @@ func (UnregisterBroker) record() {}
 func (BrokerChange) record()     {}
 func (PartitionChange) record()  {}
 
-// LogQuery asks a broker where its replica's log ends, for an election without an ISR.
+// LogQuery asks a broker where its replica's log ends. The controller compares the answers to elect a leader for a partition
+// without an ISR.
 type LogQuery struct {
 	Broker      isr.BrokerID
 	Partition   PartitionID

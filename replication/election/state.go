@@ -28,8 +28,8 @@ type Status uint8
 
 // The states of a registration. The zero Status means that the broker is not registered.
 //
-// Kafka stores the state as two flags, Fenced and InControlledShutdown. Fenced sets the first, Stopping the second, Stopped
-// both, and Active neither.
+// Kafka stores the state as two flags, Fenced and InControlledShutdown. The Status Fenced sets the first flag, Stopping the
+// second, Stopped both, and Active neither.
 const (
 	Fenced   Status = iota + 1 // the broker has just registered, or is presumed dead
 	Active                     // only an active broker can be a leader or be in an ISR
@@ -51,8 +51,8 @@ type Broker struct {
 	Incarnation UUID // random for each process
 	Status      Status
 	LogDirs     []UUID // the log dirs that have not failed
-	// AvoidsLeadership says that the broker should lead only the partitions that no other member of the ISR can. It
-	// comes from a config, not from the registration.
+	// AvoidsLeadership says that the broker should lead only the partitions that no other member of the ISR can lead.
+	// It comes from a config, not from the registration.
 	AvoidsLeadership bool
 }
 
@@ -60,12 +60,12 @@ type Broker struct {
 type Partition struct {
 	ID PartitionID
 	isr.PartitionState
-	// Removing lists the replicas that go when the reassignment in progress completes.
+	// Removing lists the replicas that will be removed when the reassignment in progress completes.
 	Removing []isr.BrokerID
-	// Unverified lists the members of the ELR whose brokers have crashed since they left the ISR. They may have lost
-	// records without knowing it. It is Kafka's LastKnownELR, except that its members stay in the ELR.
+	// Unverified lists the eligible leader replicas (ELR, KIP-966) whose brokers have crashed since they left the ISR.
+	// They may have lost records without knowing it. The list is Kafka's LastKnownELR, except that its members stay in the ELR.
 	Unverified []isr.BrokerID
-	// Directories holds the log dir of each replica. A nil slice or a zero UUID means unassigned.
+	// Directories holds the log dir of each replica, in the order of Replicas. A nil slice or a zero UUID means unassigned.
 	Directories []UUID
 }
 

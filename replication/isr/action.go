@@ -22,9 +22,10 @@ var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. Names such as Offset refer to fields of the Action. The package comment defines damaged and corrupt logs.
+// The actions. Names such as Offset refer to fields of the Action. A log is damaged if it may have lost records, and corrupt
+// if it has records that it cannot read.
 //
-// Those from BeginEpoch to Restore are log operations: the caller may run them in the background, and must call
+// The actions from BeginEpoch to Restore are log operations: the caller may run them in the background, and must call
 // Replica.LogOperationDone afterwards. At most one is in progress.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
@@ -40,14 +41,15 @@ const (
 	Restart
 	// DiscardDamaged durably removes the records from the first damaged one on, so that the follower copies them again.
 	// See Replica.MarkDamaged. The leader's copy of those records may have become corrupt unnoticed, so the caller must first
-	// have the leader read it. If the leader cannot, the operation fails.
+	// ask the leader to read its copy. If the leader cannot, the operation fails.
 	DiscardDamaged
 	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the controller's decision is in
 	// the metadata. If the replica then still follows in the same leader epoch, the operation continues like
 	// DiscardDamaged, from the first corrupt record.
 	DiscardCorrupt
-	// DiscardCopy is like DiscardDamaged, but removes all records. It is for a follower whose compacted log could end up with
-	// other keys than the leader's log if the follower went on appending to it; see Replica.mustCopyAgain.
+	// DiscardCopy is like DiscardDamaged, but removes all records. It is for a follower that must copy a compacted log again
+	// from the start. If the follower went on appending instead, its log could end up with different keys than the leader's.
+	// See Replica.mustCopyAgain.
 	DiscardCopy
 	// Restore fills the log of an elected replica from the remote store of tiered storage (PartitionState.Tier).
 	// Afterwards the log agrees with the store below Tier.End, and ends at or above that offset.
@@ -56,32 +58,34 @@ const (
 	// AcceptDamage clears the log's mark of damage. The replica has become the leader, so its log is now the reference,
 	// whatever it has lost.
 	AcceptDamage
-	// KeepCommitted asks the caller to log an error: the leader lacks committed records from Offset on, although no
-	// unclean election has given them up. Lost is their number. The follower keeps them, and so stays out of the ISR.
+	// KeepCommitted reports that this follower has committed records, from Offset on, that the leader lacks, although there
+	// was no unclean election. Lost is their number. The follower keeps the records, and so stays out of the ISR. The caller
+	// only has to log an error.
 	KeepCommitted
 	// Scrub has the log verify its batches from Offset on in the background. A bad batch marks the log as corrupt.
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller calls Replica.LogAdvanced when that is durable.
 	AdvanceLogStart
 	// KeepFrom asks a leader to keep the records from Offset on, because a follower is about to copy them. Only a user's
-	// explicit request may delete them. Each KeepFrom replaces the one before, and the offset KeepNothing ends it.
+	// explicit request may delete them. Each KeepFrom replaces the one before, and one with the offset KeepNothing cancels it.
 	KeepFrom
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that
 	// end at or below it. The high watermark falls only on a follower, after an unclean election.
 	SetHighWatermark
 	// AcknowledgeLocal acknowledges the waiting appends with AcksLeader that end at or below Offset.
 	AcknowledgeLocal
-	// FailAppends fails all waiting appends that have the given Acks with Err. They may still be committed.
+	// FailAppends fails all waiting appends that have the given Acks with Err. Their records may still be committed later.
 	FailAppends
 
-	// Send sends Message.
+	// Send sends Message to the broker Message.To.
 	Send
 	// StartSending begins to send frames to the follower Message.To, from Message.Offset on, in place of any earlier
 	// subscription of that follower. The first frame is due at once, even if it is empty. See Replica.Frame.
 	StartSending
 	// StopSending stops sending frames to the follower Message.To.
 	StopSending
-	// Propose sends Proposal, which must not be modified, to the controller. The answer is not needed.
+	// Propose sends Proposal, which must not be modified, to the controller. The response can be ignored, because the
+	// replica learns the outcome from the metadata.
 	Propose
 	// SetTimer asks for a call to Replica.Tick at time At. It replaces the replica's earlier timer.
 	SetTimer
@@ -90,7 +94,8 @@ const (
 // KeepNothing is the offset of a KeepFrom action when no follower needs records to be kept.
 const KeepNothing int64 = math.MaxInt64
 
-// Action is something that the caller of a Replica must do. Actions must be started in order.
+// Action is something that the caller of a Replica must do. Kind says which of the other fields are set. Actions must
+// be started in the order in which they were returned.
 type Action struct {
 	Kind        ActionKind
 	Acks        Acks

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// never is a time that is not reached.
+// never stands for a time that does not come. It is later than every real time.
 const never = time.Duration(math.MaxInt64)
 
 // Clock measures the time during which a broker was running. A leader that was paused must not count the pause as lag
@@ -15,17 +15,17 @@ type Clock struct {
 	// MaxStep is the longest interval between two calls to Advance that counts in full.
 	MaxStep time.Duration
 
-	monotonic time.Duration // the latest reading that was passed to Advance
-	running   time.Duration // the sum of the intervals so far, each limited to MaxStep
+	lastReading time.Duration // the latest reading that was passed to Advance
+	runningTime time.Duration // the sum of the intervals so far, each limited to MaxStep
 }
 
-// Advance takes a reading of a monotonic clock and returns the running time. It must be called more often than MaxStep.
+// Advance takes a reading of a monotonic clock and returns the running time. Calls must be less than MaxStep apart.
 func (c *Clock) Advance(monotonic time.Duration) time.Duration {
-	if monotonic > c.monotonic {
-		c.running += min(monotonic-c.monotonic, c.MaxStep)
-		c.monotonic = monotonic
+	if monotonic > c.lastReading {
+		c.runningTime += min(monotonic-c.lastReading, c.MaxStep)
+		c.lastReading = monotonic
 	}
-	return c.running
+	return c.runningTime
 }
 
 // backoff schedules retries with pauses that double. The zero value is due at once.
@@ -34,7 +34,7 @@ type backoff struct {
 	pause time.Duration
 }
 
-// postpone doubles the pause, within the bounds in t, and makes the next retry due after it.
+// postpone doubles the pause, within MinBackoff and MaxBackoff, and makes the next retry due after that pause.
 func (b *backoff) postpone(now time.Duration, t *Timeouts) {
 	b.pause = min(max(2*b.pause, t.MinBackoff), t.MaxBackoff)
 	b.due = now + b.pause

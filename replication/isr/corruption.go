@@ -10,7 +10,7 @@ type Corruption uint8
 const (
 	Intact      Corruption = iota
 	Patching               // the caller is replacing the corrupt records with those of other replicas
-	Unpatchable            // the leader's batches do not fit, so a follower must discard its own and copy them again
+	Unpatchable            // the leader's batches cannot replace the corrupt ones, so a follower must discard its own and copy again
 )
 
 // SetCorruption tells the replica the state of its log. A follower reports no progress unless it is Intact, so that its
@@ -27,8 +27,8 @@ func (r *Replica) SetCorruption(dst []Action, now time.Duration, c Corruption) [
 	return r.finish()
 }
 
-// advanceRepair starts DiscardCorrupt if the log cannot be patched. It runs on a corrupt follower whose subscription was
-// accepted.
+// advanceRepair starts the action DiscardCorrupt if the log cannot be patched. It runs on a corrupt follower after the leader
+// has accepted its subscription, which is the follower's request to be sent the log.
 //
 // The replica must not enter the ISR while it removes records, and two things ensure that. It has reported no progress
 // in this subscription, so the leader makes no new proposal to add it. And DiscardCorrupt begins with a report to the

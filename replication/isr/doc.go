@@ -11,7 +11,7 @@
 //	a log operation has finished               LogOperationDone
 //	corruption was found, or is repaired       SetCorruption
 //	the timer has fired                        Tick
-//	the broker's Standing has changed          Tick
+//	the broker's lease has changed (Standing)  Tick
 //	the log has failed, or is being closed     Stop
 //	a copy has replaced the failed log         Resume
 //
@@ -19,19 +19,20 @@
 // appends and their time-outs. The file replica.go in package replicationtest is a complete caller.
 //
 // Inside the package, an event only records facts. It ends with Replica.finish, which derives the actions that are due
-// from the whole state. Deadlines are tested with Replica.reached, which also sets the timer if the time has not come yet.
+// from the whole state. Testing a deadline that has not passed yet also sets the timer for it.
 //
 // # The protocol
 //
 //	follower                                           leader
 //	Subscribe(log end offset, epoch of last record) ->
-//	                                                <- Diverged or OutOfRange: cut the log and subscribe again
+//	                                                <- Diverged or OutOfRange: truncate and subscribe again
 //	                                                <- Frame(batches, high watermark), Frame, ...
 //	Progress(stored offset), Progress, ...          ->
 //
-// The leader sends batches as soon as they are appended, so its flush and those of the followers overlap. The high
-// watermark is the least stored offset in the maximal ISR, the leader's included. The maximal ISR is the committed one
-// plus the followers that the leader has proposed. "Stored" depends on the [Durability].
+// The leader sends batches as soon as they are appended, so its flush and those of the followers overlap. A replica's
+// stored offset is the offset up to which it has stored the records; the topic's [Durability] says what counts as stored. The
+// high watermark is the lowest stored offset in the maximal ISR, the leader's included. The maximal ISR is the ISR that the
+// controller has committed, plus the followers that the leader has proposed to add.
 //
 // Only the controller changes the ISR. The leader has at most one AlterPartition request under way, and learns the
 // outcome from the metadata alone: a reply could be lost, and a request that timed out could still succeed.
@@ -39,13 +40,13 @@
 // A stream is the flow of frames for one subscription. It is lost when the connection ends or the follower unsubscribes.
 //
 // A follower joins the ISR when it has reached both the high watermark and the start of the leader's epoch, and is not
-// lagging. How long a follower that is behind may stay depends on the other members. Enough members keep up if
-// min.insync.replicas of them do, and at least two. The follower leaves at the first of these times:
+// lagging. How long a follower that is behind may stay in the ISR depends on the other members. Below, "enough members" means
+// at least min.insync.replicas, and at least two. The follower leaves at the first of these times:
 //
 //   - at once, if its stream is lost and enough members keep up;
-//   - at once, if it reports a slow disk and enough members without a slow disk keep up. It stays out while that is so;
-//   - after Timeouts.SlowFollower, if enough members keep up;
-//   - after Timeouts.LastFollower, if min.insync.replicas is 1;
+//   - at once, if it reports a slow disk and enough members without a slow disk keep up. It stays out while both are true;
+//   - after Timeouts.SlowFollowerTimeout, if enough members keep up;
+//   - after Timeouts.LastFollowerTimeout, if min.insync.replicas is 1;
 //   - after Timeouts.MaxLag.
 //
 // The ELR are the eligible leader replicas (KIP-966): former members of the ISR that still have every committed record.
@@ -65,7 +66,7 @@
 // A leader without a proof is suspended: it fails its waiting appends and refuses requests.
 //
 // The lease lasts longer than the broker's session at the controller. A leader that has been replaced can therefore serve
-// old records for a moment. See [Replica.CheckLogEnd].
+// old records for a moment. It must not tell a consumer that an offset is beyond the log end then; see [Replica.CheckLogEnd].
 //
 // # What the transport must do
 //
@@ -74,7 +75,8 @@
 //   - deliver the messages between two brokers in order, or else call StreamLost on both of them. That includes a
 //     connection that has gone silent. Reordered and repeated messages cost a new subscription, but are safe;
 //   - between StartSending and StopSending, send a frame whenever the log end offset, the high watermark or the log
-//     start offset has changed. A high watermark may wait for batches to carry it, because a follower's is only a lower bound;
+//     start offset has changed. A new high watermark may wait for the next frame with batches, because a follower's high
+//     watermark is only a lower bound;
 //   - hold back a partition's next frame until the Append of the previous one is done;
 //   - drop messages for partitions that the broker does not have yet. The follower repeats its subscription.
 //
@@ -83,21 +85,23 @@
 //   - Every member of the committed ISR and of the ELR has stored all records below the high watermark, unless it has
 //     since crashed or lost its disk. The high watermark therefore stands still while the ISR is below the minimum.
 //   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
-//   - A follower appends, reports and takes over the leader's offsets only after the leader has accepted its log. It takes
-//     over those offsets even if it cannot append.
+//   - Only after the leader has accepted its log does a follower append, report progress, or adopt the leader's high
+//     watermark and log start offset. It adopts those two offsets even if it cannot append.
 //   - A follower joins the ISR with an empty log only if this leader has given it its first offset and its producer state.
 //   - A follower gives up records below its high watermark only in these cases: there was an unclean election, its topic
 //     allows unclean elections, or it copies a damaged or compacted log again.
-//   - A leader's offsets never decrease. The failback of a mirror truncates a replica before it leads (PartitionState.CutTo).
+//   - A leader's offsets never decrease. When a topic goes back to mirroring another cluster (a failback), its replica is
+//     therefore truncated before it leads (PartitionState.CutTo).
 //   - With tiered storage, a leader's log agrees with the remote store and reaches at least its end (tier.go).
 //   - Appends that wait when a leadership ends are failed, before any truncation.
 //
 // # Differences from Kafka
 //
-// Position and acknowledgement are separate messages, so a follower's flush does not stop the flow of data.
+// Kafka's Fetch request both names the next offset to send and acknowledges the earlier ones. Here those are separate messages
+// (Subscribe and Progress), so a follower's flush does not stop the flow of data.
 //
-// A follower whose log ends exactly at the leader's log start offset discards its log, unless the leader knows its last
-// epoch. Keeping such a log lets records that were never committed be served after a later election.
+// A follower whose log ends exactly at the leader's log start offset discards its log, unless the leader knows the epoch
+// of its last record. Keeping such a log would let records that were never committed be served after a later election.
 //
 // An empty log has no record that shows its history, so Kafka accepts it at any offset. After an unclean election it may then
 // begin above records that the leader keeps, and delete them when it leads. Here it begins again at the leader's log start offset.
@@ -105,7 +109,7 @@
 // A follower that has reached the high watermark does not join while it is lagging. Otherwise a stalled follower would
 // rejoin at once whenever its removal had taken the ISR below the minimum.
 //
-// With Async, acks=all requires min.insync.replicas but waits only for the leader's memory. The high watermark still
+// With the durability Async, acks=all requires min.insync.replicas but waits only for the leader's memory. The high watermark still
 // waits for the ISR, so consumers do not see records that a failover removes.
 //
 // # Goroutines

@@ -123,8 +123,8 @@ func (f *fixture) commitISR(members ...BrokerID) {
 // wait lets time pass, and fires the timer when it is due. It keeps the actions of all those ticks.
 func (f *fixture) wait(d time.Duration) {
 	f.actions = f.actions[:0]
-	for f.time += d; f.timer <= f.time; {
-		f.actions = f.Tick(f.actions, f.timer)
+	for f.time += d; f.nextTickAt <= f.time; {
+		f.actions = f.Tick(f.actions, f.nextTickAt)
 	}
 }
 

@@ -1,14 +1,17 @@
 package isr
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file is the follower's half of the protocol. A follower subscribes with the end of its log. If the leader
 // refuses, the follower truncates its log or restarts it, which means that it discards all records and begins at a new
 // offset, and then subscribes again. Once accepted, it appends the leader's frames and reports its progress.
 //
-// Some logs cannot be continued even if the leader would accept their end. The follower finds those itself before it
-// subscribes: mustCopyAgain examines a log with records, and mustRestart an empty one. Neither applies once the leader of
-// the current epoch has accepted the log. Replica.matchedIn is the last epoch in which a leader did so.
+// Some logs must not be appended to even if the leader would accept their end. The follower detects that itself before it
+// subscribes: mustCopyAgain examines a log with records, and mustRestart an empty one. Neither check applies once the leader of
+// the current epoch has accepted the log. Replica.matchedEpoch is the last epoch in which a leader did so.
 
 // phase is the state of a subscription on the follower.
 type phase uint8
@@ -21,15 +24,16 @@ const (
 
 // following is the state of one leader epoch on a follower.
 type following struct {
-	phase        phase
-	subscription Subscription
-	conflicts    bool // see Replica.Conflicts
+	phase               phase
+	subscription        Subscription
+	conflictsWithLeader bool // the leader lacks committed records, so this replica refuses to follow; see Replica.Conflicts
 
 	// The leader's offsets in the newest frame.
 	leaderHighWatermark, leaderLogStart int64
 	// requestedLogStart is the offset of the last AdvanceLogStart action.
 	requestedLogStart int64
-	// The contents of the last Progress message. reportedOffset begins as unknownOffset, so a first one is always sent.
+	// The contents of the last Progress message. reportedOffset begins as unknownOffset, so that the first message
+	// is always sent.
 	reportedOffset, reportedLogStart int64
 	reportedDisk                     Disk
 }
@@ -41,17 +45,18 @@ func (r *Replica) advanceFollower() {
 		r.adoptLeaderOffsets()
 	}
 	switch {
-	case r.follow.phase == streaming && r.corruption != Intact: // reports no progress, and so cannot join the ISR
+	case r.follow.phase == streaming && r.corruption != Intact:
+		// While the log has unreadable records, the follower reports no progress, and so cannot join the ISR.
 		r.advanceRepair()
 	case r.follow.phase == streaming:
-		r.report()
+		r.reportProgress()
 	case r.operation != noOperation:
-		// Wait. LogOperationDone leads here again.
-	case !r.reached(r.retry.due):
-		// Wait. reached has set the timer, and Tick leads here again.
+		// Wait for the log operation in progress. LogOperationDone calls advanceFollower again.
+	case !r.reachedOrSetTimer(r.retry.due):
+		// Wait until the retry is due. r.reachedOrSetTimer has set the timer, and Tick calls advanceFollower again.
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
-		// The log may have lost records. It is cut only while the replica is outside the ISR, where nothing counts on
-		// it.
+		// The log may have lost records (MarkDamaged). Its damaged part is discarded only while the replica is outside the
+		// ISR, because the leader relies on the records of ISR members.
 		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
 	case r.mustCopyAgain():
 		r.startOperation(truncating, Action{Kind: DiscardCopy})
@@ -73,31 +78,32 @@ func (r *Replica) Eligible() bool {
 
 func (r *Replica) isEmpty() bool { return r.log.LogStartOffset() == r.log.LogEndOffset() }
 
-// mustCopyAgain reports whether a compacted log must be discarded, because continuing it could give it other keys than
-// the leader has. An eligible replica never discards its log. Normally a log can be continued, because compaction keeps
+// mustCopyAgain reports whether a compacted log must be discarded, because appending to it could leave it with other keys
+// than the leader has. An eligible replica never discards its log. Normally appending is safe, because compaction keeps
 // tombstones and abort markers for a replica that is out of sync. That is not enough in three cases:
 //
 //   - The log began empty and has not caught up. Such a copy needs all of its records from one leader, because each
 //     replica compacts at its own pace.
-//   - A reassignment is adding the replica again. Nothing was kept for it after its removal.
+//   - A reassignment is adding the replica again. No tombstones or markers were kept for it after its removal.
 //   - The log is older than an unclean election. Either log may have removed a key's older record in favor of a newer
-//     one that the election has given up.
+//     record that was then lost in the election.
 func (r *Replica) mustCopyAgain() bool {
 	s := &r.state
-	if !s.Compacted || r.matchedIn == s.LeaderEpoch || r.isEmpty() || r.Eligible() {
+	if !s.Compacted || r.matchedEpoch == s.LeaderEpoch || r.isEmpty() || r.Eligible() {
 		return false
 	}
 	predatesUncleanElection := s.UncleanEpoch > 0 && LastEpoch(r.log) < s.UncleanEpoch
-	return r.copying() || slices.Contains(s.Adding, r.cfg.Broker) || predatesUncleanElection
+	return r.isCopyIncomplete() || slices.Contains(s.Adding, r.cfg.Broker) || predatesUncleanElection
 }
 
 // mustRestart reports whether an empty log must begin again at an offset that the leader names. There are two reasons:
 //
 //   - The log begins above offset 0, and the replica is not eligible. An empty log has no record that the leader could
-//     compare. So nothing shows that it has deleted the same records as the leader, or that it has their producer state.
+//     compare. So nothing shows that the follower has deleted the same records as the leader, or that it has the
+//     producer state that results from those records.
 //   - The log can skip records that are in tiered storage (KIP-1023).
 func (r *Replica) mustRestart() bool {
-	if r.matchedIn == r.state.LeaderEpoch || !r.isEmpty() {
+	if r.matchedEpoch == r.state.LeaderEpoch || !r.isEmpty() {
 		return false
 	}
 	end := r.log.LogEndOffset()
@@ -106,26 +112,26 @@ func (r *Replica) mustRestart() bool {
 	return unverifiedStart || maySkipTiered
 }
 
-// copying reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.
+// isCopyIncomplete reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.
 // adoptLeaderOffsets keeps the follower's high watermark at the log start offset until then. The high watermark is
 // checkpointed, so an incomplete copy is also recognized after a restart.
-func (r *Replica) copying() bool {
+func (r *Replica) isCopyIncomplete() bool {
 	return r.state.Compacted && r.highWatermark <= max(r.follow.requestedLogStart, r.log.LogStartOffset())
 }
 
 // subscribe sends a new subscription, or repeats the unanswered one. A leader ignores subscriptions until it has
-// learned of its election. A repetition keeps its number, so that a slow answer is still valid.
+// learned of its election. A repeated subscription keeps its sequence number, so that a late answer is still valid.
 func (r *Replica) subscribe() {
 	if r.follow.phase == unsubscribed {
 		// A log that is still damaged here belongs to a member of the ISR; see advanceFollower. The leader is about to
-		// count on it, so it is too late to discard any of it.
+		// rely on the log, so it is too late to discard any of its records.
 		r.damaged = false
-		r.subscriptions++
+		r.lastSubscriptionNumber++
 		r.follow = following{
-			phase:          subscribing,
-			subscription:   Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.subscriptions},
-			reportedOffset: unknownOffset,
-			conflicts:      r.follow.conflicts,
+			phase:               subscribing,
+			subscription:        Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.lastSubscriptionNumber},
+			reportedOffset:      unknownOffset,
+			conflictsWithLeader: r.follow.conflictsWithLeader,
 		}
 	}
 	m := Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)}
@@ -134,8 +140,11 @@ func (r *Replica) subscribe() {
 	}
 	r.sendToLeader(m)
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
-	r.reached(r.retry.due) // called only to set the timer for the repetition
+	r.requestTickAt(r.retry.due) // to repeat the subscription if the leader has not answered by then
 }
+
+// requestTickAt makes sure that Tick is called by the time t, unless t has already come.
+func (r *Replica) requestTickAt(t time.Duration) { r.reachedOrSetTimer(t) }
 
 // dropSubscription abandons the subscription. A new one follows after a pause.
 func (r *Replica) dropSubscription() {
@@ -146,8 +155,8 @@ func (r *Replica) dropSubscription() {
 	r.retry.postpone(r.now, &r.cfg.Timeouts)
 }
 
-// report sends a Progress message if the stored offset, the log start offset or the condition of the disk has changed.
-func (r *Replica) report() {
+// reportProgress sends a Progress message if the stored offset, the log start offset or the condition of the disk has changed.
+func (r *Replica) reportProgress() {
 	f := &r.follow
 	offset := r.storedOffset()
 	start := r.log.DurableStartOffset()
@@ -159,9 +168,9 @@ func (r *Replica) report() {
 		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start, Disk: disk})
 	}
 	if disk != (Disk{}) {
-		// The disk has a problem. reached sets a timer, so that the leader learns of the disk's recovery even if the
+		// The disk is slow or nearly full. Check again later, so that the leader learns of the disk's recovery even if the
 		// partition is idle.
-		r.reached(r.now + r.cfg.SlowFollower)
+		r.requestTickAt(r.now + r.cfg.SlowFollowerTimeout)
 	}
 }
 
@@ -176,7 +185,9 @@ func (r *Replica) stepFollower(m *Message) {
 	switch {
 	case stale:
 		// The message is not for the current subscription, and is ignored.
-	case r.operation != noOperation: // the transport did not hold the message back until the last append was done
+	case r.operation != noOperation:
+		// The transport should have held the message back until the last append was done. The message cannot be handled
+		// now, so start over with a new subscription.
 		r.dropSubscription()
 	case m.Kind == Frame:
 		r.acceptFrame(m)
@@ -184,7 +195,7 @@ func (r *Replica) stepFollower(m *Message) {
 		r.truncateDiverged(m)
 	case m.Kind == OutOfRange && r.follow.phase == subscribing:
 		const lostOffsets = 0
-		r.restart(m.LogStartOffset, lostOffsets)
+		r.restartLog(m.LogStartOffset, lostOffsets)
 	case m.Kind == OutOfRange:
 		// Subscribe again instead of restarting now. Only when the leader refuses a subscription does it begin to keep its
 		// records for this follower (KeepFrom).
@@ -201,15 +212,16 @@ func (r *Replica) acceptFrame(m *Message) {
 		return
 	}
 	r.follow.phase = streaming
-	r.follow.conflicts = false
-	r.matchedIn = r.state.LeaderEpoch
+	r.follow.conflictsWithLeader = false
+	r.matchedEpoch = r.state.LeaderEpoch
 	r.follow.leaderHighWatermark = m.HighWatermark
 	r.follow.leaderLogStart = max(r.follow.leaderLogStart, m.LogStartOffset)
 	r.adoptLeaderOffsets() // before the append, which may need the space that a deletion frees
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
 	} else {
-		r.retry = backoff{} // the subscription works; for a frame with batches, LogOperationDone does this
+		// The subscription works, so reset the backoff. For a frame with batches, LogOperationDone resets it.
+		r.retry = backoff{}
 	}
 }
 
@@ -221,29 +233,30 @@ func (r *Replica) adoptLeaderOffsets() {
 	end := r.log.LogEndOffset()
 	start := min(f.leaderLogStart, r.log.DurableOffset())
 	highWatermark := f.leaderHighWatermark
-	if r.copying() && end < highWatermark {
-		highWatermark = start // a high watermark at the log start offset marks the copy as incomplete; see copying
+	if r.isCopyIncomplete() && end < highWatermark {
+		highWatermark = start // a high watermark at the log start offset marks the copy as incomplete; see isCopyIncomplete
 	}
 	r.setHighWatermark(max(r.highWatermark, min(highWatermark, end)))
-	start = min(start, r.highWatermark)
+	start = min(start, r.highWatermark) // never delete records above the high watermark
 	if start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start
 		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
 	}
 }
 
-// truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
-// the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
+// truncateDiverged removes the records that the leader certainly lacks (KIP-101). The leader's answer m names an
+// epoch (m.LastEpoch), and the offset at which that epoch ends on the leader (m.EndOffset). If the follower lacks that epoch,
+// the logs may differ earlier still. The next subscription finds that out (KIP-279).
 func (r *Replica) truncateDiverged(m *Message) {
-	// lost is the number of committed offsets that the leader lacks: those between the end of the named epoch on the leader
-	// (m.EndOffset) and the follower's high watermark. Offsets below either log start offset do not count. The end of the
-	// epoch on the follower would be the wrong bound, because compaction may have removed later epochs from the leader.
+	// lost is the number of committed offsets that the leader lacks: those between m.EndOffset and the follower's high
+	// watermark. Offsets below either log start offset do not count. The end of the epoch on the follower would be the wrong
+	// bound, because compaction may have removed later epochs from the leader.
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
 	// Committed records may be given up only if the topic allows unclean elections, or if the last of those records is
 	// older than the latest unclean election. Otherwise the follower keeps them, and refuses to follow this leader.
 	mayGiveUp := lost == 0 || r.state.UncleanElection || r.positionAt(r.highWatermark).Epoch < r.state.UncleanEpoch
-	r.follow.conflicts = !mayGiveUp
-	if r.follow.conflicts {
+	r.follow.conflictsWithLeader = !mayGiveUp
+	if r.follow.conflictsWithLeader {
 		r.dropSubscription()
 		r.emit(Action{Kind: KeepCommitted, Offset: m.EndOffset, Lost: lost})
 		return
@@ -254,29 +267,30 @@ func (r *Replica) truncateDiverged(m *Message) {
 	if offset := min(end, m.EndOffset); offset >= r.log.LogStartOffset() {
 		r.cutLog(truncating, Action{Kind: Truncate, Offset: offset, Lost: lost})
 	} else {
-		r.restart(m.LogStartOffset, lost)
+		r.restartLog(m.LogStartOffset, lost)
 	}
 }
 
-// restart discards the log, and begins it at the leader's log start offset. With tiered storage it may begin later, after
-// the records that the remote store has. It does not skip them while an operator is removing the end of the partition
+// restartLog discards the log, and begins it at the leader's log start offset. With tiered storage the log may begin later,
+// after the records that the remote store has. Those are not skipped while an operator is removing the end of the partition
 // (PartitionState.CutTo). lost is the number of committed offsets that are given up.
-func (r *Replica) restart(leaderLogStart, lost int64) {
+func (r *Replica) restartLog(leaderLogStart, lost int64) {
+	start := leaderLogStart
 	if r.state.CutTo == nil {
-		leaderLogStart = max(leaderLogStart, r.state.Tier.skipTo())
+		start = max(start, r.state.Tier.skipTo())
 	}
-	r.matchedIn = NoLeaderEpoch
-	r.cutLog(restarting, Action{Kind: Restart, Offset: leaderLogStart, Lost: lost})
+	r.matchedEpoch = NoLeaderEpoch
+	r.cutLog(restarting, Action{Kind: Restart, Offset: start, Lost: lost})
 }
 
 // Conflicts reports whether the replica is a follower that refuses to follow, because its leader lacks records that
 // it knows to be committed. See KeepCommitted.
-func (r *Replica) Conflicts() bool { return r.follow.conflicts }
+func (r *Replica) Conflicts() bool { return r.follow.conflictsWithLeader }
 
 // cutLog ends the subscription and starts a Truncate or Restart. A new subscription follows as soon as that is done.
 func (r *Replica) cutLog(op operation, a Action) {
 	r.follow.phase = unsubscribed
-	r.follow.conflicts = false
+	r.follow.conflictsWithLeader = false
 	r.retry.due = r.now
 	r.setHighWatermark(min(r.highWatermark, a.Offset))
 	r.startOperation(op, a)

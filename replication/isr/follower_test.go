@@ -239,7 +239,7 @@ func TestAnIdleFollowerReportsThatItsDiskHasRecovered(t *testing.T) {
 	f.wait(time.Minute)
 	f.wantNo(Send)
 	f.log.disk.Slow = false
-	f.wait(f.cfg.SlowFollower)
+	f.wait(f.cfg.SlowFollowerTimeout)
 	equal(t, f.want(Send).Message, Message{Kind: Progress, From: 1, To: 2, Subscription: subscription(1), Offset: 10})
-	equal(t, f.timer, never)
+	equal(t, f.nextTickAt, never)
 }

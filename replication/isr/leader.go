@@ -7,21 +7,25 @@ import (
 
 // This file is the leader's half of the protocol: it answers subscriptions, records the followers' progress, and
 // advances the high watermark. The type follower and the decisions about the ISR are in membership.go.
+//
+// The code does no I/O. An event is one call of the Replica, which answers by emitting actions for its caller to carry out. A
+// follower does not fetch: it subscribes once, and the leader then sends it a stream of frames with batches. A replica's stored
+// offset is the offset below which it has all records, as the topic's durability defines it.
 
 // leadership is the state of one leader epoch on the leader.
 type leadership struct {
-	// epochStart is the log end offset at the election. Everything that an earlier leader committed is below it.
-	epochStart int64
-	// acknowledged is the offset up to which appends with AcksLeader are acknowledged.
-	acknowledged int64
-	followers    []follower // in the order of the replicas
-	suspended    bool       // the leader cannot prove that it still leads, and refuses clients
-	keptFrom     int64      // the offset of the last KeepFrom action, from which records are kept for a follower
+	// epochStartOffset is the log end offset at the election. Everything that an earlier leader committed is below it.
+	epochStartOffset int64
+	// acknowledgedOffset is the offset up to which appends with AcksLeader are acknowledged.
+	acknowledgedOffset int64
+	followers          []follower // in the order of the replicas
+	suspended          bool       // the leader cannot prove that it still leads, and refuses clients
+	keptFrom           int64      // the offset of the last KeepFrom action; records at or above it are kept for a follower
 
 	// A proposal asks the controller to change the ISR.
-	proposal *AlterPartition // the one whose outcome is not in the metadata yet, or nil
-	resendAt time.Duration   // when proposal is sent again
-	joinAt   time.Duration   // no follower is proposed for the ISR before this time
+	proposal   *AlterPartition // the proposal whose outcome is not in the metadata yet, or nil
+	resendAt   time.Duration   // when proposal is sent again
+	nextJoinAt time.Duration   // no follower is proposed for the ISR before this time
 }
 
 // follower returns the follower on a broker, or nil if there is none.
@@ -37,7 +41,7 @@ func (l *leadership) follower(id BrokerID) *follower {
 // beginLeadership makes an elected replica the leader, once its log has the new epoch.
 func (r *Replica) beginLeadership() {
 	roleTransitions.Move(&r.role, Leader)
-	r.lead = leadership{epochStart: r.log.LogEndOffset(), keptFrom: KeepNothing}
+	r.lead = leadership{epochStartOffset: r.log.LogEndOffset(), keptFrom: KeepNothing}
 	r.assignFollowers()
 	if r.damaged {
 		// The controller has elected this log although it may have lost records, so no better log exists.
@@ -80,11 +84,11 @@ func (r *Replica) assignFollowers() {
 		switch {
 		case slices.Contains(r.state.ISR, id):
 			f.membership = inSync
-			f.restartAt = unknownOffset // the leader need not keep records for it any longer; see keepsRecordsFor
+			f.restartOffset = unknownOffset // the leader need not keep records for it any longer; see keepsRecordsFor
 		case f.membership == joining:
 			// The controller has refused the proposal. Pause before the next one, so that refusals do not fill the metadata log.
 			f.membership = outOfSync
-			r.lead.joinAt = r.now + r.cfg.ProposalRetry
+			r.lead.nextJoinAt = r.now + r.cfg.ProposalRetryInterval
 		default:
 			f.membership = outOfSync
 		}
@@ -100,22 +104,22 @@ func (r *Replica) stepLeader(m *Message) {
 	if f == nil {
 		return
 	}
-	current := f.stream == streamOpen && m.Subscription == f.subscription
-	replaced := m.Subscription.before(f.subscription)
+	isCurrent := f.stream == streamOpen && m.Subscription == f.subscription
+	isReplaced := m.Subscription.before(f.subscription)
 	switch {
-	case m.Kind == Subscribe && current:
+	case m.Kind == Subscribe && isCurrent:
 		// A repeated Subscribe needs no answer, because the first frame is already on its way.
-	case m.Kind == Subscribe && !replaced:
+	case m.Kind == Subscribe && !isReplaced:
 		// The subscription is new, or repeats the newest one, whose stream is not open.
 		r.answerSubscription(f, m)
-	case m.Kind == Progress && current && m.Offset <= r.log.LogEndOffset():
+	case m.Kind == Progress && isCurrent && m.Offset <= r.log.LogEndOffset():
 		f.offset = max(f.offset, m.Offset)
 		f.logStart = max(f.logStart, m.LogStartOffset)
 		f.disk = m.Disk
-	case m.Kind == Unsubscribe && current:
+	case m.Kind == Unsubscribe && isCurrent:
 		r.closeStream(f, streamLost)
-	case m.Kind == Corrupt && current:
-		// The follower has received a corrupt batch, so the leader's own copy may be corrupt.
+	case m.Kind == Corrupt && isCurrent:
+		// The follower has received a corrupt batch, so the leader's own copy may be corrupt. Have that copy verified.
 		r.emit(Action{Kind: Scrub, Offset: m.Offset})
 	}
 }
@@ -138,9 +142,9 @@ func (r *Replica) answerSubscription(f *follower, m *Message) {
 		// The follower will discard its log and restart at the leader's log start offset. For a limited time, keep the
 		// records from there on (see keepsRecordsFor). That time begins anew only for a new offset, so a follower that fails
 		// to restart cannot hold the same records for ever.
-		if f.membership == outOfSync && f.restartAt != answer.LogStartOffset {
-			f.restartAt = answer.LogStartOffset
-			f.behindSince = never // forgets the old lag; trackLag starts a new one at the end of this event
+		if f.membership == outOfSync && f.restartOffset != answer.LogStartOffset {
+			f.restartOffset = answer.LogStartOffset
+			f.behindSince = never // resets the lag; trackLag begins to measure it anew at the end of this event
 		}
 		answer.Kind = OutOfRange
 		r.emit(Action{Kind: Send, Message: answer})
@@ -215,11 +219,11 @@ func (r *Replica) Frame(to BrokerID, s Subscription, offset, end int64) (Message
 // the high watermark, and then checks whether the ISR must change and whether the leader may still serve clients.
 func (r *Replica) advanceLeader() {
 	stored := r.storedOffset()
-	if stored > r.lead.acknowledged {
-		r.lead.acknowledged = stored
+	if stored > r.lead.acknowledgedOffset {
+		r.lead.acknowledgedOffset = stored
 		r.emit(Action{Kind: AcknowledgeLocal, Offset: stored})
 	}
-	minStored := stored   // the lowest stored offset in the maximal ISR
+	minStored := stored   // the lowest stored offset in the ISR, including proposed members (the maximal ISR)
 	needed := KeepNothing // the first offset that a follower which is catching up still needs
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
@@ -227,7 +231,7 @@ func (r *Replica) advanceLeader() {
 		if f.membership != outOfSync {
 			minStored = min(minStored, f.offset) // an unknown offset is -1, which holds the high watermark back
 		} else if r.keepsRecordsFor(f) {
-			needed = min(needed, max(f.restartAt, f.offset))
+			needed = min(needed, max(f.restartOffset, f.offset))
 		}
 	}
 	r.keepFrom(needed)
@@ -247,10 +251,14 @@ func (r *Replica) advanceLeader() {
 // each time. So the leader keeps the records of a follower that it has told to restart, until that follower is in the ISR
 // or has lagged for twice MaxLag.
 func (r *Replica) keepsRecordsFor(f *follower) bool {
-	if f.restartAt == unknownOffset {
+	if f.restartOffset == unknownOffset {
 		return false
 	}
-	return f.behindSince == never || !r.reached(f.behindSince+2*r.cfg.MaxLag)
+	if f.behindSince == never { // f is not lagging
+		return true
+	}
+	timedOut := r.reachedOrSetTimer(f.behindSince + 2*r.cfg.MaxLag) // if not, Tick is called at that time
+	return !timedOut
 }
 
 // keepFrom tells the caller not to delete the records at and above offset. KeepNothing lifts that restriction.

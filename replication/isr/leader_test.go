@@ -48,7 +48,7 @@ func TestHighWatermarkWaitsForTheMaximalISRUntilTheMetadataDecides(t *testing.T)
 
 	f.progress(3, 11)
 	f.wantNo(Propose)
-	f.wait(f.cfg.ProposalRetry)
+	f.wait(f.cfg.ProposalRetryInterval)
 	f.wantProposal(1, 2, 3)
 }
 
@@ -76,7 +76,7 @@ func TestAFollowerWithoutAStreamLeavesAtOnceIfTwoMembersRemain(t *testing.T) {
 	f.wantProposal(1, 2)
 	f.commitISR(1, 2)
 	f.lose(2)
-	f.wait(f.cfg.LastFollower - 1)
+	f.wait(f.cfg.LastFollowerTimeout - 1)
 	f.wantNo(Propose)
 	f.wait(1)
 	f.wantProposal(1)
@@ -86,7 +86,7 @@ func TestASlowFollowerLeavesIfTheOtherKeepsUp(t *testing.T) {
 	f := newLeader(t, Flush)
 	f.grow(11, 11)
 	f.progress(2, 11)
-	f.wait(f.cfg.SlowFollower - 1)
+	f.wait(f.cfg.SlowFollowerTimeout - 1)
 	f.wantNo(Propose)
 	f.wait(1)
 	f.wantProposal(1, 2)
@@ -97,7 +97,7 @@ func TestAFollowerOnASlowDiskStaysOutUntilItRecoversOrIsNeeded(t *testing.T) {
 		"the disk recovers":          func(f *fixture) { f.progress(3, 11) },
 		"the other follower is lost": func(f *fixture) { f.lose(2) },
 		"the other disk is slow too": func(f *fixture) { f.progressOnSlowDisk(2, 11) },
-		"the other follower stalls":  func(f *fixture) { f.grow(12, 12); f.wait(f.cfg.SlowFollower / 2); f.progressOnSlowDisk(3, 12) },
+		"the other follower stalls":  func(f *fixture) { f.grow(12, 12); f.wait(f.cfg.SlowFollowerTimeout / 2); f.progressOnSlowDisk(3, 12) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newLeader(t, Flush)
@@ -205,7 +205,7 @@ func TestALeaderServesUntilItHasLostBothItsLeaseAndAFollower(t *testing.T) {
 		"unsubscribed": func(f *fixture) { f.step(Message{Kind: Unsubscribe, From: 2, Subscription: subscription(1)}) },
 		"slow": func(f *fixture) {
 			f.grow(11, 11)
-			f.time += f.cfg.SlowFollower
+			f.time += f.cfg.SlowFollowerTimeout
 			f.setStanding(f.standing)
 		},
 	} {
@@ -291,9 +291,9 @@ func TestMetadataAboutAnEarlierRunIsIgnored(t *testing.T) {
 
 func TestAnIdleReplicaHasNoTimer(t *testing.T) {
 	for _, f := range []*fixture{newLeader(t, Flush), newStreamingFollower(t)} {
-		f.wait(f.cfg.SlowFollower)
+		f.wait(f.cfg.SlowFollowerTimeout)
 		equal(t, len(f.actions), 0)
-		equal(t, f.timer, never)
+		equal(t, f.nextTickAt, never)
 	}
 }
 

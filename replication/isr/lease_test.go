@@ -11,7 +11,7 @@ func TestAnAnswerRenewsTheLeaseOnlyOnceItsVersionIsApplied(t *testing.T) {
 	for i := range 10 * maxPendingAnswers {
 		l.Answered(s, s, int64(i+1), false)
 	}
-	equal(t, len(l.pending), maxPendingAnswers)
+	equal(t, len(l.pendingAnswers), maxPendingAnswers)
 	equal(t, l.Standing(2*s), Current)
 	equal(t, l.Standing(3*s), Outdated)
 	equal(t, l.MetadataLag(3*s), 2*s)

@@ -4,8 +4,9 @@ package isr
 const ProbesPerSession = 3
 
 const (
-	// MissesToCut is the number of probe intervals in a row without an answer after which a link counts as cut. That
-	// many intervals take longer than the session timeout, so a dead broker is fenced before its links count as cut.
+	// MissesToCut is the number of probe intervals in a row without an answer after which the link to a broker counts as
+	// cut, that is, the broker counts as unreachable. That many intervals take longer than the session timeout, so a dead
+	// broker is fenced before its links count as cut.
 	MissesToCut = 4
 	// intervalsToRestore is the number of intervals for which a link still counts as cut once it answers again. A link
 	// that fails again and again is therefore not reported as restored in between.
@@ -17,10 +18,10 @@ const (
 // pause of this process is not blamed on the other broker. The zero value is a link that works.
 type Link struct {
 	misses    int // intervals in a row without an answer
-	restoreIn int // intervals until the link no longer counts as cut
+	restoreIn int // probe intervals until the link no longer counts as cut
 }
 
-// Tick ends an interval, in which the other broker has answered or not.
+// Tick ends a probe interval. answered says whether the other broker has answered during it.
 func (l *Link) Tick(answered bool) {
 	l.misses++
 	if answered {

@@ -8,14 +8,15 @@ import (
 // MessageKind says what a Message means, and which of its fields are set.
 type MessageKind uint8
 
-// The messages from a follower to its leader, and then those from a leader to a follower.
+// Followers do not fetch. A follower subscribes to a partition, and the leader then pushes batches to it in frames. The first
+// four kinds go from a follower to its leader, and the other three from the leader to a follower.
 const (
 	// Subscribe asks for the records from Offset on, which is the follower's log end offset. LastEpoch is the epoch of
 	// the record before Offset, or NoLeaderEpoch if the follower's log is empty. See also beyondEveryLog.
 	Subscribe MessageKind = iota + 1
 	// Progress reports that the follower has stored the records below Offset, as the durability policy defines it.
-	// LogStartOffset is a log start offset of the follower that a crash will not lower. Disk is the condition of its
-	// disk.
+	// LogStartOffset is the follower's durable log start offset, which a crash will not lower. Disk is the condition of the
+	// follower's disk.
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe

@@ -13,7 +13,7 @@ type Role uint8
 
 // The roles.
 const (
-	Inactive       Role = iota // there is no leader, or no metadata for this run of the broker
+	Inactive       Role = iota // there is no leader, or the metadata does not have this process's broker epoch
 	BecomingLeader             // elected, but the new epoch is not in the log yet
 	Leader
 	Follower
@@ -39,18 +39,19 @@ var roleTransitions = invariant.Transitions[Role]{
 type operation uint8
 
 const (
-	noOperation operation = iota
-	beginningEpoch
-	appending
-	truncating // Truncate, DiscardCopy, or the Restart of an elected replica
-	restarting // the Restart of a follower
-	discardingDamaged
-	discardingCorrupt
-	restoring
-	superseded // begun in an earlier role or subscription, so its outcome means nothing
+	noOperation       operation = iota
+	beginningEpoch              // an elected replica adds its leader epoch to the log
+	appending                   // a follower appends the leader's batches
+	truncating                  // Truncate, DiscardCopy, or the Restart of an elected replica
+	restarting                  // the Restart of a follower, which empties the log and begins it at a new offset
+	discardingDamaged           // a follower removes the part of its log that may lack records; see MarkDamaged
+	discardingCorrupt           // a follower removes records that it cannot read; see Corruption
+	restoring                   // an elected replica restores its log from tiered storage
+	superseded                  // begun in an earlier role or subscription, so its outcome means nothing
 )
 
-// Replica is the replication state of one partition on one broker.
+// Replica is the replication state of one partition on one broker. Followers do not fetch: a follower subscribes to the
+// leader, which then streams records to it.
 //
 // The methods that take dst and now are events. They append the resulting actions to dst and return it. The time now
 // comes from the broker's Clock, and must not decrease.
@@ -64,54 +65,57 @@ type Replica struct {
 	// Invariant: between log operations, highWatermark <= the log end offset.
 	highWatermark int64
 
-	damaged    bool // see MarkDamaged
-	corruption Corruption
+	damaged    bool       // see MarkDamaged
+	corruption Corruption // whether the log has unreadable records, and the state of their repair
 	operation  operation
 	retry      backoff       // when to subscribe again, or to repeat a failed log operation
-	timer      time.Duration // when the caller will call Tick, or never
+	nextTickAt time.Duration // when the caller will call Tick; the constant never if no timer is set
 
-	lead   leadership      // valid in role Leader
-	follow following       // valid in role Follower
-	led    endedLeadership // the replica's latest leadership that has ended, for Summary
-	// subscriptions counts the subscriptions made in all leader epochs.
-	subscriptions uint64
-	// matchedIn is the last leader epoch in which this log was known to be a prefix of the leader's, or NoLeaderEpoch.
+	lead           leadership      // valid in role Leader
+	follow         following       // valid in role Follower
+	lastLeadership endedLeadership // the replica's latest leadership that has ended, for Summary
+	// lastSubscriptionNumber is the number of the newest subscription. The numbers keep rising across leader epochs.
+	lastSubscriptionNumber uint64
+	// matchedEpoch is the last leader epoch in which this log was known to be a prefix of the leader's, or NoLeaderEpoch.
 	// That is known when the leader has accepted a subscription, or the log was restarted at the leader's offset.
-	matchedIn LeaderEpoch
-	// restoredIn is the last leader epoch in which a Restore from tiered storage has succeeded.
-	restoredIn LeaderEpoch
+	matchedEpoch LeaderEpoch
+	// restoredEpoch is the last leader epoch in which a Restore from tiered storage has succeeded.
+	restoredEpoch LeaderEpoch
 
 	// The arguments of the current event.
-	out []Action
-	now time.Duration
+	pendingActions []Action // dst, with the actions that the event has emitted so far
+	now            time.Duration
 }
 
 // New returns an inactive replica. highWatermark is the checkpointed high watermark, or 0. If the process has had a
 // Replica of the same partition before, the caller must call NumberSubscriptionsAfter.
 func New(cfg *Config, log Log, highWatermark int64) *Replica {
 	return &Replica{
-		cfg:           cfg,
-		log:           log,
-		state:         PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
-		highWatermark: min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
-		timer:         never,
-		matchedIn:     NoLeaderEpoch,
-		restoredIn:    NoLeaderEpoch,
-		led:           endedLeadership{epoch: NoLeaderEpoch},
+		cfg:            cfg,
+		log:            log,
+		state:          PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
+		highWatermark:  min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
+		nextTickAt:     never,
+		matchedEpoch:   NoLeaderEpoch,
+		restoredEpoch:  NoLeaderEpoch,
+		lastLeadership: endedLeadership{epoch: NoLeaderEpoch},
 	}
 }
 
-// Subscriptions returns the number of the replica's newest subscription.
-func (r *Replica) Subscriptions() uint64 { return r.subscriptions }
+// LastSubscriptionNumber returns the number of the replica's newest subscription.
+func (r *Replica) LastSubscriptionNumber() uint64 { return r.lastSubscriptionNumber }
 
 // NumberSubscriptionsAfter makes the replica number its subscriptions above n. A leader ignores a subscription with a
-// lower number than one that it has seen in the same broker epoch. n must therefore be at least the Subscriptions of
-// every earlier Replica of the partition in this process.
-func (r *Replica) NumberSubscriptionsAfter(n uint64) { r.subscriptions = max(r.subscriptions, n) }
+// lower number than one that it has seen in the same broker epoch. n must therefore be at least the
+// LastSubscriptionNumber of every earlier Replica of the partition in this process.
+func (r *Replica) NumberSubscriptionsAfter(n uint64) {
+	r.lastSubscriptionNumber = max(r.lastSubscriptionNumber, n)
+}
 
 // MarkDamaged tells a new replica that its log may lack records that it once had. The controller must be told
-// first, which takes the replica out of the ISR and the ELR. As a follower, the replica then discards the damaged
-// part before it subscribes. If it is elected all the same, no better log exists.
+// first, which takes the replica out of the ISR and the eligible leader replicas (ELR). As a follower, the replica
+// then discards the damaged part before it subscribes. If it is elected all the same, no better log exists, and it
+// leads with the records that it has.
 func (r *Replica) MarkDamaged() { r.damaged = true }
 
 // Role returns the replica's role.
@@ -131,8 +135,8 @@ func (r *Replica) State() PartitionState { return r.state }
 // LeaderEpoch returns the leader epoch of State.
 func (r *Replica) LeaderEpoch() LeaderEpoch { return r.state.LeaderEpoch }
 
-// HighWatermark returns the bound for consumers, retention and compaction. It may be behind that of an earlier leader;
-// see LatestOffset.
+// HighWatermark returns the high watermark, which bounds consumers, retention and compaction. It may be behind that of an
+// earlier leader; see LatestOffset.
 func (r *Replica) HighWatermark() int64 { return r.highWatermark }
 
 // Update tells the replica the partition's committed metadata. Call it when the partition or its topic's config has
@@ -147,8 +151,9 @@ func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Ac
 			r.state = s // kept for Resume
 		}
 	case registeredEpoch != r.cfg.BrokerEpoch:
-		// The metadata is about another run of this broker, so the replica takes no role from it. Followers may hold records
-		// that this log lost in a crash. Leading on in their leader epoch would give two records the same epoch and offset.
+		// The metadata is about another process of this broker, so the replica takes no role from it. Followers may hold
+		// records that this log lost in a crash. If the replica went on leading in the same leader epoch, it would give new
+		// records the epoch and offsets of the lost ones.
 		r.resign(ErrNotLeader)
 	case r.role == Inactive || s.LeaderEpoch != r.state.LeaderEpoch:
 		r.resign(ErrNotLeader)
@@ -202,47 +207,47 @@ func (r *Replica) StreamLost(dst []Action, now time.Duration, peer BrokerID) []A
 // the log has failed for good, call Stop instead.
 func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) []Action {
 	r.begin(dst, now)
-	done := r.operation
-	invariant.Check(done != noOperation, "no log operation is in progress")
+	ended := r.operation
+	invariant.Check(ended != noOperation, "no log operation is in progress")
 	r.operation = noOperation
 	// The operation may have moved either end of the log. Keep the high watermark between the two.
 	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
-	if done == discardingCorrupt {
-		// Whether or not the discard has succeeded, the caller tries to patch what is still corrupt. If that fails, it
-		// reports Unpatchable again.
+	if ended == discardingCorrupt {
+		// Whether or not the discard has succeeded, the caller tries to patch what is still corrupt, that is, to replace
+		// it with the records of other replicas. If that fails, the caller reports Unpatchable again.
 		if r.corruption == Unpatchable {
 			r.corruption = Patching
 		}
-		r.matchedIn = NoLeaderEpoch // the log may have been cut, so it must be checked again
+		r.matchedEpoch = NoLeaderEpoch // the log may have been cut, so it must be checked again
 	}
 	switch {
-	case done == superseded: // the outcome is ignored
+	case ended == superseded: // the outcome is ignored
 	case err != nil && r.role == Follower:
 		if errors.Is(err, ErrCorruptFrame) {
 			r.sendToLeader(Message{Kind: Corrupt, Offset: r.log.LogEndOffset()})
 		}
 		r.dropSubscription()
-	case err != nil: // an elected replica; finish repeats the operation after the pause
+	case err != nil: // the replica is becoming the leader; finish repeats the operation after a backoff
 		r.retry.postpone(now, &r.cfg.Timeouts)
-	case done == beginningEpoch:
+	case ended == beginningEpoch:
 		r.beginLeadership()
-	case done == restoring:
-		r.restoredIn = r.state.LeaderEpoch
-	case done == discardingDamaged:
+	case ended == restoring:
+		r.restoredEpoch = r.state.LeaderEpoch
+	case ended == discardingDamaged:
 		r.damaged = false
-	case done == restarting:
-		r.matchedIn = r.state.LeaderEpoch
-	case done == appending:
-		r.retry = backoff{} // the subscription works, so the next failure begins with the shortest pause
+	case ended == restarting:
+		r.matchedEpoch = r.state.LeaderEpoch
+	case ended == appending:
+		r.retry = backoff{} // the subscription works, so the next failure begins with the shortest backoff
 	}
 	return r.finish()
 }
 
-// Tick is called when the time of a SetTimer action has come, and after a change of the Standing. Extra calls do no
-// harm.
+// Tick is called when the time of a SetTimer action has come, and after a change of the broker's Standing, which says how
+// far the broker can trust its metadata. Extra calls do no harm.
 func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 	r.begin(dst, now)
-	r.timer = never // finish sets the timer again if a deadline remains
+	r.nextTickAt = never // finish sets the timer again if a deadline remains
 	return r.finish()
 }
 
@@ -266,14 +271,17 @@ func (r *Replica) Resume(dst []Action, now time.Duration) []Action {
 }
 
 // begin starts an event. Every event must end with finish.
-func (r *Replica) begin(dst []Action, now time.Duration) { r.out, r.now = dst, now }
+func (r *Replica) begin(dst []Action, now time.Duration) { r.pendingActions, r.now = dst, now }
 
 // finish ends every event. The events only record facts; finish derives the actions that are due from the whole state,
 // so that no order of events can miss one.
 func (r *Replica) finish() []Action {
 	switch r.role {
 	case BecomingLeader:
-		if r.operation == noOperation && r.reached(r.retry.due) {
+		if r.operation != noOperation {
+			break // wait for LogOperationDone
+		}
+		if r.reachedOrSetTimer(r.retry.due) {
 			r.prepareToLead()
 		}
 	case Leader:
@@ -287,8 +295,8 @@ func (r *Replica) finish() []Action {
 			invariant.Check(false, "high watermark %d passed log end offset %d", r.highWatermark, end)
 		}
 	}
-	out := r.out
-	r.out = nil
+	out := r.pendingActions
+	r.pendingActions = nil
 	return out
 }
 
@@ -298,10 +306,10 @@ func (r *Replica) finish() []Action {
 //  2. a truncation, if PartitionState.CutTo orders one;
 //  3. BeginEpoch.
 //
-// The first two change the log, so they clear r.led, which holds a position in the log as it was.
+// The first two change the log, so they clear r.lastLeadership, which holds a position in the log as it was.
 func (r *Replica) prepareToLead() {
 	if r.mustRestore() {
-		r.led = endedLeadership{epoch: NoLeaderEpoch}
+		r.lastLeadership = endedLeadership{epoch: NoLeaderEpoch}
 		r.startOperation(restoring, Action{Kind: Restore})
 		return
 	}
@@ -310,13 +318,14 @@ func (r *Replica) prepareToLead() {
 		r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
 		return
 	}
-	// The topic goes back to mirroring another cluster, and an operator has given up the records at and above CutTo.
+	// This is a failback: the topic becomes a mirror (a copy of a topic in another cluster) again, and an operator has
+	// given up the records at and above CutTo. Lost counts the committed offsets among them.
 	cut := Action{Kind: Truncate, Offset: *cutTo, Lost: max(r.highWatermark-*cutTo, 0)}
 	if *cutTo < r.log.LogStartOffset() { // no record remains, so the log begins again at offset 0
 		cut.Kind = Restart
 		cut.Offset = 0
 	}
-	r.led = endedLeadership{epoch: NoLeaderEpoch}
+	r.lastLeadership = endedLeadership{epoch: NoLeaderEpoch}
 	r.setHighWatermark(min(r.highWatermark, cut.Offset))
 	r.startOperation(truncating, cut)
 }
@@ -329,10 +338,10 @@ func (r *Replica) resign(err error) {
 			r.closeStream(&r.lead.followers[i], streamLost)
 		}
 		r.failAppends(err)
-		r.keepFrom(KeepNothing)
+		r.keepFrom(KeepNothing) // this leader no longer holds back the deletion of records
 		// This leader has committed nothing beyond its high watermark, and earlier ones nothing beyond the start of its epoch.
-		committedEnd := max(r.highWatermark, r.lead.epochStart)
-		r.led = endedLeadership{epoch: r.state.LeaderEpoch, committed: r.positionAt(committedEnd)}
+		committedEnd := max(r.highWatermark, r.lead.epochStartOffset)
+		r.lastLeadership = endedLeadership{epoch: r.state.LeaderEpoch, committed: r.positionAt(committedEnd)}
 	}
 	if r.role == Follower && r.follow.phase != unsubscribed {
 		r.sendToLeader(Message{Kind: Unsubscribe}) // the leader may have no other way to learn that it is replaced
@@ -362,7 +371,7 @@ func (r *Replica) assumeRole() {
 	}
 }
 
-func (r *Replica) emit(a Action) { r.out = append(r.out, a) }
+func (r *Replica) emit(a Action) { r.pendingActions = append(r.pendingActions, a) }
 
 func (r *Replica) startOperation(op operation, a Action) {
 	invariant.Check(r.operation == noOperation, "a log operation is already in progress")
@@ -377,14 +386,14 @@ func (r *Replica) setHighWatermark(offset int64) {
 	}
 }
 
-// reached reports whether time t has come. If not, it makes sure that Tick is called by then. A timer is never moved to
-// a later time or cancelled, because that would be work for every append. An unneeded Tick does no harm.
-func (r *Replica) reached(t time.Duration) bool {
+// reachedOrSetTimer reports whether time t has come. If not, it makes sure that Tick is called by then. A timer is never
+// moved to a later time or canceled, because that would be work for every append. An unneeded Tick does no harm.
+func (r *Replica) reachedOrSetTimer(t time.Duration) bool {
 	if t <= r.now {
 		return true
 	}
-	if t < r.timer {
-		r.timer = t
+	if t < r.nextTickAt {
+		r.nextTickAt = t
 		r.emit(Action{Kind: SetTimer, At: t})
 	}
 	return false

@@ -10,16 +10,16 @@ import (
 // it is suspended. The proof depends on the broker's Standing, which says how far the broker can rely on its copy of the
 // metadata (lease.go). From best to worst, the standings are Current, Unconfirmed, Isolated, Outdated, Paused and Fenced.
 
-// CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
+// CheckLeader returns nil if the replica may serve a client as the leader. clientEpoch is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
 //
 // A suspended leader gets ErrNotLeader. r.lead.suspended is updated only at the end of an event, and the Standing can change
 // between two events. So CheckLeader also checks the proof itself.
-func (r *Replica) CheckLeader(known LeaderEpoch) error {
+func (r *Replica) CheckLeader(clientEpoch LeaderEpoch) error {
 	switch {
-	case known >= 0 && known < r.state.LeaderEpoch:
+	case clientEpoch >= 0 && clientEpoch < r.state.LeaderEpoch:
 		return ErrFencedLeaderEpoch
-	case known > r.state.LeaderEpoch:
+	case clientEpoch > r.state.LeaderEpoch:
 		return ErrUnknownLeaderEpoch
 	case r.role != Leader || r.lead.suspended || r.provenUntil() <= r.now:
 		return ErrNotLeader
@@ -40,7 +40,7 @@ func (r *Replica) Suspended() bool {
 // reviewSuspension suspends or resumes a leader. When a suspension begins, the waiting appends fail, so that their producers
 // look for the successor.
 func (r *Replica) reviewSuspension() {
-	suspended := r.reached(r.provenUntil()) // if the proof still holds, reached sets the timer for its end
+	suspended := r.reachedOrSetTimer(r.provenUntil()) // if the proof still holds, reachedOrSetTimer sets the timer for its end
 	if suspended && !r.lead.suspended {
 		r.failAppends(ErrNotLeader)
 	}
@@ -48,11 +48,12 @@ func (r *Replica) reviewSuspension() {
 }
 
 // provenUntil returns the time until which the leader can prove that it has no successor, unless the Standing changes
-// first. It returns never, the largest time, if the proof does not expire, and 0 if there is no proof.
+// first. If the proof does not expire, the result is the constant never, which is later than any real time. If there is
+// no proof, the result is 0.
 //
 // With the standing Current, the proof is the broker's lease. Otherwise it depends on where a successor could come from:
-//   - From the maximal ISR, which is the ISR and the followers that are proposed for it. Such a follower unsubscribes before
-//     it leads. So as long as all of these followers keep up, none of them has taken over.
+//   - From the maximal ISR, which is the ISR and the followers that are proposed for it. Such a follower unsubscribes from
+//     this leader before it leads. So as long as all of these followers keep up, none of them has taken over.
 //   - From the eligible leader replicas (ELR), while the ISR is below the minimum. Such a replica need not be subscribed, so
 //     the leader would not notice its election. There is then no proof.
 func (r *Replica) provenUntil() time.Duration {
@@ -71,7 +72,7 @@ func (r *Replica) provenUntil() time.Duration {
 }
 
 // followersKeepUpUntil returns when the first follower in the maximal ISR will count as slow, unless it makes progress.
-// It returns never if all of them have caught up, and 0 if one has lost its stream.
+// The result is the constant never if all of these followers have caught up, and 0 if one has lost its replication stream.
 func (r *Replica) followersKeepUpUntil() time.Duration {
 	until := never
 	for i := range r.lead.followers {
@@ -83,14 +84,15 @@ func (r *Replica) followersKeepUpUntil() time.Duration {
 			return 0
 		}
 		if isBehind := f.behindSince != never; isBehind {
-			until = min(until, f.behindSince+r.cfg.SlowFollower)
+			until = min(until, f.behindSince+r.cfg.SlowFollowerTimeout)
 		}
 	}
 	return until
 }
 
 // CheckLogEnd returns nil if the leader may tell a client that an offset or an epoch beyond its log does not exist, and
-// otherwise ErrNotLeader. CheckLeader is not enough for that, because the lease outlasts the broker's session:
+// otherwise ErrNotLeader. CheckLeader is not enough for that, because the broker's lease outlasts its session with the
+// controller. This could happen:
 //
 //  1. The session expires, and the controller elects a successor.
 //  2. The successor appends records, and a consumer reads them.
@@ -143,20 +145,20 @@ func (r *Replica) CheckAppend(acks Acks) (epoch LeaderEpoch, wait Acks, err erro
 
 // Acknowledged returns the offset up to which a leader has acknowledged appends that wait for the given Acks. A
 // duplicate from an idempotent producer need not wait if its original ends at or below that offset.
-func (r *Replica) Acknowledged(wait Acks) int64 {
-	if wait == AcksAll {
+func (r *Replica) Acknowledged(acks Acks) int64 {
+	if acks == AcksAll {
 		return r.highWatermark
 	}
-	return r.lead.acknowledged
+	return r.lead.acknowledgedOffset
 }
 
 // LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeader. It returns
-// ErrOffsetNotAvailable as long as an earlier leader may have announced a higher one (KIP-207).
-func (r *Replica) LatestOffset(known LeaderEpoch) (int64, error) {
-	if err := r.CheckLeader(known); err != nil {
+// ErrOffsetNotAvailable as long as an earlier leader may have announced a higher high watermark (KIP-207).
+func (r *Replica) LatestOffset(clientEpoch LeaderEpoch) (int64, error) {
+	if err := r.CheckLeader(clientEpoch); err != nil {
 		return -1, err
 	}
-	if r.highWatermark < r.lead.epochStart {
+	if r.highWatermark < r.lead.epochStartOffset {
 		return -1, ErrOffsetNotAvailable
 	}
 	return r.highWatermark, nil

@@ -62,10 +62,10 @@ type PartitionState struct {
 	UncleanElection bool
 	// Compacted is set if cleanup.policy includes compact.
 	Compacted bool
-	// CutTo is nil except during the failback of a mirror, in which a topic goes back to copying from another cluster. An
-	// operator has then given up the records from the offset *CutTo on, even committed ones. A replica removes them before
-	// it leads. Its followers truncate as after an unclean election, so UncleanEpoch is set together with CutTo. The caller
-	// must append nothing while CutTo is set.
+	// CutTo is nil except during a failback, in which a topic goes back to mirroring a topic of another cluster. An
+	// operator has then given up the records at or above the offset *CutTo, even committed ones. A replica truncates its log
+	// to that offset before it leads. Its followers truncate as after an unclean election, so UncleanEpoch is set together
+	// with CutTo. The caller must append nothing while CutTo is set.
 	CutTo *int64
 	// Tier is nil unless the partition uses tiered storage.
 	Tier *Tier
@@ -79,11 +79,11 @@ func (s *PartitionState) ReplicationFactor() int { return len(s.Replicas) - len(
 //     also while further replicas are being copied.
 //   - If MinISR is the default, the limit is the replication factor minus one, so that any one broker can be restarted.
 func (s *PartitionState) EffectiveMinISR() int {
-	most := s.ReplicationFactor()
+	limit := s.ReplicationFactor()
 	if s.MinISRIsDefault {
-		most--
+		limit--
 	}
-	return max(1, min(s.MinISR, most))
+	return max(1, min(s.MinISR, limit))
 }
 
 // UnderMinISR reports whether the ISR is too small for the high watermark to advance.
@@ -97,10 +97,11 @@ type Log interface {
 	DurableStartOffset() int64
 	// DurableOffset returns the offset below which all records are on disk.
 	DurableOffset() int64
-	// AsyncOffset returns the offset below which records count as stored with Async. That is the log end offset, unless
-	// flush.messages requires a flush first.
+	// AsyncOffset returns the offset below which records count as stored if the durability is Async. That is the log end
+	// offset, unless flush.messages requires a flush first.
 	AsyncOffset() int64
-	// NeedsFlush reports whether a batch that counts only on disk, such as a transaction marker, may lie at or above DurableOffset.
+	// NeedsFlush reports whether the records at or above DurableOffset may include a batch that counts as stored only once it
+	// is on disk, such as a transaction marker.
 	NeedsFlush() bool
 	// Disk returns the condition of the log's disk. The Replica needs no event when that changes.
 	Disk() Disk
@@ -117,7 +118,7 @@ type Log interface {
 type Disk struct {
 	Slow bool // the disk keeps pausing
 	// NearlyFull means that the remaining space is not for producers. It is reserved for records that must be written
-	// before others can be deleted, such as a queue's own writes.
+	// before others can be deleted, such as those that the broker appends to a queue to track its delayed messages.
 	NearlyFull bool
 }
 
@@ -138,9 +139,9 @@ type Cluster interface {
 	// Standing returns how far the broker can rely on its metadata now (lease.go). When that changes, the caller must call
 	// Tick on every leader.
 	Standing() Standing
-	// InSession reports whether the broker's session at the controller is certainly still alive. That requires the Standing
-	// Current. Current outlasts the session, so it also requires that the controller has answered a heartbeat within the
-	// session timeout.
+	// InSession reports whether the broker's session at the controller is certainly still alive. Two things must hold:
+	// Standing returns Current, and the controller has answered a heartbeat within the session timeout. The first is not
+	// enough, because a broker stays Current for longer than its session lasts.
 	InSession() bool
 }
 
@@ -154,27 +155,29 @@ type Config struct {
 
 // Timeouts are the time limits of the protocol. All must be positive. Safety depends on none of them.
 type Timeouts struct {
-	// SlowFollower is how long a follower may hold the high watermark back while enough others keep up.
-	SlowFollower time.Duration
-	// LastFollower is how long a follower may hold the high watermark back if min.insync.replicas is 1, even if its
-	// removal leaves the leader alone in the ISR.
-	LastFollower time.Duration
+	// SlowFollowerTimeout is how long a follower may hold the high watermark back before it is removed from the ISR,
+	// provided that enough other replicas keep up.
+	SlowFollowerTimeout time.Duration
+	// LastFollowerTimeout is how long a follower may hold the high watermark back if min.insync.replicas is 1. The follower
+	// is then removed, even if that leaves the leader alone in the ISR.
+	LastFollowerTimeout time.Duration
 	// MaxLag is replica.lag.time.max.ms: a follower that is behind for this long always leaves the ISR.
 	MaxLag time.Duration
-	// ProposalRetry is the interval at which an AlterPartition request is repeated, and the pause after a refusal.
-	ProposalRetry time.Duration
-	// MinBackoff and MaxBackoff bound the pause before a subscription or a failed log operation is repeated.
+	// ProposalRetryInterval is the interval at which an AlterPartition request is repeated, and the pause after a refusal.
+	ProposalRetryInterval time.Duration
+	// MinBackoff and MaxBackoff bound the pause before a follower subscribes to its leader again, or a failed log operation
+	// is repeated.
 	MinBackoff, MaxBackoff time.Duration
 }
 
 // DefaultTimeouts returns the time limits for production.
 func DefaultTimeouts() Timeouts {
 	return Timeouts{
-		SlowFollower:  2 * time.Second,
-		LastFollower:  6 * time.Second,
-		MaxLag:        30 * time.Second,
-		ProposalRetry: 500 * time.Millisecond,
-		MinBackoff:    10 * time.Millisecond,
-		MaxBackoff:    time.Second,
+		SlowFollowerTimeout:   2 * time.Second,
+		LastFollowerTimeout:   6 * time.Second,
+		MaxLag:                30 * time.Second,
+		ProposalRetryInterval: 500 * time.Millisecond,
+		MinBackoff:            10 * time.Millisecond,
+		MaxBackoff:            time.Second,
 	}
 }

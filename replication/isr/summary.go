@@ -17,15 +17,16 @@ func (r *Replica) positionAt(end int64) Position {
 // endedLeadership describes the latest epoch in which a Replica was the leader.
 type endedLeadership struct {
 	epoch     LeaderEpoch
-	committed Position // no record from here on was committed in that epoch or an earlier one
+	committed Position // no record at or after committed.End was committed in that epoch or an earlier one
 }
 
-// Summary is what an election without an ISR needs to know of a log.
+// Summary is what the controller needs to know of a replica's log to elect a leader when the ISR is empty.
 type Summary struct {
 	LastEpoch LeaderEpoch // of the last record, or NoLeaderEpoch
 	EndOffset int64
 	// StoredOffset is the offset below which the replica has all records, as the durability policy defines it. It is 0
-	// if the log is damaged or corrupt, or a log operation is changing it.
+	// if the log may have lost records (damaged) or has unreadable ones (corrupt), or while an operation such as an append or
+	// a truncation is changing it.
 	StoredOffset  int64
 	HighWatermark int64
 	// Committed is nil unless the replica was the last leader. The records from Committed.End on are known not to be
@@ -33,17 +34,17 @@ type Summary struct {
 	Committed *Position
 }
 
-// Summary describes the log for an election. leaderless is the current leader epoch, in which the partition has no
+// Summary describes the log for an election. currentEpoch is the current leader epoch, in which the partition has no
 // leader.
-func (r *Replica) Summary(leaderless LeaderEpoch) Summary {
+func (r *Replica) Summary(currentEpoch LeaderEpoch) Summary {
 	s := Summary{LastEpoch: LastEpoch(r.log), EndOffset: r.log.LogEndOffset(), HighWatermark: r.highWatermark}
 	if !r.damaged && r.corruption == Intact && r.operation == noOperation {
 		s.StoredOffset = r.storedOffset()
 	}
-	// The loss of a leader raises the leader epoch by one, so no other replica has led after the epoch leaderless-1.
-	wasLastLeader := r.led.epoch >= 0 && r.led.epoch == leaderless-1
+	// The loss of a leader raises the leader epoch by one. If this replica led in currentEpoch-1, no other has led since.
+	wasLastLeader := r.lastLeadership.epoch >= 0 && r.lastLeadership.epoch == currentEpoch-1
 	if wasLastLeader {
-		s.Committed = new(r.led.committed)
+		s.Committed = new(r.lastLeadership.committed)
 	}
 	return s
 }

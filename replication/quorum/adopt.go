@@ -12,17 +12,17 @@ import (
 // Millrace on the same log dir. Such a log has no Raft indexes or membership that this package could continue. It is
 // replayed into the StateMachine instead, and a snapshot of the result begins a new quorum.
 
-// adopt turns a log that Apache Kafka has written into the first snapshot of a quorum of one, and returns what storage
-// then holds. This node must be configured as the only voter. The old records stay on disk until the next snapshot. The
-// state file is written last, so after a crash the adoption is repeated.
+// adopt turns a log that Apache Kafka has written into the first snapshot of a new quorum, and returns the stored state and
+// snapshot. This node must be configured as the only voter. The old records stay on disk until the next snapshot. The
+// quorum's state file is written last, so after a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
-	// Refuse unless this node is the only voter. A node without configured voters gets different advice.
+	// Refuse unless this node is the only voter. The two errors differ only in their advice to the operator.
 	if len(cfg.Voters) == 0 {
 		return Stored{}, fmt.Errorf("the log has records but no %s; if it is that of a single node, start once with node %d as the only "+
 			"entry of controller.quorum.voters; otherwise remove %s and start the node again, and it copies the metadata from the voters",
 			stateFileName, cfg.NodeID, s.path)
 	}
-	if !cfg.alone() {
+	if !cfg.isSoleVoter() {
 		return Stored{}, fmt.Errorf("the log has records but no %s; to keep them, start once with node %d as the only voter and "+
 			"add the other voters afterwards; to join a running cluster instead, remove %s", stateFileName, cfg.NodeID, s.path)
 	}
@@ -49,7 +49,7 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 		return Stored{}, err
 	}
 	cfg.Logger.Info("adopted the metadata log that Apache Kafka has written", "offset", end.offset, "epoch", end.term)
-	return Stored{state: st, data: data}, nil
+	return Stored{state: st, snapshotData: data}, nil
 }
 
 // replay applies the whole log to sm, and returns its end offset and last epoch. If the beginning of the log was
@@ -88,8 +88,8 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 }
 
 // restoreOldest restores a snapshot into sm, and returns the position at which the replay continues. The snapshot must
-// end within the log, so that no record is missing between the two. Of those it takes the oldest, so that the replay
-// reads and checks as much of the log as possible.
+// end within the log, so that no record is missing between the two. Of the snapshots that do, restoreOldest takes the
+// oldest, so that the replay reads and checks as much of the log as possible.
 func (s *storage) restoreOldest(sm StateMachine) (position, error) {
 	const unknownPosition = -1     // CorruptionError.Position: no byte position in a file is known
 	ends, err := s.snapshotFiles() // the position at which each snapshot ends, oldest first

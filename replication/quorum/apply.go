@@ -10,11 +10,11 @@ import (
 )
 
 // This file feeds committed batches to the StateMachine. The StateMachine may block and the Core must not, so the Core
-// never calls it. The Core queues Tasks and hands them out in its Output. Its runner calls Task.Run on another
-// goroutine, and reports each result with Core.Applied. A task may have to wait until earlier writes to storage are
-// durable, and all later tasks wait behind it.
+// never calls it. The Core queues Tasks and hands them out in its Output. The code that drives the Core calls Task.Run
+// on another goroutine, and reports each result with Core.Applied. A task may have to wait until earlier writes to storage
+// are durable, and all later tasks wait behind it.
 
-// StateMachine is the owner's state, which the committed batches build. Its methods are called one at a time. They may
+// StateMachine is the replicated state, which the committed batches build. Its methods are called one at a time. They may
 // block, but must not wait for a proposal. An error stops the node.
 //
 // The result of Apply must depend on nothing but the batches, so that all nodes reach the same state.
@@ -49,15 +49,15 @@ const (
 // Task is one step of work for the StateMachine. Tasks must run in the order in which the Core issues them.
 type Task struct {
 	kind       taskKind
-	batches    []batch.Batch
-	end        position // after the batches, or of the snapshot to restore
-	data       []byte
-	leadership Leadership
+	batches    []batch.Batch // for taskApply
+	end        position      // for taskApply the end of the batches, and for taskRestore the end of the snapshot
+	data       []byte        // for taskRestore: the content of the snapshot
+	leadership Leadership    // for taskLeadership
 }
 
 // TaskResult is the result of a Task.
 type TaskResult struct {
-	snapshot []byte
+	snapshot []byte // from a taskSnapshot
 	err      error
 }
 
@@ -99,17 +99,18 @@ func takeSnapshot(sm StateMachine) ([]byte, error) {
 
 // taskQueue holds the tasks that have not completed.
 type taskQueue struct {
-	tasks   []queuedTask
-	started int      // how many of tasks have been handed out
-	applied position // the end of the last batch or snapshot that the StateMachine has applied
-	// bytesSinceSnapshot counts the batches that were queued after the last taskSnapshot or taskRestore.
+	tasks        []queuedTask
+	startedCount int      // how many of tasks have been handed out
+	applied      position // the end of the last batch or snapshot that the StateMachine has applied
+	// bytesSinceSnapshot is the size of the batches that were queued after the last taskSnapshot or taskRestore.
 	bytesSinceSnapshot int64
 }
 
+// queuedTask is a Task with what the Core needs to start and to complete it.
 type queuedTask struct {
 	Task
-	afterWrites uint64      // the task starts when Core.writes.done, the count of durable writes, has reached this
-	request     *pb.Message // the MsgStorageApply of a taskApply
+	requiredWrites uint64      // the task starts when Core.writes.durableCount has reached this
+	request        *pb.Message // the MsgStorageApply of a taskApply
 }
 
 // queueApply queues a task for the committed entries in m, which is a MsgStorageApply of the raft library. It also
@@ -124,19 +125,19 @@ func (c *Core) queueApply(m *pb.Message) {
 		changesMembers = changesMembers || e.GetType() == pb.EntryConfChange
 		c.tasks.bytesSinceSnapshot += int64(len(b))
 	}
-	// The library hands out only durable entries, so the stored commit index never passes the end of the stored log.
+	// The raft library hands out only durable entries, so the stored commit index never passes the end of the stored log.
 	c.state.commit = max(c.state.commit, t.end.index)
 	switch {
 	case changesMembers:
 		// The commit index is stored first. Otherwise a restarted node could count votes by an older membership.
 		c.saveState()
-		t.afterWrites = c.writes.issued
-	case c.hasOtherMembers() && c.state.commit > c.writes.commit: // no write has this commit index yet
+		t.requiredWrites = c.writes.issuedCount
+	case c.hasOtherMembers() && c.state.commit > c.writes.issuedCommitIndex: // no write has this commit index yet
 		// A leader whose disk was rolled back may lack these batches. To notice that even after a restart, this node must
 		// remember that they are committed. So the commit index is stored before the batches are applied. A writeCommit is
 		// used because, unlike saveState, it is skipped if the disk is full.
 		c.issue(Write{kind: writeCommit, state: c.state})
-		t.afterWrites = c.writes.issued
+		t.requiredWrites = c.writes.issuedCount
 	}
 	c.tasks.tasks = append(c.tasks.tasks, t)
 	if c.tasks.bytesSinceSnapshot >= c.cfg.SnapshotBytes {
@@ -150,7 +151,7 @@ func (c *Core) queueRestore(s snapshot) {
 	c.tasks.bytesSinceSnapshot = 0
 	c.out.MembersChanged = true // a snapshot brings its own membership
 	t := Task{kind: taskRestore, end: s.position, data: s.data}
-	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, afterWrites: c.writes.issued})
+	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, requiredWrites: c.writes.issuedCount})
 }
 
 // queueSnapshot asks the StateMachine for a snapshot, unless it has been asked already.
@@ -165,12 +166,12 @@ func (c *Core) queueSnapshot() {
 // startTasks hands out the queued tasks in order, up to the first one that still waits for a write.
 func (c *Core) startTasks() {
 	q := &c.tasks
-	for _, t := range q.tasks[q.started:] {
-		if t.afterWrites > c.writes.done {
+	for _, t := range q.tasks[q.startedCount:] {
+		if t.requiredWrites > c.writes.durableCount {
 			return // a later call hands out the rest
 		}
 		c.out.Tasks = append(c.out.Tasks, t.Task)
-		q.started++
+		q.startedCount++
 	}
 }
 
@@ -182,7 +183,7 @@ func (c *Core) Applied(r TaskResult) {
 	q := &c.tasks
 	t := q.tasks[0]
 	q.tasks[0] = queuedTask{}
-	q.tasks, q.started = q.tasks[1:], q.started-1
+	q.tasks, q.startedCount = q.tasks[1:], q.startedCount-1
 	switch {
 	case r.err != nil:
 		c.stop(r.err)
@@ -210,7 +211,7 @@ func (c *Core) Applied(r TaskResult) {
 func (c *Core) applyChange(e *pb.Entry) {
 	ch, ok := changeInEntry(e)
 	if !ok || e.GetIndex() <= c.state.snapshot.index {
-		return // e is no change, or a snapshot that already includes e has arrived meanwhile
+		return // e is not a membership change, or a snapshot that already includes e has arrived meanwhile
 	}
 	// A change that is impossible in the current membership leaves c.members as it is. The raft library does not get
 	// such a change, because it panics on some of them.

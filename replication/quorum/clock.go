@@ -7,9 +7,9 @@ import (
 )
 
 // This file saves wake-ups on a node that has little to do. A Core measures time in ticks of TickInterval, but the Node's
-// loop need not wake for each of them. While the quorum is steady, the loop wakes only on the grid, which is the
-// multiples of wait.GridInterval (250 ms) that the process's periodic timers share, and then runs the due ticks at once.
-// An idle quorum of one gets no ticks at all.
+// loop need not wake for each of them. The process's periodic timers fire together at the multiples of
+// wait.GridInterval (250 ms), which are called the grid. While the quorum is steady, the loop wakes only on the grid, and
+// then runs all due ticks at once. An idle quorum of one gets no ticks at all.
 
 // pace is how often a Core needs to be woken.
 type pace uint8
@@ -35,10 +35,10 @@ const (
 // A tick is due every TickInterval, counted from the start of the clock. Those times are not aligned to the grid, because
 // voters that tick at the same instants would often split the vote. Only the wake-ups at paceGrid are aligned.
 type clock struct {
-	pace     pace
-	tickedAt time.Time // when the last tick was due
-	wakeAt   time.Time // zero if no wake-up is planned
-	lateAt   time.Time // when a wake-up was last late by more than maxLateness
+	pace           pace
+	lastTickDueAt  time.Time // when the last tick was due
+	wakeAt         time.Time // zero if no wake-up is planned
+	lastLateWakeAt time.Time // when a wake-up was last late by more than maxLateness
 }
 
 // plan chooses the pace and the next wake-up after an event. If it reports a change, the caller must set its timer to wakeAt,
@@ -47,15 +47,15 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	next := paceTick
 	if c.idle() {
 		next = paceStopped
-	} else if c.steady() && now.Sub(k.lateAt) >= recoveryTime {
+	} else if c.steady() && now.Sub(k.lastLateWakeAt) >= recoveryTime {
 		next = paceGrid
 	}
-	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // the planned wake-up has happened, and advance has cleared it
+	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // advance clears wakeAt when the planned wake-up has happened
 	if next == k.pace && !needsWakeUp {
 		return false
 	}
 	if k.pace == paceStopped { // no ticks are owed for the time in which the clock was stopped
-		k.tickedAt = now
+		k.lastTickDueAt = now
 	}
 	k.pace = next
 	switch next {
@@ -64,7 +64,7 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	case paceGrid:
 		k.wakeAt = now.Add(wait.UntilTickAt(now, wait.GridInterval))
 	case paceTick:
-		k.wakeAt = k.tickedAt.Add(TickInterval)
+		k.wakeAt = k.lastTickDueAt.Add(TickInterval)
 	}
 	return true
 }
@@ -79,23 +79,23 @@ func (k *clock) beforeEvent(c *Core, now time.Time) {
 
 // advance gives c the ticks that are due. It is called when the timer fires, and by beforeEvent.
 func (k *clock) advance(c *Core, now time.Time) {
-	woken := !now.Before(k.wakeAt) // false if an event comes before the planned wake-up
-	late := woken && now.Sub(k.wakeAt) > maxLateness
-	due := max(toTicks(now.Sub(k.tickedAt)), 0)
-	if woken && k.pace == paceGrid && c.leader != nil {
+	wakeUpIsDue := !now.Before(k.wakeAt) // false if an event comes before the planned wake-up
+	late := wakeUpIsDue && now.Sub(k.wakeAt) > maxLateness
+	due := max(toTicks(now.Sub(k.lastTickDueAt)), 0) // the number of due ticks
+	if wakeUpIsDue && k.pace == paceGrid && c.leader != nil {
 		// A leader must send heartbeats at every wake-up. An event just before this one may have used up the due ticks,
 		// so run enough ticks for one round of heartbeats in any case.
 		due = max(due, heartbeatTicks)
 	}
-	k.tickedAt = k.tickedAt.Add(time.Duration(due) * TickInterval)
-	if woken {
+	k.lastTickDueAt = k.lastTickDueAt.Add(time.Duration(due) * TickInterval)
+	if wakeUpIsDue {
 		k.wakeAt = time.Time{}
 	}
 	if late {
-		k.lateAt = now
+		k.lastLateWakeAt = now
 	}
-	// tickedAt has moved past all due ticks, but only a limited number of them run, and the rest are dropped. If all ran after
-	// a pause of this process, the peers would seem to have been silent.
+	// lastTickDueAt has moved past all due ticks, but only a limited number of them run, and the rest are dropped. If all
+	// ran after a pause of this process, the peers would seem to have been silent.
 	switch {
 	case k.pace == paceTick:
 		c.Tick()
@@ -108,18 +108,18 @@ func (k *clock) advance(c *Core, now time.Time) {
 
 // idle reports whether Tick has nothing to do until the next event.
 func (c *Core) idle() bool {
-	leadsAlone := c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0
+	leadsAlone := c.leadership.Active && c.cfg.isSoleVoter() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0
 	if !leadsAlone || len(c.peers) > 0 || !c.writes.idle() {
 		return false
 	}
-	// A list of voters may have to be recorded. After Recover, no other node can join until a tick has recorded a list with
-	// this node's address.
-	return c.nextList() == nil
+	// The Core is not idle while a tick still has to record a list of voters in the log. That matters after Recover: no
+	// other node can join until a list with this node's address is recorded.
+	return c.listToRecord() == nil
 }
 
-// steady reports whether the ticks of the next gridTicks may come all at once: the leader and its majority have just heard
-// from each other, and no election, hand-over, snapshot transfer or change of members is under way. A node is not steady
-// while its storage is stalled, or while it restricts its votes after a start (c.restart).
+// steady reports whether the ticks of the next grid interval may run all at once. They may if the leader and a majority have
+// just heard from each other, and no election, leadership transfer, snapshot transfer or change of members is under way. A
+// node is not steady while its storage is stalled, or while it restricts its votes after a start (c.restart).
 func (c *Core) steady() bool {
 	if c.phase != phaseRunning || c.leadership.Leader == NoNode || c.restart != nil || c.stalled() {
 		return false
@@ -128,14 +128,14 @@ func (c *Core) steady() bool {
 	if l == nil { // a follower is steady while heartbeats arrive at least once per grid interval
 		return c.now-c.heartbeatAt <= gridTicks
 	}
-	settled := c.now-max(l.since, l.changedAt) >= silenceTicks // neither the election nor a change of members is recent
+	settled := c.now-max(l.electedAt, l.changeDueAt) >= silenceTicks // neither the election nor a change of members is recent
 	// A majority must have answered within one grid interval, plus one heartbeat interval as a margin.
 	const excludeNoVoter raftID = 0
 	return c.acceptsProposals() && len(l.transfers) == 0 && settled &&
 		c.hasMajorityWithin(gridTicks+heartbeatTicks, excludeNoVoter)
 }
 
-// catchUp runs n ticks of a steady Core at once. Tick sees from c.ticksLeft that more ticks follow, and then sends fewer
+// catchUp runs n ticks of a steady Core at once. Tick sees from c.catchUpTicksLeft that more ticks follow, and then sends fewer
 // frames: only the last round of heartbeats, and every second round of hello frames.
 //
 // A follower stops one tick before the shortest election time-out, so that it first reads the frames that may be waiting.
@@ -144,7 +144,7 @@ func (c *Core) catchUp(n ticks) {
 		untilElection := c.heartbeatAt + electionTicks - c.now
 		n = min(n, untilElection-1)
 	}
-	for c.ticksLeft = n; c.ticksLeft > 0; c.ticksLeft-- {
+	for c.catchUpTicksLeft = n; c.catchUpTicksLeft > 0; c.catchUpTicksLeft-- {
 		c.Tick()
 	}
 }

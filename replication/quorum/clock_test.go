@@ -31,7 +31,7 @@ func newPacedCluster(t *testing.T, offset time.Duration) *pacedCluster {
 	}
 	for i, n := range p.nodes {
 		p.offsets[n] = time.Duration(i) * offset
-		p.clocks[n] = &clock{pace: paceTick, tickedAt: p.timeOn(n).Add(-time.Duration(3*i) * time.Millisecond)}
+		p.clocks[n] = &clock{pace: paceTick, lastTickDueAt: p.timeOn(n).Add(-time.Duration(3*i) * time.Millisecond)}
 	}
 	p.network.intercept = func(to NodeID, f frame) int {
 		if m, ok := f.body.(raftBody); ok && m.GetType() == pb.MsgHeartbeat && to == p.watched {

@@ -59,8 +59,8 @@ func decodeChange(b []byte) (change, error) {
 	return c, d.finish()
 }
 
-// appendMembership appends m in one of two forms. The second is for a membership with a recorded list of voters, m.listed,
-// which has their addresses:
+// appendMembership appends m in one of two forms. The second is used once the log has a voter list, m.listed, which names
+// the nodes that should vote and their addresses:
 //
 //	voters, learners, retired
 //	an empty list, m.listed, voters, learners, retired
@@ -68,7 +68,7 @@ func decodeChange(b []byte) (change, error) {
 // voters, learners and retired (the removed members) are lists of raft IDs. There is always at least one voter, so an empty
 // first list tells the decoder that the second form follows.
 func appendMembership(b []byte, m membership) []byte {
-	if m.recorded() {
+	if m.hasVoterList() {
 		b = appendIDs(b, nil)
 		b = appendVoters(b, m.listed)
 	}
@@ -91,13 +91,13 @@ func appendSnapshotMeta(b []byte, s snapshotMeta) []byte {
 // invalid input they go on and return values that must not be used, so the caller checks finish at the end.
 type decoder struct {
 	kbin.Reader
-	invalid string // the name of the first invalid field; empty if there is none
+	invalidField string // the name of the first invalid field; empty if there is none
 }
 
-// require records field as invalid unless holds is true.
-func (d *decoder) require(holds bool, field string) {
-	if !holds && d.invalid == "" {
-		d.invalid = field
+// require records the named field as invalid unless valid is true. Only the first invalid field is kept.
+func (d *decoder) require(valid bool, field string) {
+	if !valid && d.invalidField == "" {
+		d.invalidField = field
 	}
 }
 
@@ -106,14 +106,15 @@ func (d *decoder) finish() error {
 	switch {
 	case !d.Ok():
 		return errors.New("truncated")
-	case d.invalid != "":
-		return fmt.Errorf("invalid %s", d.invalid)
+	case d.invalidField != "":
+		return fmt.Errorf("invalid %s", d.invalidField)
 	case len(d.Src) > 0:
 		return fmt.Errorf("%d trailing bytes", len(d.Src))
 	}
 	return nil
 }
 
+// rest reads all remaining bytes.
 func (d *decoder) rest() []byte { return d.Span(len(d.Src)) }
 
 // optionalID reads a raft ID that may be 0, which stands for none.
@@ -123,21 +124,22 @@ func (d *decoder) optionalID() raftID {
 	return id
 }
 
+// id reads a raft ID that must not be 0.
 func (d *decoder) id() raftID {
 	id := d.optionalID()
 	d.require(id != 0, "raft ID")
 	return id
 }
 
-// count reads the length of a list of members.
-func (d *decoder) count() int {
+// listLength reads the length of a list of members.
+func (d *decoder) listLength() int {
 	n := int(d.Uint16())
 	d.require(n <= maxMembers, "number of members")
 	return min(n, maxMembers)
 }
 
 func (d *decoder) ids() (ids []raftID) {
-	for range d.count() {
+	for range d.listLength() {
 		ids = append(ids, d.id())
 	}
 	return ids
@@ -152,7 +154,7 @@ func (d *decoder) endpoint() (address string, directory [16]byte) {
 // voters reads a list of voters, which must not be empty and must be sorted by node ID without repetitions.
 func (d *decoder) voters() (voters []Voter) {
 	last := NoNode
-	for range d.count() {
+	for range d.listLength() {
 		v := Voter{ID: NodeID(d.Int32())}
 		v.Address, v.Directory = d.endpoint()
 		d.require(v.ID > last, "order of voters")
@@ -166,9 +168,11 @@ func (d *decoder) voters() (voters []Voter) {
 func (d *decoder) membership() (m membership) {
 	m.voters = d.ids()
 	if len(m.voters) == 0 { // the form with a recorded list; see appendMembership
-		m.listed, m.voters = d.voters(), d.ids()
+		m.listed = d.voters()
+		m.voters = d.ids()
 	}
-	m.learners, m.retired = d.ids(), d.ids()
+	m.learners = d.ids()
+	m.retired = d.ids()
 	return m
 }
 
@@ -185,8 +189,8 @@ func (d *decoder) index() uint64 {
 	return i
 }
 
-// size reads a size of, or a position in, a snapshot's data.
-func (d *decoder) size() int {
+// snapshotBytes reads a size of, or a position in, a snapshot's data.
+func (d *decoder) snapshotBytes() int {
 	n := int(d.Int32())
 	d.require(n >= 0 && n <= MaxSnapshotBytes, "snapshot size")
 	return n
@@ -197,7 +201,7 @@ func (d *decoder) snapshotMeta() snapshotMeta {
 		position: position{index: d.index(), term: d.epoch(), offset: int64(d.index())},
 		quorum:   quorumID(d.id()), // a quorum's ID is the raft ID of its founder
 		members:  d.membership(),
-		size:     d.size(),
+		size:     d.snapshotBytes(),
 		crc:      d.Uint32(),
 	}
 	sizeValid := s.offset > 0 || s.size == 0 // a snapshot at offset 0 has no data

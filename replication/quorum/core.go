@@ -35,13 +35,13 @@ type Core struct {
 	err   error // why the Core has stopped
 	now   ticks
 	out   Output
-	// ticksLeft is 0 unless catchUp is running several ticks at once for a Node that has slept. It then counts the ticks
-	// that remain, including the current one.
-	ticksLeft   ticks
-	heartbeatAt ticks // when the last heartbeat of the current leader arrived
+	// A Node that has little to do sleeps through several ticks, and then has catchUp run them at once (clock.go).
+	// catchUpTicksLeft counts the ticks that remain in such a call, including the current one. Otherwise it is 0.
+	catchUpTicksLeft ticks
+	heartbeatAt      ticks // when the last heartbeat of the current leader arrived
 
 	raft    *raft.RawNode // nil until the first phaseRunning
-	state   state         // the state file as it will be when all issued writes are durable; only commit may be ahead of that
+	state   state         // the state file as it will be after all issued writes, except that state.commit may be newer
 	members membership    // the configuration that raft uses
 	log     *memoryLog
 	writes  writeQueue // the work that storage has not completed
@@ -50,22 +50,25 @@ type Core struct {
 	// membership changes are not reported to the Logger again.
 	loadedCommit uint64
 
-	address   string     // see SetAddress
-	suggested suggestion // see Suggest
+	address   string     // this node's address; see SetAddress
+	suggested suggestion // the voters according to another node; see Suggest
 
-	run            run                        // this node's own marks since the RawNode was created; see mark.go
-	peers          peerTable                  // what this node has heard from other nodes
-	witnessed      []witnessed                // the other voters' marks, as last stored; replaced, never changed in place
-	incoming       snapshot                   // the snapshot that is being received
-	warnedAt       map[string]ticks           // when warn last logged each message
-	refusals       map[NodeID]receivedRefusal // each voter's latest refusal to let this node join
-	restart        *restartWait               // restricts votes after a start; nil once the node has followed a leader
-	mayLackCommits bool                       // see Status
-	conflict       conflict                   // the last leader that was refused because it lacks committed entries
+	// A mark summarizes a node's durable term, vote and acknowledged entries. Nodes exchange marks to detect that a node's
+	// storage was rolled back, as by the restore of a backup (mark.go).
+	run            run          // this node's own marks since the RawNode was created
+	witnessedMarks []voterMarks // the other voters' marks, as last stored; replaced, never changed in place
+
+	peers            peerTable                  // what this node has heard from other nodes
+	incomingSnapshot snapshot                   // the snapshot that is being received
+	warnedAt         map[string]ticks           // when warn last logged each message
+	refusals         map[NodeID]receivedRefusal // each voter's latest refusal to let this node join
+	restart          *restartWait               // restricts votes after a start; nil once the node has followed a leader
+	mayLackCommits   bool                       // see Status.MayLackCommits
+	conflict         conflict                   // the last leader that was refused because it lacks committed entries
 
 	leadership Leadership    // as last reported
 	leader     *leaderState  // nil unless this node leads
-	failover   failover      // the early election after the leader's port has closed
+	failover   failover      // the early election after a connection to the leader was refused
 	proposals  proposalQueue // the proposals that have no Result yet
 }
 
@@ -85,17 +88,18 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := snapshot{from.state.snapshot, from.data}
+	s := snapshot{from.state.snapshot, from.snapshotData}
 	c := &Core{
 		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s),
-		witnessed: from.witnessed, warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{},
+		witnessedMarks: from.peerMarks, warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{},
 		leadership: Leadership{Leader: NoNode},
 	}
 	switch {
 	case c.state.excluded != notExcluded: // an earlier run has found that this log must never be used again
 		return nil, c.state.excluded.err()
 	case c.state.id == 0: // storage is empty
-		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1 // the raft library cannot refuse a vote in term 0
+		c.state.id = newRaftID(cfg.NodeID)
+		c.state.term = 1 // not 0, because the raft library cannot refuse a vote in term 0
 		c.saveState()
 	case c.state.id.node() != cfg.NodeID:
 		return nil, fmt.Errorf("the metadata log belongs to node %d, but this is node %d", c.state.id.node(), cfg.NodeID)
@@ -103,9 +107,10 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	if err := c.load(from); err != nil {
 		return nil, withRemedy(err)
 	}
-	// A node that already belongs to a quorum may have been rolled back, so it restricts its votes at first (restart.go).
+	// A node whose snapshot names a quorum has run before, and its storage may have been rolled back since. It therefore
+	// restricts its votes at first (restart.go).
 	if s.quorum != 0 && cfg.RestartWait > 0 {
-		c.restart = &restartWait{ends: map[raftID]position{}}
+		c.restart = &restartWait{logEnds: map[raftID]position{}}
 	}
 	c.queueRestore(s)
 	c.advance()
@@ -149,7 +154,8 @@ func (c *Core) load(from Stored) error {
 		c.state.commit = c.log.last()
 		c.replaceID(writeRollback, "reason", loss) // stores the new ID, and logs a warning with this reason
 	}
-	c.loadedCommit, c.writes.commit = c.state.commit, c.state.commit
+	c.loadedCommit = c.state.commit
+	c.writes.issuedCommitIndex = c.state.commit
 	return c.log.Append(entries)
 }
 
@@ -186,7 +192,7 @@ func (c *Core) start() {
 	phaseTransitions.Move(&c.phase, phaseRunning)
 	c.run = newRun(mark{term: c.state.term, voted: c.state.vote != 0, index: c.log.last()})
 	c.sayHello()
-	c.found() // founds a quorum, if that is this node's job and no other voter has to be heard first
+	c.tryFoundQuorum() // founds a new quorum, if this node is the founder and need not wait for the other voters
 }
 
 // stop stops the Core for good.
@@ -195,7 +201,7 @@ func (c *Core) stop(err error) {
 	c.err = err
 	c.leader = nil
 	c.leadership = Leadership{Leader: NoNode, Epoch: c.state.term}
-	c.abandonProposals(0, err) // those after index 0, which is all of them
+	c.abandonProposals(0, err) // fails the proposals above index 0, which is all of them
 }
 
 // Err returns why the Core has stopped, or nil. A stopped Core ignores events and issues nothing more, not even a
@@ -224,8 +230,9 @@ func (c *Core) Tick() {
 		}
 		c.tickRestart()
 		c.tickMarks()
+		// Every node announces itself to the voters with periodic hello frames. During a catchUp it does so half as often.
 		helloInterval := ticks(helloTicks)
-		if c.ticksLeft != 0 { // catchUp sends half of the hello frames
+		if c.catchUpTicksLeft != 0 {
 			helloInterval *= 2
 		}
 		if c.now%helloInterval == 0 {
@@ -240,7 +247,7 @@ func (c *Core) Tick() {
 	c.advance()
 }
 
-// tickRaft passes one tick to the RawNode. The library uses one time-out for two waits: for a leader that has gone
+// tickRaft advances the RawNode's clock. The library uses one time-out for two waits: for a leader that has gone
 // silent, and between campaigns while no leader is known. Config.ElectionTimeout is meant to lengthen only the first
 // wait. So without a leader the RawNode is ticked faster: four times per tick if the time-out is four times the default.
 func (c *Core) tickRaft() {
@@ -295,8 +302,8 @@ func (c *Core) handleReady(rd raft.Ready) {
 		case pb.MsgSnap: // the snapshot is sent in chunks, instead of this message
 			c.beginTransfer(raftID(m.GetTo()))
 		case pb.MsgHeartbeat:
-			// Of the heartbeats during a catchUp, send only the last round. Outside a catchUp, ticksLeft is 0.
-			if c.ticksLeft <= heartbeatTicks {
+			// Of the heartbeats during a catchUp, send only the last round. Outside a catchUp, catchUpTicksLeft is 0.
+			if c.catchUpTicksLeft <= heartbeatTicks {
 				c.send(raftID(m.GetTo()), raftBody{m})
 			}
 		default:
@@ -313,14 +320,14 @@ func (c *Core) step(m *pb.Message) { _ = c.raft.Step(m) }
 // logRoutine logs an event such as an election. On a standalone node such events are of no interest, and get the debug
 // level.
 func (c *Core) logRoutine(msg string, args ...any) {
-	if c.cfg.alone() && !c.members.recorded() {
+	if c.cfg.isSoleVoter() && !c.members.hasVoterList() {
 		c.cfg.Logger.Debug(msg, args...)
 	} else {
 		c.cfg.Logger.Info(msg, args...)
 	}
 }
 
-// warn logs a condition that persists, at most once in warningTicks.
+// warn logs a condition that persists. It logs the same message at most once every warningTicks.
 func (c *Core) warn(msg string, args ...any) {
 	if at, ok := c.warnedAt[msg]; !ok || c.now-at >= warningTicks {
 		c.warnedAt[msg] = c.now

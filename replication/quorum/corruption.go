@@ -14,8 +14,8 @@ import (
 // CorruptionError reports where the metadata log or a snapshot is corrupt. It stops the node.
 type CorruptionError struct {
 	Path     string // segment or snapshot file, or the log's directory if no file is known
-	Offset   int64  // of the batch, or the end offset of the snapshot
-	Position int64  // byte position of the batch in the file; -1: unknown
+	Offset   int64  // the offset of the corrupt batch, or the end offset of the corrupt snapshot
+	Position int64  // byte position of the batch in the file, or -1 if unknown
 	Err      error
 }
 
@@ -49,7 +49,7 @@ func (s *storage) checkComplete(snapshotEnd int64) error {
 		return nil
 	}
 	if damagedAt < snapshotEnd && s.log.LogEndOffset() > snapshotEnd {
-		// The snapshot covers the damaged offset, and the log goes on after the snapshot.
+		// The snapshot covers the damaged offset, and the log continues after the snapshot, so nothing needed is missing.
 		return nil
 	}
 	if damagedAt >= s.log.LogEndOffset() { // only records after the present end can be missing
@@ -68,11 +68,15 @@ func (s *storage) corruption(offset int64, cause error) error {
 	entries, _ := os.ReadDir(s.path)
 	for _, entry := range entries {
 		name, isSegment := strings.CutSuffix(entry.Name(), ".log")
-		if base, err := strconv.ParseInt(name, 10, 64); isSegment && err == nil && base <= offset {
+		baseOffset, err := strconv.ParseInt(name, 10, 64)
+		if !isSegment || err != nil {
+			continue
+		}
+		if baseOffset <= offset {
 			e.Path = filepath.Join(s.path, entry.Name())
 		}
 	}
-	if e.Path != s.path {
+	if foundSegment := e.Path != s.path; foundSegment {
 		e.Position = positionOf(e.Path, offset)
 	}
 	return e

@@ -8,10 +8,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// Raft assumes that no voter loses what it has stored. A restored backup, a disk that loses writes, or Recover breaks
-// that assumption, and two nodes may then have committed different entries. This file detects such a split, from a
-// leader's messages or from another node's History, and stops the node that must not go on. The logs are never merged;
-// the errors tell the operator what to do.
+// Raft assumes that no voter loses what it has stored. Three things break that assumption: a restored backup, a disk
+// that loses writes, and Recover, with which an operator replaces the voters. Two nodes may then have committed different
+// entries. This file detects such a split, from a leader's messages or from another node's History, and stops the node that
+// must not go on. The logs are never merged; the errors tell the operator what to do.
+//
+// A Raft term has the type Epoch here, and the comments use both words for it.
 
 // Errors that stop a node whose log cannot be reconciled with those of the other nodes.
 var (
@@ -52,7 +54,8 @@ func (c *Core) exclude(why exclusion) {
 }
 
 // epochsPerGeneration divides the epochs into ranges, called generations. Recover begins its new quorum with the first
-// epoch of the next generation, so the epoch in any frame shows which of two quorums has replaced the other.
+// epoch of the next generation, so the epoch in any frame (a message between nodes) shows which of two quorums has
+// replaced the other.
 const epochsPerGeneration = 1 << 20
 
 func (e Epoch) generation() Epoch { return e / epochsPerGeneration }
@@ -60,11 +63,11 @@ func (e Epoch) generation() Epoch { return e / epochsPerGeneration }
 // History identifies what a node knows to be committed, by the index, epoch and batch CRC of the last committed entry.
 // Nodes that have no control connection, and thus get no frames from each other, exchange it and pass it to Compare.
 type History struct {
-	Quorum     uint64 `json:"quorum"` // 0: the node has not joined one
-	Epoch      Epoch  `json:"epoch"`  // the node's current one
-	Index      uint64 `json:"index"`
+	Quorum     uint64 `json:"quorum"` // the ID of the node's quorum; 0 if it has not joined one
+	Epoch      Epoch  `json:"epoch"`  // the node's current epoch
+	Index      uint64 `json:"index"`  // this and the next two describe the last committed entry
 	EntryEpoch Epoch  `json:"entryEpoch"`
-	EntryCRC   uint32 `json:"entryCRC"` // 0: unknown
+	EntryCRC   uint32 `json:"entryCRC"` // 0 if unknown
 }
 
 // FoundedApart reports whether two quorums were founded independently, so that neither has replaced the other. The
@@ -81,15 +84,15 @@ func (c *Core) history() History {
 	}
 }
 
-// Compare stops the Core if the History of another node of the same cluster proves ErrDiverged or ErrSuperseded.
-// Otherwise, a voter that has had no leader since its start notes the committed entry of h, and from then on supports no
-// candidate that lacks it.
+// Compare checks this node against h, the History of another node of the same cluster. It stops the Core with ErrDiverged
+// or ErrSuperseded if h proves that this node must not go on. Otherwise, a voter that has had no leader since its start
+// notes the committed entry of h, and from then on supports no candidate that lacks that entry.
 func (c *Core) Compare(h History) {
-	own := c.state.snapshot.quorum
+	ownQuorum := c.state.snapshot.quorum
 	switch {
-	case c.phase != phaseRunning || own == 0 || h.Quorum == 0:
+	case c.phase != phaseRunning || ownQuorum == 0 || h.Quorum == 0:
 		// There is nothing to compare until this node runs and both nodes have joined a quorum.
-	case quorumID(h.Quorum) != own:
+	case quorumID(h.Quorum) != ownQuorum:
 		// The other node is in another quorum. A later generation shows that Recover has made it to replace this one.
 		if h.Epoch.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded)
@@ -121,8 +124,9 @@ type conflict struct {
 	since  ticks // when this node first refused the leader
 }
 
-// conflictTicks is how long a conflict lasts before this node stops with ErrCommitsLost. The delay gives a leader that is the
-// only voter time to stop, which it does when the refusal reaches it. This node can then keep running.
+// conflictTicks is how long a conflict lasts before this node stops with ErrCommitsLost. If the leader is the only voter,
+// it stops when this node's refusal reaches it (refusedAsLeader). The delay leaves time for that, and this node can then
+// keep running.
 const conflictTicks = 2 * silenceTicks
 
 // contradictsCommits reports whether m comes from a leader that lacks entries which this node has committed. The raft
@@ -193,9 +197,9 @@ func (c *Core) refusedAsLeader(by raftID) {
 func (c *Core) hasOtherMembers() bool { return len(c.members.voters)+len(c.members.learners) > 1 }
 
 // tickMarks stores the other voters' marks soon after they have changed. A mark is the term, vote and last acknowledged entry
-// that a voter has shown in its frames. With stored marks, this node recognizes a rolled-back voter even after a crash of
-// its own. Storing them would delay the next batch, so tickMarks waits for a pause in the writes, but at most for
-// silenceTicks.
+// that a voter has sent in its frames. With stored marks, this node recognizes a rolled-back voter even after a crash of
+// its own. Storing them would delay the write of the next batch, so tickMarks waits for a pause in the writes, but at
+// most for silenceTicks.
 func (c *Core) tickMarks() {
 	writesPaused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
 	due := writesPaused || c.now%silenceTicks == 0

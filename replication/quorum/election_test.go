@@ -63,7 +63,7 @@ func TestBatchesThatFollowersCouldNotStoreAreRejected(t *testing.T) {
 		"empty":             nil,
 		"corrupt":           corrupt,
 		"two batches":       append(entryBatch(0, 0), entryBatch(0, 0)...),
-		"too large":         ownBatch(make([]byte, MaxBatchBytes)),
+		"too large":         internalBatch(make([]byte, MaxBatchBytes)),
 		"producer":          withProducer,
 		"membership change": changeBatch(change{kind: addLearner, id: newRaftID(4)}),
 	} {

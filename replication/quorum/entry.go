@@ -15,28 +15,28 @@ import (
 )
 
 // This file converts between Raft entries and the record batches in which they are stored and sent. A proposed entry is a
-// batch already. Raft's own entries, the empty ones and the membership changes, get a batch that is built here.
+// batch already. Raft also has internal entries: empty entries and membership changes. Their batches are built here.
 
-// Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of such a metadata
+// An internal entry is stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of such a metadata
 // record begins with three bytes: the frame version (1), the API key of NoOpRecord (20) and the record's version (0). The
 // number of tagged fields and the fields themselves follow.
 var (
 	// noOpValue has no tagged field. It stands for an empty entry, which a new or an idle leader appends.
 	noOpValue = []byte{1, 20, 0, 0}
-	// changePrefix announces one tagged field, with the tag 10000 as a varint. The size of the field and an encoded
-	// change follow.
+	// changePrefix begins the value that stands for a membership change. After the three bytes, it has the number of
+	// tagged fields (1) and the tag (10000, as a varint). The size of the field and the encoded change follow it.
 	changePrefix = []byte{1, 20, 0, 1, 0x90, 0x4e}
 
-	noOpBatch = ownBatch(noOpValue)
+	noOpBatch = internalBatch(noOpValue)
 )
 
 // maxValueStart is the most bytes that can come before the value in an encoded record without a key.
 const maxValueStart = 16
 
-// ownBatch builds a batch of one record for one of Raft's own entries. Each node builds the batch itself, so the batch
-// must not have the current time, or the nodes would store different bytes. It has no timestamp at all: a fixed one would
-// make a segment that begins with the batch look old, and the log would roll that segment at the next append.
-func ownBatch(value []byte) batch.Batch {
+// internalBatch builds a batch of one record for an internal entry. The batch has no timestamp. Each node builds the batch
+// itself, so with the current time the nodes would store different bytes. A fixed timestamp would make a segment that
+// begins with the batch look old, and the log would roll that segment at the next append.
+func internalBatch(value []byte) batch.Batch {
 	w := batch.NewBuilder()
 	w.Add(batch.NoTimestamp, nil, value)
 	b, err := w.Build(nil)
@@ -47,7 +47,7 @@ func ownBatch(value []byte) batch.Batch {
 // changeBatch builds the batch that stands for the membership change c.
 func changeBatch(c change) batch.Batch {
 	field := c.appendTo(nil)
-	return ownBatch(append(binary.AppendUvarint(slices.Clone(changePrefix), uint64(len(field))), field...))
+	return internalBatch(append(binary.AppendUvarint(slices.Clone(changePrefix), uint64(len(field))), field...))
 }
 
 // changeInBatch returns the membership change that b stands for, if it has exactly the form that changeBatch builds.
@@ -55,17 +55,21 @@ func changeInBatch(b batch.Batch) (change, bool) {
 	record := b.Records()
 	// The fields before the record's value vary in length, so search for the prefix instead of parsing them. A false
 	// match does no harm, because the batch is built again and compared at the end.
-	at := bytes.Index(record[:min(len(record), maxValueStart+len(changePrefix))], changePrefix)
-	if at < 0 || b.Count() != 1 {
+	head := record[:min(len(record), maxValueStart+len(changePrefix))]
+	valueStart := bytes.Index(head, changePrefix)
+	if valueStart < 0 || b.Count() != 1 {
 		return change{}, false
 	}
-	rest := record[at+len(changePrefix):]
+	rest := record[valueStart+len(changePrefix):]
 	size, n := binary.Uvarint(rest)
 	if n <= 0 || size > uint64(len(rest)-n) {
 		return change{}, false
 	}
 	c, err := decodeChange(rest[n : n+int(size)])
-	return c, err == nil && bytes.Equal(record, changeBatch(c).Records())
+	if err != nil {
+		return c, false
+	}
+	return c, bytes.Equal(record, changeBatch(c).Records())
 }
 
 // changeInEntry returns the membership change in e, if there is one. The change is in the Context of raft's ConfChange.

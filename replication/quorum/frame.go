@@ -12,11 +12,17 @@ import (
 // This file defines the wire format of frames, the messages between the nodes of a quorum. Every frame has the same
 // header and one of five bodies.
 //
-// The header names the two nodes, and lets the receiver detect that its own disk was rolled back. It uses marks for that
-// (mark.go). A mark sums up a node's durable term, vote and acknowledged entries, and decreases only in a rollback. A run
-// lasts from one start of a node to the next. A runMark is a mark together with the run in which the node had it.
+// The header names the two nodes. It also lets the receiver detect that its own disk was rolled back, for example to a backup.
+// Three terms are needed for that (mark.go):
+//
+//   - A mark sums up a node's durable term, vote and acknowledged entries. It decreases only in a rollback.
+//   - A run lasts from one start of a node to the next.
+//   - A runMark is a mark together with the run in which the node had it.
+//
+// Each frame carries the sender's mark, and echoes the highest marks that the sender has seen from the receiver. A receiver
+// whose storage is behind one of its own earlier marks has been rolled back.
 
-// Frame is a message for another node. The receiver of an Output owns Data.
+// Frame is a message for another node. The Core returns it in an Output, and the caller then owns Data.
 type Frame struct {
 	To   NodeID
 	Data []byte
@@ -29,12 +35,12 @@ const frameVersion = 1
 // Raft's messages are not sent as protobuf. The library trusts its input and panics on many values, so the format has
 // room only for the message types and fields that are used here.
 type frame struct {
-	quorum quorumID // the sender's; 0 if it has not joined one
-	from   raftID
-	to     raftID     // 0 in a hello to a node from which the sender has not heard
-	mark   runMark    // the sender's
-	seen   [2]runMark // the receiver's highest marks in two of its runs, as seen by the sender; see peer.marks
-	body   body
+	quorum    quorumID // the sender's; 0 if it has not joined one
+	from      raftID
+	to        raftID     // 0 in a hello to a node from which the sender has not heard
+	mark      runMark    // the sender's current mark
+	seenMarks [2]runMark // the receiver's highest marks in two of its runs, as seen by the sender; see peer.marks
+	body      body
 }
 
 // body is one of raftBody, helloBody, refusalBody, chunkBody and chunkAckBody.
@@ -58,7 +64,7 @@ type raftBody struct{ *pb.Message }
 // helloBody announces a node to a voter.
 type helloBody struct {
 	voters []NodeID // the sender's Config.Voters; empty if it has none, or once the log records the voters
-	// The sender's address and directory are left out if both are zero.
+	// The sender's address and directory.id. They are left out of the encoding if both are zero.
 	address   string
 	directory [16]byte
 }
@@ -76,16 +82,16 @@ const (
 
 // chunkBody is a piece of a snapshot's data.
 type chunkBody struct {
-	term     Epoch // in which the sender leads
-	snapshot snapshotMeta
-	at       int // the byte position of data in the snapshot's data
-	data     []byte
+	term      Epoch // the term in which the sender leads
+	snapshot  snapshotMeta
+	startByte int // where this piece begins in the snapshot's data, in bytes
+	data      []byte
 }
 
 // chunkAckBody says how many bytes of a snapshot have arrived.
 type chunkAckBody struct {
-	index    uint64 // the snapshot's Raft index, which identifies it
-	received int
+	index         uint64 // the snapshot's Raft index, which identifies it
+	receivedBytes int
 }
 
 // transferContext is the Context with which the raft library marks the vote requests of a leadership transfer. No other
@@ -94,8 +100,10 @@ const transferContext = "CampaignTransfer"
 
 func (f frame) encode() []byte {
 	b := append(make([]byte, 0, 160), frameVersion) // room for most frames without entries or a chunk
-	b = appendUint64(appendUint64(appendUint64(b, f.quorum), f.from), f.to)
-	for _, m := range []runMark{f.mark, f.seen[0], f.seen[1]} {
+	b = appendUint64(b, f.quorum)
+	b = appendUint64(b, f.from)
+	b = appendUint64(b, f.to)
+	for _, m := range []runMark{f.mark, f.seenMarks[0], f.seenMarks[1]} {
 		b = appendMark(b, m)
 	}
 	return f.body.appendTo(b)
@@ -112,7 +120,9 @@ func (m raftBody) appendTo(b []byte) []byte {
 	b = append(b, kindRaft, byte(m.GetType()))
 	b = kbin.AppendInt32(b, int32(m.GetTerm()))
 	b = kbin.AppendInt32(b, int32(m.GetLogTerm()))
-	b = appendUint64(appendUint64(appendUint64(b, m.GetIndex()), m.GetCommit()), m.GetRejectHint())
+	b = appendUint64(b, m.GetIndex())
+	b = appendUint64(b, m.GetCommit())
+	b = appendUint64(b, m.GetRejectHint())
 	b = kbin.AppendBool(b, m.GetReject())
 	b = kbin.AppendBool(b, string(m.GetContext()) == transferContext)
 	for _, e := range m.GetEntries() {
@@ -136,12 +146,17 @@ func (h helloBody) appendTo(b []byte) []byte {
 func (r refusalBody) appendTo(b []byte) []byte { return append(b, kindRefusal, byte(r)) }
 
 func (c chunkBody) appendTo(b []byte) []byte {
-	b = appendSnapshotMeta(kbin.AppendInt32(append(b, kindChunk), int32(c.term)), c.snapshot)
-	return append(kbin.AppendInt32(b, int32(c.at)), c.data...)
+	b = append(b, kindChunk)
+	b = kbin.AppendInt32(b, int32(c.term))
+	b = appendSnapshotMeta(b, c.snapshot)
+	b = kbin.AppendInt32(b, int32(c.startByte))
+	return append(b, c.data...)
 }
 
 func (a chunkAckBody) appendTo(b []byte) []byte {
-	return kbin.AppendInt32(appendUint64(append(b, kindChunkAck), a.index), int32(a.received))
+	b = append(b, kindChunkAck)
+	b = appendUint64(b, a.index)
+	return kbin.AppendInt32(b, int32(a.receivedBytes))
 }
 
 // decodeFrame decodes and validates a frame. The result aliases data.
@@ -150,11 +165,12 @@ func decodeFrame(data []byte) (frame, error) {
 		return frame{}, fmt.Errorf("%w: %d bytes, the limit is %d", ErrMalformedFrame, len(data), MaxFrameBytes)
 	}
 	d := decoder{Reader: kbin.Reader{Src: data}}
-	// Decoding goes on after a truncated field or a failed require. d.finish returns the error at the end.
+	// d.require(ok, what) records an error unless ok is true. Decoding goes on after such an error or a truncated field, and
+	// d.finish returns the error at the end.
 	d.require(d.Int8() == frameVersion, "version")
 	f := frame{
 		quorum: quorumID(d.optionalID()), from: d.id(), to: d.optionalID(),
-		mark: d.mark(), seen: [2]runMark{d.mark(), d.mark()},
+		mark: d.mark(), seenMarks: [2]runMark{d.mark(), d.mark()},
 	}
 	switch d.Int8() {
 	case kindRaft:
@@ -166,13 +182,13 @@ func decodeFrame(data []byte) (frame, error) {
 		d.require(reason <= refusedLostCommits, "reason")
 		f.body = reason
 	case kindChunk:
-		c := chunkBody{term: d.epoch(), snapshot: d.snapshotMeta(), at: d.size(), data: d.rest()}
+		c := chunkBody{term: d.epoch(), snapshot: d.snapshotMeta(), startByte: d.snapshotBytes(), data: d.rest()}
 		validTerms := c.term > 0 && c.snapshot.term <= c.term
-		withinSnapshot := c.at+len(c.data) <= c.snapshot.size
+		withinSnapshot := c.startByte+len(c.data) <= c.snapshot.size
 		d.require(validTerms && withinSnapshot && c.snapshot.quorum == f.quorum, "chunk")
 		f.body = c
 	case kindChunkAck:
-		f.body = chunkAckBody{index: d.index(), received: d.size()}
+		f.body = chunkAckBody{index: d.index(), receivedBytes: d.snapshotBytes()}
 	default:
 		d.require(false, "kind")
 	}
@@ -200,7 +216,7 @@ func (d *decoder) mark() runMark {
 }
 
 func (d *decoder) hello() (h helloBody) {
-	for range d.count() {
+	for range d.listLength() {
 		h.voters = append(h.voters, NodeID(d.Int32()))
 	}
 	if len(d.Src) > 0 { // the address and directory are present only if at least one of them is set
@@ -236,18 +252,18 @@ func (d *decoder) raft(from, to raftID) raftBody {
 	return raftBody{m}
 }
 
-// entries reads the batches that fill the rest of a MsgApp. Their indexes are not sent, but follow m.Index. Their terms
+// entries reads the batches that fill the rest of a MsgApp. Their indexes are not sent: they count up from m.Index+1. Their terms
 // must not decrease, starting from that of the preceding entry, and must not exceed the sender's term.
 func (d *decoder) entries(m *pb.Message) {
-	previous := int64(m.GetLogTerm())
+	previousTerm := int64(m.GetLogTerm())
 	for b, err := range batch.All(d.rest()) {
 		if err != nil || checkBatch(b) != nil {
 			d.require(false, "batch")
 			return
 		}
 		term := int64(b.LeaderEpoch())
-		d.require(term > 0 && term >= previous && term <= int64(m.GetTerm()), "epoch of a batch")
-		previous = term
+		d.require(term > 0 && term >= previousTerm && term <= int64(m.GetTerm()), "epoch of a batch")
+		previousTerm = term
 		m.Entries = append(m.Entries, entryOf(b, m.GetIndex()+uint64(len(m.Entries))+1))
 	}
 }

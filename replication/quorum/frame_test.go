@@ -65,7 +65,7 @@ func TestMalformedFramesAreRefused(t *testing.T) {
 func TestTheLargestBatchFitsIntoAFrame(t *testing.T) {
 	c := runningCluster(t, 3, 0)
 	leader := c.leader()
-	b := ownBatch(make([]byte, MaxBatchBytes-len(ownBatch(make([]byte, 1<<22)))+1<<22))
+	b := internalBatch(make([]byte, MaxBatchBytes-len(internalBatch(make([]byte, 1<<22)))+1<<22))
 	id, err := leader.core.Propose(leader.core.leadership.Epoch, b)
 	if err != nil || len(b) != MaxBatchBytes {
 		t.Fatalf("proposing %d bytes returned %v", len(b), err)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A node that has no other member must write metadata in order to start, and can free disk space only once it runs. So if its
-// disk is full, it may hold writes: it keeps them in memory and reports them to the Core as stored. They reach the disk
-// later, in order. A crash before that undoes them, which no other node can notice. The caller of Open must ensure that
-// nothing durable relies on them.
+// A node that is the only member of its quorum must write metadata in order to start, and can free disk space only once it runs.
+// So if its disk is full, it may hold writes: it keeps them in memory and reports them as stored to the Core, the Raft state
+// machine. They reach the disk later, in order. A crash before that undoes them, which no other node can notice. The caller of
+// Open must ensure that nothing durable relies on them.
 
 // maxHeldWrites bounds the memory of held writes. Further ones wait for space.
 const maxHeldWrites = 1000
@@ -20,24 +20,24 @@ var errHeld = errors.New("the write is held in memory")
 
 // heldWrites are the writes that were reported to the Core as stored, but are only in memory.
 type heldWrites struct {
-	changed func(held bool) // Options.OnHeld; nil if no write may ever be held
-	alone   func() bool     // reports whether the node has no other member or contact
+	onHeld  func(held bool) // Options.OnHeld; nil if no write may ever be held
+	isAlone func() bool     // reports whether the node has no other member or contact
 	writes  []Write         // owned by the goroutine that writes
 
-	forbidden atomic.Bool                   // see Node.ForbidHolding
-	stored    atomic.Pointer[chan struct{}] // nil while nothing is held; the channel is closed when all held writes are durable
+	forbidden  atomic.Bool                   // see Node.ForbidHolding
+	allDurable atomic.Pointer[chan struct{}] // nil while nothing is held; the channel is closed when all held writes are durable
 }
 
 // allows reports whether writes may be held.
 func (h *heldWrites) allows(writes []Write) bool {
-	enabled := h.changed != nil && h.alone() && !h.forbidden.Load()
-	return enabled && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustBeStored)
+	enabled := h.onHeld != nil && h.isAlone() && !h.forbidden.Load()
+	return enabled && len(writes) <= maxHeldWrites && !slices.ContainsFunc(writes, mustWaitForSpace)
 }
 
-// mustBeStored reports whether w must wait for space instead of being held. Batches, updates of the state file and the node's
+// mustWaitForSpace reports whether w must wait for space instead of being held. Batches, updates of the state file and the node's
 // own snapshots may be held, with two exceptions: a batch with a membership change, and a state that excludes the node from
 // ever using its log again.
-func mustBeStored(w Write) bool {
+func mustWaitForSpace(w Write) bool {
 	switch w.kind {
 	case writeState, writeCommit, writeOwnSnapshot:
 		return w.state.excluded != notExcluded
@@ -49,22 +49,24 @@ func mustBeStored(w Write) bool {
 }
 
 // set replaces the held writes. Any write that was held before and is not in writes must be durable by now. When holding
-// begins or ends, set calls changed and updates the channel that Node.Held returns.
+// begins or ends, set calls onHeld and updates the channel that Node.Held returns.
 func (h *heldWrites) set(writes []Write) {
 	h.writes = writes
-	switch stored := h.stored.Load(); {
-	case stored == nil && len(writes) > 0: // holding begins
-		h.changed(true)
-		h.stored.Store(new(make(chan struct{})))
-	case stored != nil && len(writes) == 0: // holding ends
-		h.changed(false)
-		h.stored.Store(nil)
-		close(*stored)
+	allDurable := h.allDurable.Load()
+	wasHolding := allDurable != nil
+	switch {
+	case !wasHolding && len(writes) > 0: // holding begins
+		h.onHeld(true)
+		h.allDurable.Store(new(make(chan struct{})))
+	case wasHolding && len(writes) == 0: // holding ends
+		h.onHeld(false)
+		h.allDurable.Store(nil)
+		close(*allDurable)
 	}
 }
 
-// retry returns a channel that says when to write the held writes again. It is nil if there are none.
-func (h *heldWrites) retry() <-chan time.Time {
+// retryTimer returns a channel that fires when it is time to write the held writes again. It is nil if there are none.
+func (h *heldWrites) retryTimer() <-chan time.Time {
 	if len(h.writes) == 0 {
 		return nil
 	}
@@ -74,16 +76,16 @@ func (h *heldWrites) retry() <-chan time.Time {
 // Held returns nil if all committed batches are durable, and otherwise a channel that is closed once they are. See
 // Options.OnHeld.
 func (n *Node) Held() <-chan struct{} {
-	stored := n.disk.held.stored.Load()
-	if stored == nil {
+	allDurable := n.storage.held.allDurable.Load()
+	if allDurable == nil {
 		return nil
 	}
-	return *stored
+	return *allDurable
 }
 
 // ForbidHolding makes all writes wait for space until the returned function is called. It is for a caller whose proposal
 // must be durable before it is applied. Calls must not overlap.
 func (n *Node) ForbidHolding() (allow func()) {
-	n.disk.held.forbidden.Store(true)
-	return func() { n.disk.held.forbidden.Store(false) }
+	n.storage.held.forbidden.Store(true)
+	return func() { n.storage.held.forbidden.Store(false) }
 }

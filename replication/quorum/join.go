@@ -6,20 +6,24 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// This file founds a quorum and admits nodes to it. Both rest on the hello frames that every node sends to the voters.
-// Each node keeps what it has heard in c.peers, where a peer counts as present if a frame has come from it within
-// silenceTicks. The first voter founds the quorum from that table, and later the leader derives membership changes from
-// it.
+// This file founds a quorum, which means creating it at a cluster's first start, and admits nodes to it. Both depend on the
+// hello frames that every node periodically sends to the voters. Each node keeps what it has heard in the table c.peers,
+// where a peer counts as present if a frame has come from it within silenceTicks. The voter with the lowest node ID founds
+// the quorum from that table, and later the leader derives membership changes from it.
+//
+// Members are identified by raft ID, which consists of the node ID and a random number. A node takes a new raft ID when it
+// has lost its state, for example because its disk was wiped.
 
 // sayHello announces this node to its contacts, which are the voters and the nodes given to Suggest. Hello frames serve to
-// found a quorum and to join one. Like all frames, they also carry marks (see the package documentation).
+// found a quorum and to join one. Like all frames, they also carry marks, by which a node detects that it has lost
+// state (see "Wiped and restored nodes" in the package documentation).
 func (c *Core) sayHello() {
 	for _, v := range c.contacts() {
 		if v.ID == c.cfg.NodeID {
 			continue
 		}
 		var to raftID // stays 0 until this node has heard the voter's raft ID
-		if p := c.peers.latestOn(v.ID); p != nil {
+		if p := c.peers.lastHeardOnNode(v.ID); p != nil {
 			to = p.id
 		}
 		c.sendTo(v.ID, to, c.hello())
@@ -33,33 +37,34 @@ func (c *Core) sayHello() {
 	}
 }
 
-// hello returns this node's hello. It has the configured voters only until a list of voters is recorded in the log.
+// hello returns this node's hello. It includes the configured voters only until a list of voters is recorded in the log,
+// because the recorded list replaces the configuration.
 func (c *Core) hello() helloBody {
 	h := helloBody{address: c.address, directory: c.cfg.Directory}
-	if !c.members.recorded() {
+	if !c.members.hasVoterList() {
 		h.voters = c.cfg.Voters
 	}
 	return h
 }
 
-// absentVoters returns the other voters from which nothing has come lately.
+// absentVoters returns the other voters from which no frame has come within silenceTicks.
 func (c *Core) absentVoters() (absent []NodeID) {
 	for _, v := range c.contacts() {
-		if v.ID != c.cfg.NodeID && !c.peers.latestOn(v.ID).present(c.now) {
+		if v.ID != c.cfg.NodeID && !c.peers.lastHeardOnNode(v.ID).present(c.now) {
 			absent = append(absent, v.ID)
 		}
 	}
 	return absent
 }
 
-// receiveHello records in p what its hello h says, above all whether both nodes are configured with the same voters. f is
-// the frame that has brought h.
+// receiveHello updates the peer p from its hello h, which has arrived in the frame f. Above all, it records whether both nodes
+// are configured with the same voters.
 func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
-	first := p.hello == helloNone
+	isFirstHello := p.hello == helloNone
 	p.address, p.directory = h.address, h.directory
 	switch {
-	case c.members.recorded() || len(c.cfg.Voters) == 0:
-		// This node has no configured list that counts, so there is nothing to disagree about.
+	case c.members.hasVoterList() || len(c.cfg.Voters) == 0:
+		// This node has no configured voters, or the list in the log has replaced them, so there is nothing to compare.
 		p.hello = helloAgreed
 	case len(h.voters) == 0:
 		// The sender is configured with no voters, so the leader has to record the list in the log for it.
@@ -84,17 +89,18 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 		p.hello = helloAgreed
 	}
 	// The quorum may have a member with the sender's node ID, but an older raft ID. If the node was wiped, the old raft ID
-	// falls silent. If it is still heard well after the sender has appeared, two processes have one node ID.
+	// falls silent. If it is still heard silenceTicks after the sender has appeared, two processes have the same node ID.
 	old := c.peers.find(c.members.memberOn(p.id.node()))
-	if old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
+	hasOtherRaftID := old != nil && old != p
+	if hasOtherRaftID && old.heardAt-p.firstHeardAt >= silenceTicks {
 		c.refuse(p.id, refusedDuplicate)
 	}
 	// Answer a first hello at once. If c.peers was too full to keep p, do not answer, because each of the sender's hellos
 	// would look like the first.
-	if first && c.peers.find(p.id) != nil {
+	if isFirstHello && c.peers.find(p.id) != nil {
 		c.send(p.id, c.hello())
 	}
-	c.found() // this hello may be the last one that was needed to found a quorum
+	c.tryFoundQuorum() // this hello may be the last one that was needed to found a quorum
 }
 
 // refusalReasons has the text for the operator, for each refusal that the operator has to resolve.
@@ -115,16 +121,16 @@ func (c *Core) refuse(id raftID, why refusalBody) {
 
 // receivedRefusal is the latest refusal from a voter.
 type receivedRefusal struct {
-	why refusalBody
-	at  ticks
+	reason     refusalBody
+	receivedAt ticks
 }
 
-// recentRefusals returns the refusals that voters have sent lately. A voter refuses each hello anew, so an older refusal
-// no longer holds.
+// recentRefusals returns the refusals that voters have sent within silenceTicks. A voter repeats its refusal for each hello,
+// so a refusal that has not been repeated no longer holds.
 func (c *Core) recentRefusals() (recent []Refusal) {
 	for _, v := range c.contacts() {
-		if r, ok := c.refusals[v.ID]; ok && c.now-r.at < silenceTicks {
-			recent = append(recent, Refusal{v.ID, refusalReasons[r.why]})
+		if r, ok := c.refusals[v.ID]; ok && c.now-r.receivedAt < silenceTicks {
+			recent = append(recent, Refusal{v.ID, refusalReasons[r.reason]})
 		}
 	}
 	return recent
@@ -134,11 +140,13 @@ func (c *Core) recentRefusals() (recent []Refusal) {
 // may have to stop. Any other refusal needs the operator, so it is logged and kept for Status.
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
-		// Storage has lost nothing, so the new raft ID is stored with writeState and not with writeRollback.
+		// The quorum has removed this node's raft ID. Storage has lost nothing, so the new raft ID is stored as an ordinary
+		// change of state (writeState), and not as a rollback (writeRollback).
 		c.renewID(writeState, "the quorum has removed this member", from)
 		return
 	}
 	if why == refusedLostCommits {
+		// The sender has committed entries that this node, as the leader, lacks.
 		c.refusedAsLeader(from)
 		return
 	}
@@ -148,9 +156,9 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
 }
 
-// found founds a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
-// would not do: two wiped voters out of three would found a second cluster.
-func (c *Core) found() {
+// tryFoundQuorum founds a new quorum if this node is the voter with the lowest node ID, and every voter has said that it belongs
+// to no quorum. A majority would not be enough: two wiped voters out of three would found a second cluster.
+func (c *Core) tryFoundQuorum() {
 	hasQuorum := c.state.snapshot.quorum != 0
 	isFirstVoter := len(c.cfg.Voters) > 0 && c.cfg.NodeID == c.cfg.Voters[0]
 	if hasQuorum || !isFirstVoter {
@@ -158,7 +166,7 @@ func (c *Core) found() {
 	}
 	voters := []raftID{c.state.id}
 	for _, node := range c.cfg.Voters[1:] {
-		p := c.peers.latestOn(node)
+		p := c.peers.lastHeardOnNode(node)
 		if !p.present(c.now) || p.hello != helloUnjoined {
 			return // receiveHello tries again
 		}
@@ -185,7 +193,7 @@ func (c *Core) found() {
 //   - A learner that is listed as a voter is promoted once it has caught up.
 //   - If a member's node has come back with a new raft ID, the old raft ID is removed.
 func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
-	if listed := c.nextList(); listed != nil {
+	if listed := c.listToRecord(); listed != nil {
 		return change{kind: listVoters, id: c.state.id, listed: listed}, true
 	}
 	listed := c.listedVoters()
@@ -210,7 +218,9 @@ func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
 		}
 		// The node already has a member. Either the node has taken a new raft ID, or two processes have one node ID. Only
 		// silence of the old ID tells these cases apart, and a new leader must first have listened for long enough.
-		if !c.peers.find(old).present(c.now) && c.now-c.leader.since >= silenceTicks {
+		oldIsSilent := !c.peers.find(old).present(c.now)
+		listenedLongEnough := c.now-c.leader.electedAt >= silenceTicks
+		if oldIsSilent && listenedLongEnough {
 			return change{kind: removeMember, id: old}, true
 		}
 	}

@@ -11,25 +11,25 @@ import (
 // This file has what the Core adds to Raft's leadership: reporting changes of the leader, the leader's periodic work,
 // handing over to another voter, and an early election when the leader's process is gone. A peer counts as present if a
 // frame has come from it within silenceTicks. Each exported method ends with c.advance, which turns the raft library's
-// output into frames, writes and calls of the StateMachine.
+// output into frames, writes and calls of the StateMachine. Epoch is Kafka's word for a Raft term, and both are used here.
 
 // leaderState exists for the duration of one leadership.
 type leaderState struct {
-	epoch  Epoch
-	since  ticks  // when the leadership began
-	commit uint64 // the commit index after the last event
+	epoch       Epoch
+	electedAt   ticks  // when the leadership began
+	commitIndex uint64 // the commit index after the last event
 	// recentCommit is the commit index at the previous heartbeat, but at least the last index at the election. A member
 	// that has reached it counts as caught up; under load, hardly any member is ever at the very end of the log.
-	recentCommit uint64
-	caughtUpAt   map[raftID]ticks // when each member was last heard while it was caught up; for Status
-	changeIndex  uint64           // the index of the last membership change that this leader has proposed
-	changedAt    ticks            // when a membership change was last due; see Core.steady
-	transfers    []*transfer      // the snapshots that are being sent
-	lastTarget   raftID           // the voter to which this leader last tried to hand over
+	recentCommit   uint64
+	caughtUpAt     map[raftID]ticks // when each member was last heard while it was caught up; for Status
+	changeIndex    uint64           // the index of the last membership change that this leader has proposed
+	changeDueAt    ticks            // when a membership change was last due; see Core.steady
+	transfers      []*transfer      // the snapshots that are being sent
+	lastTransferee raftID           // the voter to which this leader last tried to hand over
 
-	// For appendIfIdle: the log's last index at the previous heartbeat, and when a heartbeat last found that it had changed.
-	lastIndexSeen uint64
-	grewAt        ticks
+	// appendIfIdle uses these to tell how long the log has not grown.
+	lastIndexSeen uint64 // the log's last index at the previous heartbeat
+	grewAt        ticks  // when a heartbeat last found that the last index had changed
 }
 
 // observeLeadership brings c.leader and c.leadership up to date with the RawNode. If the leadership has changed, it logs
@@ -46,15 +46,15 @@ func (c *Core) observeLeadership() {
 	// End or begin this node's own leadership. Both happen if it has been elected again in a later epoch.
 	leads := status.RaftState == raft.StateLeader
 	if c.leader != nil && (!leads || c.leader.epoch != current.Epoch) { // this node's leadership has ended
-		c.abandonProposals(c.leader.commit, fmt.Errorf("leadership in epoch %d has ended", c.leader.epoch))
+		c.abandonProposals(c.leader.commitIndex, fmt.Errorf("leadership in epoch %d has ended", c.leader.epoch))
 		c.leader = nil
 	}
 	if leads {
 		if c.leader == nil {
-			c.leader = &leaderState{epoch: current.Epoch, since: c.now, recentCommit: c.log.last(), caughtUpAt: map[raftID]ticks{}}
+			c.leader = &leaderState{epoch: current.Epoch, electedAt: c.now, recentCommit: c.log.last(), caughtUpAt: map[raftID]ticks{}}
 		}
-		c.leader.commit = status.GetCommit()
-		current.Active = c.tasks.applied.term == current.Epoch
+		c.leader.commitIndex = status.GetCommit()
+		current.Active = c.tasks.applied.term == current.Epoch // this node has applied an entry of its own epoch
 	}
 	// After a start, c.restart restricts this node's votes, because its disk may have been rolled back (restart.go). The
 	// restriction ends when this node has applied an entry of the current leader.
@@ -85,9 +85,10 @@ func (c *Core) whyLeaderLost(status raft.BasicStatus) string {
 		return "an election has begun"
 	case c.leadership.Leader == c.cfg.NodeID:
 		return "no majority of the voters follows this node"
-	case status.RaftState == raft.StateFollower || c.now < c.failover.until:
-		// PeerClosed has made this node forget the leader. A voter that had timed out would be a candidate, not a follower.
-		// And before c.failover.until, a candidate is in the early campaign that PeerClosed has started.
+	case status.RaftState == raft.StateFollower || c.now < c.failover.deadline:
+		// The leader has refused a connection, and PeerClosed has made this node forget it. Either test shows that. A voter
+		// that had timed out would be a candidate, not a follower. And before c.failover.deadline, a candidate is in the
+		// early campaign that PeerClosed has started.
 		return "leader's port is closed"
 	default:
 		return "leader missed its heartbeats"
@@ -118,10 +119,10 @@ func (c *Core) tickLeader() {
 	}
 	c.tickTransfers(progress)
 	if ch, ok := c.nextChange(progress); ok {
-		c.leader.changedAt = c.now
+		c.leader.changeDueAt = c.now
 		_ = c.proposeChange(ch) // if the change is rejected, the next heartbeat tries again
 	}
-	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commit)
+	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commitIndex)
 	c.appendIfIdle()
 }
 
@@ -135,7 +136,7 @@ func (c *Core) appendIfIdle() {
 		l.lastIndexSeen, l.grewAt = c.log.last(), c.now
 	}
 	logIsIdle := c.now-l.grewAt >= idleEntryTicks
-	allCommitted := l.commit == l.lastIndexSeen
+	allCommitted := l.commitIndex == l.lastIndexSeen
 	// The entry is needed only if there is another member to see the marks.
 	if logIsIdle && allCommitted && len(c.members.all()) > 1 && c.acceptsProposals() {
 		_ = c.raft.Propose(nil) // a rejected proposal is tried again at the next heartbeat
@@ -155,7 +156,11 @@ func (c *Core) Resign() {
 // present. reason is only logged.
 func (c *Core) HandOverTo(node NodeID, reason string) {
 	target := c.members.memberOn(node)
-	if c.leader == nil || target == c.state.id || !c.members.isVoter(target) || !c.peers.find(target).present(c.now) {
+	if c.leader == nil {
+		return
+	}
+	isOtherVoter := target != c.state.id && c.members.isVoter(target)
+	if !isOtherVoter || !c.peers.find(target).present(c.now) {
 		return
 	}
 	c.transferTo(target, reason)
@@ -165,7 +170,7 @@ func (c *Core) HandOverTo(node NodeID, reason string) {
 // transferTo asks raft to transfer the leadership to target.
 func (c *Core) transferTo(target raftID, reason string) {
 	c.cfg.Logger.Info("quorum leader is handing over", "to", target.node(), "reason", reason)
-	c.leader.lastTarget = target
+	c.leader.lastTransferee = target
 	c.raft.TransferLeader(uint64(target))
 }
 
@@ -176,7 +181,7 @@ func (c *Core) handOver(reason string) {
 		return
 	}
 	progress := c.progress()
-	lastTried := c.leader.lastTarget
+	lastTried := c.leader.lastTransferee
 	var target raftID // 0 until a voter is found
 	for _, id := range c.members.voters {
 		if id == c.state.id || !c.peers.find(id).present(c.now) {
@@ -212,10 +217,11 @@ func (c *Core) campaignIfAlone() bool {
 	return c.raft.HasReady() // false if raft has ignored the request
 }
 
-// failover schedules the early campaigns of a voter that has found the leader's port closed.
+// failover schedules the early campaigns of a voter whose connection to the leader was refused.
 type failover struct {
-	epoch       Epoch // of the dead leader
-	next, until ticks // the time of this voter's next campaign, and the time at which it stops trying
+	epoch          Epoch // of the dead leader
+	nextCampaignAt ticks // when this voter campaigns next
+	deadline       ticks // when this voter stops trying
 	// refusalsLeft is the number of refused votes after which this voter campaigns again; see voteRefused. It is
 	// positive only on the voter that has the first turn.
 	refusalsLeft int
@@ -236,7 +242,7 @@ func (c *Core) PeerClosed(node NodeID) {
 		// The surviving voters take turns in the order of their rank, so that they do not split the vote. A learner is not
 		// among them, and does not campaign.
 		if rank := slices.Index(survivors, c.state.id); rank >= 0 {
-			c.failover = failover{epoch: c.state.term, next: c.now + ticks(rank*campaignTicks), until: c.now + electionTicks}
+			c.failover = failover{epoch: c.state.term, nextCampaignAt: c.now + ticks(rank*campaignTicks), deadline: c.now + electionTicks}
 			if rank == 0 {
 				// A majority is len(voters)/2+1. After this many refusals, too few survivors are left to form one.
 				c.failover.refusalsLeft = len(survivors) - len(c.members.voters)/2
@@ -253,28 +259,30 @@ func (c *Core) forgetSilentLeader() {
 	if c.leadership.Leader == NoNode || c.leader != nil || c.members.isVoter(c.state.id) {
 		return
 	}
-	if leader := c.peers.latestOn(c.leadership.Leader); leader == nil || c.now-leader.heardAt >= 2*c.cfg.electionTimeoutTicks() {
+	leader := c.peers.lastHeardOnNode(c.leadership.Leader)
+	isSilent := leader == nil || c.now-leader.heardAt >= 2*c.cfg.electionTimeoutTicks()
+	if isSilent {
 		must(c.raft.ForgetLeader())
 	}
 }
 
 // tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore the
-// campaign until they have found the port closed too.
+// campaign until the leader has refused their connections too.
 func (c *Core) tickFailover() {
 	f := &c.failover
-	if c.now < f.next || c.now >= f.until {
+	if c.now < f.nextCampaignAt || c.now >= f.deadline {
 		return
 	}
 	if s := c.raft.BasicStatus(); s.Lead != raft.None || Epoch(s.GetTerm()) != f.epoch {
-		f.until = 0 // there is a leader again, or an election has begun
+		f.deadline = 0 // there is a leader again, or an election has begun
 		return
 	}
 	// The next turn comes after each of the other surviving voters has had one.
-	f.next = c.now + ticks((len(c.members.voters)-1)*campaignTicks)
+	f.nextCampaignAt = c.now + ticks((len(c.members.voters)-1)*campaignTicks)
 	must(c.raft.Campaign())
 }
 
-// voteRefused handles a voter's refusal to vote for this node in term. It ends a split vote after the leader's port has closed:
+// voteRefused handles a voter's refusal to vote for this node in term. It ends a split vote after the leader's process has gone:
 //
 //  1. The surviving voters campaign in turns, campaignTicks apart.
 //  2. Frames take longer than that, as on a busy machine, so two voters campaign in the same term and refuse each other.
@@ -283,7 +291,8 @@ func (c *Core) tickFailover() {
 // So the voter with the first turn campaigns again as soon as too many voters have refused it. No other voter does so, and
 // this voter does so only once. The voters thus cannot keep disturbing each other.
 func (c *Core) voteRefused(term Epoch) {
-	f, s := &c.failover, c.raft.BasicStatus()
+	f := &c.failover
+	s := c.raft.BasicStatus()
 	if f.refusalsLeft == 0 {
 		return // this voter did not have the first turn, or has campaigned again already
 	}

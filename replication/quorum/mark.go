@@ -1,33 +1,37 @@
 package quorum
 
-// Marks let a node find out that its storage was rolled back, for example by the restore of a backup. Every frame carries
-// the sender's mark, and returns the highest marks that the sender has seen of the receiver. A node that is shown a mark
-// beyond what it has loaded from storage has forgotten a promise, and must no longer vote under its raft ID.
+// Raft is safe only if a node never forgets its promises: its term, its vote and the entries that it has acknowledged. A mark
+// is a summary of those promises. Marks let a node find out that its storage was rolled back, for example by the restore
+// of a backup.
+//
+// Every frame (a message between nodes) carries the sender's mark, and echoes the highest marks that the sender has seen of
+// the receiver. A node that is shown a mark beyond what it has loaded from storage has forgotten a promise, and must no
+// longer vote under its raft ID.
 
-// mark summarizes the promises that a node has made durable: its term, its vote and the entries that it has acknowledged.
-// A node's mark never decreases, even across a crash, unless its storage loses data or is replaced by an old copy.
+// mark summarizes the promises that a node has made durable. A node's mark never decreases, even across a crash, unless its
+// storage loses data or is replaced by an old copy.
 type mark struct {
 	term  Epoch
-	voted bool   // in term
-	index uint64 // the last entry acknowledged in term; it cannot be truncated before the term rises
+	voted bool   // the node has voted in this term
+	index uint64 // the last entry acknowledged in this term; it cannot be truncated before the term rises
 }
 
-// exceeds reports whether m has a promise that o lacks.
-func (m mark) exceeds(o mark) bool {
-	if m.term != o.term {
-		return m.term > o.term
+// exceeds reports whether m has a promise that other lacks.
+func (m mark) exceeds(other mark) bool {
+	if m.term != other.term {
+		return m.term > other.term
 	}
-	hasExtraVote := m.voted && !o.voted
-	return m.index > o.index || hasExtraVote
+	hasExtraVote := m.voted && !other.voted
+	return m.index > other.index || hasExtraVote
 }
 
 // raise adds the promises of another mark to m. Those of an earlier term no longer count.
-func (m *mark) raise(to mark) {
-	if to.term > m.term {
-		*m = to
-	} else if to.term == m.term {
-		m.voted = m.voted || to.voted
-		m.index = max(m.index, to.index)
+func (m *mark) raise(other mark) {
+	if other.term > m.term {
+		*m = other
+	} else if other.term == m.term {
+		m.voted = m.voted || other.voted
+		m.index = max(m.index, other.index)
 	}
 }
 
@@ -69,14 +73,15 @@ func (r run) hasForgotten(seen [2]runMark) bool {
 // renewID gives up a raft ID whose promises this node cannot keep, or that the quorum has removed. The node keeps its
 // log, which is valid as far as it goes, and asks to join as a new member.
 //
-// kind is writeRollback if storage has lost something, and otherwise writeState. witness is the sender of the frame that
-// has caused the call; it is only logged.
-func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
-	// If the node's own log has no other voter, none could admit it again. It then stops after the write.
+// kind is writeRollback if storage has lost something, and otherwise writeState. sender is the node whose frame has
+// caused the call; it is only logged.
+func (c *Core) renewID(kind writeKind, reason string, sender raftID) {
+	// If this node is the only voter according to its own log, no other node could admit it again. It then stops after the
+	// write.
 	if c.members.isOnlyVoter(c.state.id) {
 		c.state.excluded = excludedDiverged
 	}
-	c.replaceID(kind, "reason", reason, "peer", witness.node())
+	c.replaceID(kind, "reason", reason, "peer", sender.node())
 	phaseTransitions.Move(&c.phase, phaseStarting) // a RawNode with the new ID is created when the write is durable
 }
 

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// raftID identifies a member to Raft. A node takes a new one when its storage is wiped or has lost state. The high half
+// raftID identifies a member to Raft. A node takes a new raftID when its storage is wiped or has lost state. The high half
 // is the node ID, so that a message can be routed without a table. The low half is random and not zero.
 type raftID uint64
 
@@ -37,15 +37,16 @@ type membership struct {
 	voters   []raftID // sorted
 	learners []raftID // sorted
 	retired  []raftID // removed members, oldest first; they are never added again
-	// listed has the nodes that should vote, sorted by ID: the node of every voter, and any node that is to be promoted to
-	// voter. Until the first such list is recorded in the log, listed is nil and Config.Voters counts instead.
+	// listed is the voter list: the nodes that should vote, sorted by ID. It has the node of every current voter, and also any
+	// node that is yet to be promoted. Until the first voter list is recorded in the log, the field is nil and Config.Voters
+	// applies instead.
 	listed []Voter
 }
 
-// recorded reports whether the log has a list of voters, which then replaces Config.Voters.
-func (m membership) recorded() bool { return m.listed != nil }
+// hasVoterList reports whether a voter list was recorded in the log, which then replaces Config.Voters.
+func (m membership) hasVoterList() bool { return m.listed != nil }
 
-// changeKind is stored in the log, so the values must not change.
+// changeKind says what a membership change does. It is stored in the log, so the values must not change.
 type changeKind uint8
 
 const (
@@ -66,18 +67,18 @@ func (k changeKind) String() string {
 // change is one membership change.
 type change struct {
 	kind   changeKind
-	id     raftID
-	listed []Voter // replaces the list of voters, unless it is nil
+	id     raftID  // the member to add, promote, demote or remove
+	listed []Voter // replaces membership.listed, unless it is nil
 }
 
 // confChangeTypes has the raft library's type of change for each changeKind. The kinds begin at 1, so the index is the kind
-// minus one. The library demotes a voter that is added as a learner. For ConfChangeUpdateNode it changes nothing.
+// minus one.
 var confChangeTypes = []pb.ConfChangeType{
 	addLearner - 1:     pb.ConfChangeAddLearnerNode,
 	promoteLearner - 1: pb.ConfChangeAddNode,
 	removeMember - 1:   pb.ConfChangeRemoveNode,
-	demoteVoter - 1:    pb.ConfChangeAddLearnerNode,
-	listVoters - 1:     pb.ConfChangeUpdateNode,
+	demoteVoter - 1:    pb.ConfChangeAddLearnerNode, // the library demotes a voter that is added as a learner
+	listVoters - 1:     pb.ConfChangeUpdateNode,     // changes nothing in the library
 }
 
 // confChange returns c in the raft library's form. The Context carries the whole change, for changeInEntry to decode.
@@ -106,6 +107,7 @@ func (m membership) memberOn(node NodeID) raftID {
 // with returns the membership after c. ok is false if c is not possible. Such a change must not reach the raft library,
 // which panics on some of them.
 func (m membership) with(c change) (next membership, ok bool) {
+	// add and remove return a sorted copy of ids with and without c.id.
 	add := func(ids []raftID) []raftID { return slices.Sorted(slices.Values(append(slices.Clone(ids), c.id))) }
 	remove := func(ids []raftID) []raftID {
 		return slices.DeleteFunc(slices.Clone(ids), func(id raftID) bool { return id == c.id })
@@ -149,8 +151,9 @@ func (m membership) with(c change) (next membership, ok bool) {
 func (m membership) valid() bool {
 	all := m.all()
 	slices.Sort(all) // puts the IDs of one node next to each other
-	distinct := slices.CompactFunc(all, func(a, b raftID) bool { return a.node() == b.node() })
-	return len(m.voters) > 0 && len(distinct) == len(m.voters)+len(m.learners) && len(distinct) <= maxMembers
+	onePerNode := slices.CompactFunc(all, func(a, b raftID) bool { return a.node() == b.node() })
+	noNodeTwice := len(onePerNode) == len(m.voters)+len(m.learners)
+	return len(m.voters) > 0 && noNodeTwice && len(onePerNode) <= maxMembers
 }
 
 // confState returns the voters and learners in the raft library's form.

@@ -37,8 +37,9 @@ type Options struct {
 	Transport Transport
 	// CheckEmpty, if not nil, is called if storage has no records, before any is written. Its error fails Open.
 	CheckEmpty func() error
-	// RolledBack, if not nil, is called when the log is found to lack something that was durable. Other files on the disk
-	// may then be old too. The call may block. The node waits for it before it records the rollback and rejoins the quorum.
+	// RolledBack, if not nil, is called when the log is found to lack something that was durable, as after a restore from
+	// an old copy. Other files on the disk may then be old too.
+	// The call may block. The node waits for it before it records the rollback and rejoins the quorum.
 	RolledBack func()
 	// OnHeld, if not nil, lets a node without other members hold writes in memory while its disk is full, and thus commit
 	// batches before they are durable. A crash undoes such batches. OnHeld is called with true before the first such
@@ -46,15 +47,16 @@ type Options struct {
 	OnHeld func(held bool)
 }
 
-// Node runs a Core with a clock, a log dir and a Transport. Any goroutine may call its methods.
+// Node runs a Core, the quorum's state machine without I/O, with a clock, a log dir and a Transport. One goroutine, the loop,
+// owns the Core. Any goroutine may call the methods of a Node.
 type Node struct {
 	transport Transport
-	disk      *storage
-	calls     chan func()   // run by the loop
+	storage   *storage
+	calls     chan func()   // functions for the loop to run; see call
 	closing   chan struct{} // closed by Close
 	closeOnce sync.Once
 	done      chan struct{}               // closed when the loop has ended
-	workers   sync.WaitGroup              // runWrites and runTasks
+	workers   sync.WaitGroup              // the goroutines runWrites and runTasks
 	members   atomic.Pointer[membersView] // written by the loop
 
 	// The loop owns these. After done is closed they no longer change, and any goroutine may read them.
@@ -62,7 +64,7 @@ type Node struct {
 	waiters map[ProposalID]chan<- Result // each channel has room for its Result, so the loop never blocks on one
 }
 
-// membersView is a result of Core.Members.
+// membersView is a published result of Core.Members, which other goroutines read without a lock.
 type membersView struct {
 	Members
 	replaced chan struct{} // closed when a newer view is published
@@ -86,10 +88,10 @@ func Open(o Options) (*Node, error) {
 		err = o.CheckEmpty()
 	}
 	if err == nil {
-		n.disk = disk
+		n.storage = disk
 		disk.rolledBack = o.RolledBack
-		disk.held.changed = o.OnHeld
-		disk.held.alone = func() bool { return n.members.Load().Alone }
+		disk.held.onHeld = o.OnHeld
+		disk.held.isAlone = func() bool { return n.members.Load().Alone }
 		n.core, err = NewCore(cfg, stored)
 	}
 	if err != nil {
@@ -156,7 +158,8 @@ func unlessEmpty[T any](ch chan<- []T, work []T) chan<- []T {
 
 // publishMembers updates the result of Members, and wakes the goroutines that wait for a change of it.
 func (n *Node) publishMembers() {
-	if old := n.members.Swap(&membersView{n.core.Members(), make(chan struct{})}); old != nil {
+	view := &membersView{Members: n.core.Members(), replaced: make(chan struct{})}
+	if old := n.members.Swap(view); old != nil {
 		close(old.replaced)
 	}
 }
@@ -179,14 +182,14 @@ func (n *Node) deliver(out Output) {
 
 // runWrites is the goroutine that writes to storage and reports the outcome to the Core. It ends at the first error.
 //
-// It also calls disk.write without new writes. That call retries the writes that a full disk has kept in memory
-// (Options.OnHeld), and returns any failure of the log.
+// Two of the events below call disk.write with no new writes. Such a call retries the writes that are held in memory because
+// the disk was full (Options.OnHeld), and returns any failure of the log.
 func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 	for {
 		var writes []Write
 		select {
 		case writes = <-queue:
-		case <-disk.held.retry(): // it is time to retry the held writes
+		case <-disk.held.retryTimer(): // it is time to retry the held writes
 		case <-disk.changed: // the log dir may have failed while the quorum was idle
 		case <-n.done:
 			return
@@ -212,7 +215,7 @@ func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
 			r := t.Run(sm)
 			// A committed batch that the StateMachine refuses is reported as corruption, with its file and position.
 			if refused, ok := r.err.(*applyError); ok {
-				r.err = n.disk.corruption(refused.offset, refused.err)
+				r.err = n.storage.corruption(refused.offset, refused.err)
 			}
 			running := n.call(func() { n.core.Applied(r) })
 			if !running || r.err != nil {
@@ -266,25 +269,25 @@ func (n *Node) HandOverTo(node NodeID, reason string) {
 // each batch from the result of the previous one must then not propose again until the batch has been applied or the
 // epoch has ended.
 func (n *Node) Propose(ctx context.Context, epoch Epoch, b batch.Batch) (baseOffset int64, err error) {
-	return n.await(ctx, func() (ProposalID, error) { return n.core.Propose(epoch, b) })
+	return n.proposeAndAwait(ctx, func() (ProposalID, error) { return n.core.Propose(epoch, b) })
 }
 
 // RemoveMember removes a stopped node from the quorum and waits until the change is applied. Errors are as for Propose.
 // See Core.RemoveMember.
 func (n *Node) RemoveMember(ctx context.Context, node NodeID) error {
-	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.RemoveMember(node) })
+	_, err := n.proposeAndAwait(ctx, func() (ProposalID, error) { return n.core.RemoveMember(node) })
 	return err
 }
 
 // AddVoter makes a learner a voter and waits until the change is applied. See Core.AddVoter.
 func (n *Node) AddVoter(ctx context.Context, node NodeID) error {
-	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.AddVoter(node) })
+	_, err := n.proposeAndAwait(ctx, func() (ProposalID, error) { return n.core.AddVoter(node) })
 	return err
 }
 
 // RemoveVoter makes a voter a learner and waits until the change is applied. See Core.RemoveVoter.
 func (n *Node) RemoveVoter(ctx context.Context, node NodeID) error {
-	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.RemoveVoter(node) })
+	_, err := n.proposeAndAwait(ctx, func() (ProposalID, error) { return n.core.RemoveVoter(node) })
 	return err
 }
 
@@ -301,7 +304,7 @@ func (n *Node) Suggest(voters []Voter, offset int64) {
 	n.call(func() { n.core.Suggest(voters, offset) })
 }
 
-// Compare checks the History of another node of this cluster. See Core.Compare.
+// Compare checks the History of another node of this cluster against that of this node. See Core.Compare.
 func (n *Node) Compare(h History) { n.call(func() { n.core.Compare(h) }) }
 
 // Members returns who belongs to the quorum, and a channel that is closed when that may have changed. It neither blocks
@@ -311,9 +314,9 @@ func (n *Node) Members() (m *Members, changed <-chan struct{}) {
 	return &v.Members, v.replaced
 }
 
-// await runs propose on the loop, and waits for the Result of the proposal that it has made. An error matches ErrRejected
-// if nothing was proposed, and ErrUnknownOutcome otherwise.
-func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (baseOffset int64, err error) {
+// proposeAndAwait runs propose on the loop, and waits for the Result of the proposal that it has made. An error matches
+// ErrRejected if nothing was proposed, and ErrUnknownOutcome otherwise.
+func (n *Node) proposeAndAwait(ctx context.Context, propose func() (ProposalID, error)) (baseOffset int64, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
@@ -349,7 +352,7 @@ func (n *Node) Status() (s Status) {
 
 // NoSpace returns an error that matches segment.ErrNoSpace while a write waits for disk space, and otherwise nil.
 func (n *Node) NoSpace() error {
-	if err := n.disk.shortage.Load(); err != nil {
+	if err := n.storage.noSpaceErr.Load(); err != nil {
 		return *err
 	}
 	return nil

@@ -6,8 +6,8 @@ import (
 )
 
 // This file keeps what a node has heard from the other nodes, members or not: when they last sent a frame, what their last
-// hello frame said, and their marks. A mark summarizes what a node has made durable (mark.go). Every frame to a peer returns
-// that peer's marks to it, so that it can detect a rollback of its storage.
+// hello frame said, and their marks. A mark summarizes what a node has made durable (mark.go). Every frame to a peer echoes
+// that peer's marks, so that it can detect a rollback of its storage.
 
 // peer is what this node has heard from one raft ID.
 type peer struct {
@@ -18,20 +18,21 @@ type peer struct {
 	// not overwrite the higher mark of the earlier run: that one proves the rollback.
 	marks [2]runMark
 	hello helloState
-	// address and directory are those of the last hello.
+	// address and directory are the network address and the directory ID that the peer has sent in its last hello.
 	address   string
 	directory [16]byte
 }
 
-// helloState is what a peer's last hello has said.
+// helloState is what a peer's last hello has said, above all whether it is configured with the same list of voters
+// (controller.quorum.voters) as this node.
 type helloState uint8
 
 const (
 	helloNone        helloState = iota // no hello has come yet
 	helloOtherVoters                   // the peer is configured with other voters than this node
 	helloAgreed                        // the peer is configured with the same voters, or this node has no list to compare
-	helloUnjoined                      // the peer has the same voters but no quorum, and has addressed this node's current raft ID
-	helloNeedsList                     // the peer is configured with no voters, and relies on the recorded list
+	helloUnjoined                      // the peer has the same voters, is in no quorum yet, and knows this node's current raft ID
+	helloNeedsList                     // the peer is configured with no voters, and needs the list to be recorded in the log
 )
 
 // agrees reports whether the peer has said hello, and its configured voters do not keep it from joining.
@@ -40,8 +41,8 @@ func (p *peer) agrees() bool { return p.hello != helloNone && p.hello != helloOt
 // present reports whether a frame has come from the peer lately. p may be nil, for a peer that was never heard.
 func (p *peer) present(now ticks) bool { return p != nil && now-p.heardAt < silenceTicks }
 
-// witness records a mark that the peer has sent. The mark of a new run replaces the lower of the two.
-func (p *peer) witness(m runMark) {
+// recordMark records a mark that the peer has sent. The mark of a new run replaces the lower of the two.
+func (p *peer) recordMark(m runMark) {
 	for i := range p.marks {
 		if p.marks[i].run == m.run {
 			p.marks[i].raise(m.mark)
@@ -70,8 +71,9 @@ func (t peerTable) find(id raftID) *peer {
 	return nil
 }
 
-// latestOn returns the most recently heard peer with the given node ID, or nil. A node that was wiped has several raft IDs.
-func (t peerTable) latestOn(node NodeID) (latest *peer) {
+// lastHeardOnNode returns the most recently heard peer with the given node ID, or nil. There can be several, because a node
+// takes a new raft ID when its storage is wiped.
+func (t peerTable) lastHeardOnNode(node NodeID) (latest *peer) {
 	for _, p := range t {
 		if p.id.node() != node {
 			continue
@@ -83,12 +85,13 @@ func (t peerTable) latestOn(node NodeID) (latest *peer) {
 	return latest
 }
 
-// heard records a frame and returns its sender. A sender that is new to the table begins with the marks in stored, which
-// this node has kept on disk. If the table is full, a new sender that is not a member is returned without being added.
-func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runMark) *peer {
+// recordFrame records a received frame and returns its sender. A sender that is new to the table begins with storedMarks,
+// which this node has kept on disk. If the table is full, a new sender that is not a member is returned without
+// being added.
+func (t *peerTable) recordFrame(f frame, now ticks, members membership, storedMarks [2]runMark) *peer {
 	p := t.find(f.from)
 	if p == nil {
-		p = &peer{id: f.from, firstHeardAt: now, marks: stored}
+		p = &peer{id: f.from, firstHeardAt: now, marks: storedMarks}
 		i, _ := t.search(f.from)
 		hasRoom := len(*t) < 2*maxMembers
 		if hasRoom || members.isMember(f.from) {
@@ -96,7 +99,7 @@ func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runM
 		}
 	}
 	p.heardAt = now
-	p.witness(f.mark)
+	p.recordMark(f.mark)
 	return p
 }
 

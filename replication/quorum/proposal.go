@@ -33,27 +33,27 @@ type proposal struct {
 // Propose appends a copy of b to the log if this node is the active leader in epoch. The quorum assigns the base offset
 // and the leader epoch. An error matches ErrRejected; otherwise exactly one Result follows.
 //
-// The epoch is that of the state from which the caller has built b. It keeps a batch from being committed if the node
-// has lost and regained the leadership in between.
+// The caller passes the epoch in which it has read the state from which it built b. If the node has lost and regained the
+// leadership since then, that state may be stale, and the epoch check rejects the batch.
 func (c *Core) Propose(epoch Epoch, b batch.Batch) (ProposalID, error) {
 	if err := checkBatch(b); err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
-	// Membership changes are stored as batches too. Any node would read a batch of that form as a membership change.
+	// Membership changes are stored as batches too. Reject a batch of that form, because every node would apply it as one.
 	if _, ok := changeInBatch(b); ok {
 		return 0, fmt.Errorf("%w: the batch has the form of a membership change", ErrRejected)
 	}
 	if epoch != c.leadership.Epoch || !c.acceptsProposals() {
 		return 0, ErrNotLeader
 	}
-	// On a leader that is not handing over, the library drops a proposal only at its limit of uncommitted bytes.
+	// On a leader that is not handing over, the raft library drops a proposal only at its limit of uncommitted bytes.
 	if err := c.raft.Propose(b); err != nil { // the library copies b
 		return 0, fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
 	}
-	return c.track(), nil
+	return c.trackProposal(), nil
 }
 
-// RemoveMember removes a node from the quorum, if this node is the active leader. A node that is still running joins
+// RemoveMember removes a node from the quorum, if this node is the active leader. A removed node that is still running joins
 // again, so stop it first. The leader cannot remove itself; let it resign. A removal is rejected if it would leave no
 // reachable majority. Errors and results are as for Propose.
 func (c *Core) RemoveMember(node NodeID) (ProposalID, error) {
@@ -100,7 +100,7 @@ func (c *Core) acceptsProposals() bool {
 	return c.leadership.Active && c.writes.failure == nil && c.raft.BasicStatus().LeadTransferee == 0
 }
 
-// proposeChange gives a membership change to raft. A caller that wants a Result calls track next.
+// proposeChange gives a membership change to raft. A caller that wants a Result calls trackProposal next.
 func (c *Core) proposeChange(ch change) error {
 	if !c.acceptsProposals() {
 		return ErrNotLeader
@@ -120,13 +120,14 @@ func (c *Core) proposeChange(ch change) error {
 	return nil
 }
 
-// track registers the entry that raft has just accepted as a pending proposal, and returns its ID. It then calls c.advance,
-// which processes raft's output.
-func (c *Core) track() ProposalID {
+// trackProposal registers the entry that raft has just accepted as a pending proposal, and returns its ID. It also calls
+// c.advance, which processes raft's output.
+func (c *Core) trackProposal() ProposalID {
 	// Only c.advance adds the entry to c.log, so its index and base offset are those that follow the present end of c.log.
-	q, last := &c.proposals, c.log.last()
+	lastIndex := c.log.last()
+	q := &c.proposals
 	q.lastID++
-	q.pending = append(q.pending, proposal{id: q.lastID, index: last + 1, baseOffset: c.log.endOffset(last)})
+	q.pending = append(q.pending, proposal{id: q.lastID, index: lastIndex + 1, baseOffset: c.log.endOffset(lastIndex)})
 	c.advance()
 	return q.lastID
 }
@@ -141,11 +142,11 @@ func (c *Core) completeProposals() {
 	}
 }
 
-// abandonProposals reports an unknown outcome for the proposals after index commit, whose entries another leader may
+// abandonProposals reports an unknown outcome for the proposals after commitIndex, whose entries another leader may
 // replace. The proposals up to that index are committed, and stay pending until they are applied.
-func (c *Core) abandonProposals(commit uint64, cause error) {
+func (c *Core) abandonProposals(commitIndex uint64, cause error) {
 	c.proposals.pending = slices.DeleteFunc(c.proposals.pending, func(p proposal) bool {
-		if p.index <= commit {
+		if p.index <= commitIndex {
 			return false
 		}
 		c.out.Results = append(c.out.Results, Result{ID: p.id, Err: fmt.Errorf("%w: %w", ErrUnknownOutcome, cause)})

@@ -22,7 +22,8 @@ type Epoch int32
 const (
 	// MaxBatchBytes bounds a proposed batch. Kafka's metadata log has the same limit.
 	MaxBatchBytes = 8 << 20
-	// MaxFrameBytes bounds a frame. A Transport must refuse a larger one before it allocates memory for it.
+	// MaxFrameBytes bounds a frame, which is a message between two nodes. A Transport must refuse a larger one before it
+	// allocates memory for it.
 	MaxFrameBytes = MaxBatchBytes + 64<<10
 	// MaxSnapshotBytes bounds a snapshot.
 	MaxSnapshotBytes = 1 << 30
@@ -39,9 +40,9 @@ func toTicks(d time.Duration) ticks { return ticks(d / TickInterval) }
 // Intervals and time-outs, in ticks.
 const (
 	heartbeatTicks = 5   // the interval of a leader's heartbeats
-	electionTicks  = 25  // the default of Config.ElectionTimeout; the longest time-out is twice that
-	campaignTicks  = 3   // if the leader's port is closed, the voters campaign one after another at this interval
-	helloTicks     = 10  // the interval of a node's hello frames to the voters
+	electionTicks  = 25  // the default of Config.ElectionTimeout; the actual time-out is random, and at most twice that
+	campaignTicks  = 3   // if the leader refuses connections, the voters campaign one after another at this interval
+	helloTicks     = 10  // the interval of the hello frames with which a node announces itself to the voters
 	silenceTicks   = 50  // a peer that has sent no frame for this long counts as absent
 	warningTicks   = 500 // the interval at which a warning is repeated
 	idleEntryTicks = 500 // a leader that has appended no entry for this long appends an empty one
@@ -74,35 +75,36 @@ var (
 type Config struct {
 	NodeID NodeID
 	// Voters are the nodes of controller.quorum.voters, in any order. A node that is not among them is a learner.
-	// They count only until a list of voters is recorded in the log. A node without any joins an existing quorum; see
-	// Core.Suggest.
+	// This field is used only until a list of voters is recorded in the log; that list then replaces it. If the field is empty,
+	// the node joins an existing quorum, whose voters it learns through Core.Suggest.
 	Voters []NodeID
 	// RecordVoters makes a leader record the list of voters in the log at once. It is for a node whose Voters will be
 	// empty at later starts.
 	RecordVoters bool
-	// FoundingError, if not nil, forbids this node to found a quorum. The node may still join one, but stops with this
-	// error if it would be the founder. It is for a caller that knows that the cluster has existed before.
+	// FoundingError, if not nil, forbids this node to found a quorum, that is, to bootstrap a new one. The node may still join
+	// a quorum, but stops with this error if it would be the founder. It is for a caller that knows that the cluster has
+	// existed before.
 	FoundingError error
 	// Addresses has the addresses of Voters, where they are known.
 	Addresses map[NodeID]string
-	// Directory is the directory.id of the log dir with the metadata log. The quorum announces and reports it, but bases
-	// no check on it.
+	// Directory is the directory.id of the log dir with the metadata log. The node sends it to its peers and reports it,
+	// but no check depends on it.
 	Directory [16]byte
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64
 	// RetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up. 0 means 256 MiB.
 	RetainedBytes int64
-	// RestartWait bounds how long the voters wait for absent voters before the first election after their start. It
-	// counts from the moment at which a majority is present.
+	// RestartWait bounds how long the voters wait for absent voters before the first election after their start. The
+	// wait begins at the moment at which a majority is present.
 	//
 	// A present voter may have lost committed entries in a rollback of its disk, and only an absent voter may still have
 	// them. An election without the absent voter would then undo those commits. 0 means no wait, and accepts that risk.
 	RestartWait time.Duration
-	// ElectionTimeout is the shortest time for which a voter waits for a silent leader, and a leader for a silent
-	// majority. A learner waits twice as long, and storage counts as stalled after four times as long. The default and
-	// the minimum is 500 ms. A longer time does not delay an election among voters that know no leader, as after a start
-	// or after the leader's port has closed.
+	// ElectionTimeout is the shortest time for which a voter waits to hear from its leader, and a leader waits to hear from
+	// a majority. A learner waits twice as long, and storage counts as stalled after four times as long. The default, which is
+	// also the minimum, is 500 ms. A longer time does not delay an election among voters that know no leader, as after a start
+	// or when the leader refuses connections.
 	ElectionTimeout time.Duration
 	Logger          *slog.Logger // nil: slog.Default
 }
@@ -136,14 +138,14 @@ func (c Config) normalized() (Config, error) {
 // electionTimeoutTicks returns ElectionTimeout in ticks.
 func (c Config) electionTimeoutTicks() ticks { return max(toTicks(c.ElectionTimeout), electionTicks) }
 
-// alone reports whether this node is configured as the only voter.
-func (c Config) alone() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
+// isSoleVoter reports whether this node is configured as the only voter.
+func (c Config) isSoleVoter() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
 
 // Leadership is what a node knows about the quorum's leader.
 type Leadership struct {
 	Leader NodeID // NoNode if none is known
 	Epoch  Epoch
 	// Active is set if this node is the leader and has applied a batch of Epoch, and therefore every batch that an
-	// earlier leader has committed. Only then may it build proposals from its state.
+	// earlier leader has committed. Only then is its state up to date, so only then may it build proposals from that state.
 	Active bool
 }

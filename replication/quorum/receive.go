@@ -6,8 +6,10 @@ import (
 
 // This file checks and dispatches the frames that arrive. Several checks look for a disk that was rolled back. They use
 // marks: a mark sums up a node's durable term, vote and acknowledged entries, and never decreases on an intact disk. A node
-// remembers the marks of its peers, and sends them back in its frames. A node that finds that it has lost state calls
-// renewID, which gives up its raft ID and joins the quorum again. The node ID stays the same.
+// remembers the marks of its peers, and sends them back in its frames.
+//
+// A node has two IDs: its configured node ID, and a raft ID, under which the raft library knows it. A node that finds that it
+// has lost state calls renewID, which gives up the raft ID and joins the quorum again under a new one. The node ID stays the same.
 //
 // A hello is the frame with which a node announces itself to a voter. The voter may answer it with a refusal.
 
@@ -26,15 +28,15 @@ func (c *Core) receive(f frame) {
 	if c.phase != phaseRunning {
 		return
 	}
-	if c.accept(f) {
+	if c.screenFrame(f) {
 		// Note the sender's presence and its mark.
-		stored := c.marksAgainst(f) // what this node remembers of the sender; used if the sender is new to c.peers
-		p := c.peers.heard(f, c.now, c.members, stored)
+		initialMarks := c.initialPeerMarks(f) // used only if the sender is new to c.peers
+		sender := c.peers.recordFrame(f, c.now, c.members, initialMarks)
 		switch b := f.body.(type) {
 		case raftBody:
 			c.receiveRaft(b.Message)
 		case helloBody:
-			c.receiveHello(f, b, p)
+			c.receiveHello(f, b, sender)
 		case refusalBody:
 			c.receiveRefusal(f.from, b)
 		case chunkBody:
@@ -46,11 +48,11 @@ func (c *Core) receive(f frame) {
 	c.advance()
 }
 
-// accept checks the identities and marks in a frame, and reports whether its body may be handled. It also acts on what it
+// screenFrame checks the identities and marks in a frame, and reports whether its body may be handled. It also acts on what it
 // finds: it may send a refusal, give this node a new raft ID, or stop the node. Only a hello is answered with a refusal.
-func (c *Core) accept(f frame) bool {
+func (c *Core) screenFrame(f frame) bool {
 	_, isHello := f.body.(helloBody)
-	own := c.state.snapshot.quorum
+	ownQuorum := c.state.snapshot.quorum // the ID of this node's quorum, or 0 if it has none yet
 	switch {
 	case f.from.node() == c.cfg.NodeID:
 		// The frame has this node's own node ID. With another raft ID, it may come from a second process.
@@ -58,9 +60,10 @@ func (c *Core) accept(f frame) bool {
 			c.refuse(f.from, refusedDuplicate)
 		}
 		return false
-	case f.quorum != 0 && own != 0 && f.quorum != own:
-		// The sender belongs to another quorum. A quorum that Recover has created has terms of a later generation than
-		// the quorum that it replaces. So if the sender's generation is later, this node's quorum is obsolete.
+	case f.quorum != 0 && ownQuorum != 0 && f.quorum != ownQuorum:
+		// The sender belongs to another quorum. Terms are divided into large ranges, called generations. When Recover replaces
+		// a quorum, the new one begins in the next generation. So if the sender's generation is later, this node's quorum
+		// is obsolete.
 		if f.mark.term.generation() > c.state.term.generation() {
 			c.exclude(excludedSuperseded) // stops this node
 		} else if isHello {
@@ -77,7 +80,7 @@ func (c *Core) accept(f frame) bool {
 		return false
 	case f.to != c.state.id: // the frame is for an earlier raft ID of this node, or the sender knows none yet
 		return isHello
-	case c.run.hasForgotten(f.seen):
+	case c.run.hasForgotten(f.seenMarks):
 		// The sender has seen a mark of this node beyond what storage had at the start, so storage was rolled back.
 		c.renewID(writeRollback, "a peer has seen later state of this node than its storage holds", f.from)
 		return false
@@ -89,16 +92,18 @@ func (c *Core) accept(f frame) bool {
 // was rolled back, which the library assumes never happens.
 func (c *Core) receiveRaft(m *pb.Message) {
 	from, term := raftID(m.GetFrom()), Epoch(m.GetTerm())
-	switch t := m.GetType(); {
+	switch msgType := m.GetType(); {
 	case c.withholdsVote(m):
-		// This node has just started, and may not support the candidate yet.
+		// This node has just started, so its disk may have been rolled back. It must not vote for this candidate yet.
+		// withholdsVote has noted the end of the candidate's log.
 	case c.contradictsCommits(m):
+		// m comes from a leader that lacks entries which this node has committed.
 		c.refuseLeader(from, term)
-	case t == pb.MsgHeartbeat && term >= c.state.term && m.GetCommit() > c.log.last():
+	case msgType == pb.MsgHeartbeat && term >= c.state.term && m.GetCommit() > c.log.last():
 		// The commit index in a heartbeat never passes what this node has acknowledged, so this node has lost entries.
 		// The library would panic on m.
 		c.renewID(writeRollback, "the leader has an acknowledgement for entries that this node lacks", from)
-	case t == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
+	case msgType == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
 		// m acknowledges entries beyond the end of this node's log. There are two cases:
 		//   - This node does not lead. m may answer a probe that it sent as the leader of an earlier term, and is dropped.
 		//   - This node leads, and so lacks committed entries. It takes a new raft ID. m does not prove that this node's
@@ -106,27 +111,26 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		if c.leader != nil {
 			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}
-	case c.stalled() && onlyWaitsForStorage(t, term, c.state.term):
-		// Storage is stalled, and the answers would pile up behind its write.
+	case c.stalled() && droppableDuringStall(msgType, term, c.state.term):
+		// Storage is stalled. The answers to such messages would pile up behind the write that is stuck.
 	default:
 		c.step(m)
-		// The time of the heartbeat tells the clock whether the quorum is steady. A refused vote may show a split vote.
-		if t == pb.MsgHeartbeat && term >= c.state.term {
-			c.heartbeatAt = c.now
-		} else if t == pb.MsgVoteResp && m.GetReject() {
-			c.voteRefused(term)
+		if msgType == pb.MsgHeartbeat && term >= c.state.term {
+			c.heartbeatAt = c.now // clock.go uses it to tell whether the quorum is steady
+		} else if msgType == pb.MsgVoteResp && m.GetReject() {
+			c.voteRefused(term) // may campaign again, to end a split vote
 		}
 	}
 }
 
-// onlyWaitsForStorage reports whether a node in ownTerm may drop a message while its storage is stalled. That is so if the
+// droppableDuringStall reports whether a node in ownTerm may drop a message while its storage is stalled. That is so if the
 // message could only cause a write, or an answer that is sent after the earlier writes. Such a node still handles the
 // heartbeats of its leader, and learns of higher terms.
-func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
-	if t == pb.MsgPreVote || term < ownTerm { // at most answered; neither changes this node's term
+func droppableDuringStall(msgType pb.MessageType, term, ownTerm Epoch) bool {
+	if msgType == pb.MsgPreVote || term < ownTerm { // such a message gets at most an answer, and never changes this node's term
 		return true
 	}
-	needsWrite := t == pb.MsgApp || t == pb.MsgVote || t == pb.MsgTimeoutNow
+	needsWrite := msgType == pb.MsgApp || msgType == pb.MsgVote || msgType == pb.MsgTimeoutNow
 	return term == ownTerm && needsWrite
 }
 
@@ -137,7 +141,7 @@ func (c *Core) send(to raftID, b body) { c.sendTo(to.node(), to, b) }
 func (c *Core) sendTo(node NodeID, to raftID, b body) {
 	f := frame{quorum: c.state.snapshot.quorum, from: c.state.id, to: to, mark: runMark{c.run.id, c.run.current}, body: b}
 	if p := c.peers.find(to); p != nil {
-		f.seen = p.marks
+		f.seenMarks = p.marks
 	}
 	c.out.Frames = append(c.out.Frames, Frame{node, f.encode()})
 }

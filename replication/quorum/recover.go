@@ -13,25 +13,26 @@ type LogEnd struct {
 }
 
 // Recover makes a stopped node the only voter of a new quorum, whose first snapshot holds the node's whole log. It is the
-// way out when a majority of the voters is lost for good. Entries that this node does not know to be committed are
+// last resort when a majority of the voters is lost for good. Entries that this node does not know to be committed are
 // included, because the old quorum may have committed them. Committed entries that the node lacks are lost. A node of the
-// old quorum stops with ErrSuperseded when it meets one of the new.
+// old quorum stops with ErrSuperseded when it hears from a node of the new quorum.
 //
 // Recover replays the log into o.StateMachine and then calls amend, which may change the StateMachine's state. amend is
 // given the end of the log and the recorded voters, if there are any. If amend fails, nothing is written. After a crash
 // the node is in either the old quorum or the new one.
 func Recover(o Options, amend func(LogEnd, []Voter) error) error {
-	// openStorage would take over a log that Apache Kafka has written if this node were the only configured voter.
+	// If this node were the only configured voter, openStorage would take over a log that Apache Kafka has written. Clearing
+	// the voters prevents that.
 	o.Voters = nil
 	cfg, err := o.normalized()
 	if err != nil {
 		return err
 	}
-	s, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil) // no stop channel, because nothing here waits
+	store, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil) // no stop channel, because nothing here waits
 	if err != nil {
 		return err
 	}
-	s.opening = true // makes a write fail on a full disk, instead of waiting for space
+	store.failOnNoSpace = true // makes a write fail on a full disk, instead of waiting for space
 	end, err := stored.replay(o.StateMachine)
 	if err != nil {
 		return err
@@ -45,15 +46,15 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 	}
 	id := newRaftID(cfg.NodeID)
 	// Epochs (terms) are divided into ranges, called generations. The new quorum begins with the first epoch of the next
-	// generation, by which the nodes of the old quorum recognize that they are superseded. The higher epoch also gives the
-	// snapshot a file name of its own, so the old snapshot stays valid until the state file is replaced.
+	// generation. The nodes of the old quorum see from such an epoch that they are superseded. The higher epoch also gives the
+	// new snapshot a different file name, so the old snapshot stays valid until commitSnapshot replaces the state file.
 	term := (stored.state.term.generation() + 1) * epochsPerGeneration
 	if term < stored.state.term { // the int32 has overflowed
 		return fmt.Errorf("epoch %d is too high to be raised again", stored.state.term)
 	}
-	first := firstSnapshot(id, []raftID{id}, term, end.Offset, data)
-	first.members.listed = []Voter{{ID: cfg.NodeID, Address: cfg.Addresses[cfg.NodeID], Directory: cfg.Directory}}
-	return s.commitSnapshot(state{id: id, term: term, commit: first.index, snapshot: first.snapshotMeta}, data)
+	snap := firstSnapshot(id, []raftID{id}, term, end.Offset, data)
+	snap.members.listed = []Voter{{ID: cfg.NodeID, Address: cfg.Addresses[cfg.NodeID], Directory: cfg.Directory}}
+	return store.commitSnapshot(state{id: id, term: term, commit: snap.index, snapshot: snap.snapshotMeta}, data)
 }
 
 // recordedVoters returns every node that is in the snapshot's list of voters or in any later list in the log. The last
@@ -61,8 +62,8 @@ func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 func (s Stored) recordedVoters() []Voter {
 	voters := s.state.snapshot.members.listed
 	for _, b := range s.batches {
-		ch, _ := changeInBatch(b) // an ordinary batch has no list
-		for _, v := range ch.listed {
+		membershipChange, _ := changeInBatch(b) // an ordinary batch has no list
+		for _, v := range membershipChange.listed {
 			voters = withVoter(voters, v)
 		}
 	}
@@ -72,7 +73,7 @@ func (s Stored) recordedVoters() []Voter {
 // replay gives sm the snapshot and all batches, and returns the end of the log. An empty log is an error.
 func (s Stored) replay(sm StateMachine) (LogEnd, error) {
 	end := LogEnd{s.state.snapshot.term, s.state.snapshot.offset}
-	restore := Task{kind: taskRestore, end: s.state.snapshot.position, data: s.data}
+	restore := Task{kind: taskRestore, end: s.state.snapshot.position, data: s.snapshotData}
 	if err := restore.Run(sm).err; err != nil {
 		return end, err
 	}

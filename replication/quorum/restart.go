@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// DefaultRestartWait is a Config.RestartWait that covers machines which are switched on together.
+// DefaultRestartWait is a Config.RestartWait that is long enough for machines that are switched on together to start.
 const DefaultRestartWait = 10 * time.Second
 
 // restartWait restricts the votes of a node that has started and has not followed a leader yet.
@@ -30,12 +30,12 @@ const DefaultRestartWait = 10 * time.Second
 type restartWait struct {
 	committed position            // the latest entry that another node has reported as committed
 	expired   bool                // the wait for absent voters is over
-	ends      map[raftID]position // the log ends of the voters that have campaigned
-	until     ticks               // when the wait expires; 0 while no majority of the voters is present
+	logEnds   map[raftID]position // the log ends of the voters that have campaigned
+	expiresAt ticks               // when the wait expires; 0 while no majority of the voters is present
 }
 
-// lateVoterTicks is how long a restartWait lasts at least after a voter is first heard. A voter that appears just before
-// the deadline thus has time to campaign.
+// lateVoterTicks is the minimum time from the first message of a voter to the expiry of a restartWait. A voter that appears
+// just before the deadline thus has time to campaign.
 const lateVoterTicks = 6 * electionTicks
 
 func (w *restartWait) noteCommitted(p position) {
@@ -62,7 +62,7 @@ func (c *Core) withholdsVote(m *pb.Message) bool {
 	case pb.MsgPreVote, pb.MsgVote:
 		end := position{index: m.GetIndex(), term: Epoch(m.GetLogTerm())}
 		if c.members.isVoter(from) {
-			c.restart.ends[from] = end
+			c.restart.logEnds[from] = end
 		}
 		return !c.maySupport(end)
 	case pb.MsgPreVoteResp, pb.MsgVoteResp:
@@ -85,7 +85,7 @@ func (c *Core) maySupport(end position) bool {
 // lacksCommitted reports whether the entry that another node has reported as committed lies beyond this node's log, and
 // beyond the log of every voter that has campaigned.
 func (c *Core) lacksCommitted() bool {
-	for _, end := range c.restart.ends {
+	for _, end := range c.restart.logEnds {
 		if !c.restart.committed.after(end) { // that voter's log reaches the committed entry
 			return false
 		}
@@ -93,16 +93,17 @@ func (c *Core) lacksCommitted() bool {
 	return c.restart.committed.after(c.logEnd())
 }
 
-// rollbackRemedy ends the warnings about a wait that does not expire.
+// rollbackRemedy is the advice at the end of each warning about a wait that does not expire.
 const rollbackRemedy = "start the absent voters; if they are lost for good, run millrace recover-quorum on the node with the most recent metadata"
 
 // warnOfVotersThatLostState is called while there is no leader. It logs the voters that are running but cannot vote: they
-// have taken a new raft ID, which has no vote until a leader has admitted it. The warning also lists absent, the voters
-// from which nothing has come lately.
+// have taken a new raft ID, which has no vote until a leader has admitted it. absent holds the voters that have been
+// silent lately, and is included in the warning.
 func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 	for _, id := range c.members.voters {
-		p := c.peers.latestOn(id.node())
-		if p.present(c.now) && p.id != id {
+		p := c.peers.lastHeardOnNode(id.node())
+		runsUnderNewID := p.present(c.now) && p.id != id
+		if runsUnderNewID {
 			c.warn("a voter has lost metadata and cannot vote until the others have elected a controller; "+rollbackRemedy,
 				"node", id.node(), "absent", absent)
 		}
@@ -118,19 +119,19 @@ func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
 func (c *Core) isMostRecent(end position) bool {
 	unknown := 0
 	for _, id := range c.members.voters {
-		p := c.peers.latestOn(id.node())
+		p := c.peers.lastHeardOnNode(id.node())
 		lostState := p != nil && p.id != id // the voter's node has a new raft ID, so the old one will never campaign
 		if id == c.state.id || lostState {
 			continue
 		}
-		theirs, known := c.restart.ends[id]
+		theirs, known := c.restart.logEnds[id]
 		if !known {
 			unknown++
 		} else if theirs.after(end) {
 			return false
 		}
 	}
-	// A majority has len/2+1 voters, of which two must be known.
+	// A majority has len/2+1 voters, of which two must be known. So len/2-1 may be unknown.
 	return unknown <= max(0, len(c.members.voters)/2-1)
 }
 
@@ -140,21 +141,21 @@ func (c *Core) tickRestart() {
 	if w == nil {
 		return
 	}
-	// The time runs only on a voter, and only while a majority of all voters is present.
-	const nobody raftID = 0
-	timeRuns := c.members.isVoter(c.state.id) && c.hasMajorityWithout(nobody)
-	if !timeRuns {
-		w.until = 0
+	// The countdown runs only on a voter, and only while a majority of all voters is present.
+	const nobody raftID = 0 // leave no voter out of the count
+	countdownRuns := c.members.isVoter(c.state.id) && c.hasMajorityWithout(nobody)
+	if !countdownRuns {
+		w.expiresAt = 0
 		return
 	}
 	// Set the deadline, and extend it for a voter that has only just appeared.
-	if w.until == 0 {
-		w.until = c.now + toTicks(c.cfg.RestartWait)
+	if w.expiresAt == 0 {
+		w.expiresAt = c.now + toTicks(c.cfg.RestartWait)
 	}
 	for _, id := range c.members.voters {
 		p := c.peers.find(id)
 		if p != nil {
-			w.until = max(w.until, p.firstHeardAt+lateVoterTicks)
+			w.expiresAt = max(w.expiresAt, p.firstHeardAt+lateVoterTicks)
 		}
 	}
 	// Let the wait expire, or tell the operator what it is for. The warnings begin only when the other voters have had
@@ -167,7 +168,7 @@ func (c *Core) tickRestart() {
 			"absent", absent)
 	case w.expired:
 		// The expiry has been logged already.
-	case c.now >= w.until:
+	case c.now >= w.expiresAt:
 		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
 		w.expired = true
 		c.mayLackCommits = true // for Status: an absent voter may have commits that the next leader lacks

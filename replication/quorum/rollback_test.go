@@ -215,7 +215,7 @@ func TestAnyTwoVotersResumeAfterAPowerLossUnderLoad(t *testing.T) {
 }
 
 func FuzzMarks(f *testing.F) {
-	f.Add(encodeMarks([]witnessed{{1<<32 | 1, [2]runMark{{7, mark{3, true, 9}}}}}))
+	f.Add(encodeMarks([]voterMarks{{1<<32 | 1, [2]runMark{{7, mark{3, true, 9}}}}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) >= 4 { // repair the checksum, which the fuzzer would never find
 			data = slices.Clone(data[:len(data)-4])

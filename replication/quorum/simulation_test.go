@@ -52,7 +52,7 @@ func simulate(t *testing.T, seed uint64) *cluster {
 		victim := c.nodes[c.rand.IntN(len(c.nodes))]
 		backup := victim.disk
 		c.faults(25, true)
-		if victim.cfg.alone() {
+		if victim.cfg.isSoleVoter() {
 			continue
 		}
 		// Lost state is detected by peers that have heard of it and keep running. No second voter is removed meanwhile.

@@ -16,9 +16,9 @@ import (
 // after the previous one has been acknowledged. The receiver collects the chunks in memory and then gives raft a MsgSnap.
 
 const (
-	chunkBytes       = 256 << 10
-	chunkRetryTicks  = 15  // a chunk is sent again after this many ticks without an answer
-	transferEndTicks = 500 // a transfer is given up after this many ticks without progress
+	chunkBytes           = 256 << 10
+	chunkRetryTicks      = 15  // a chunk is sent again after this many ticks without an answer
+	transferTimeoutTicks = 500 // a transfer is given up after this many ticks without progress
 
 	defaultRetainedBytes = 256 << 20 // see Config.RetainedBytes
 )
@@ -32,43 +32,43 @@ func (c *Core) snapshotTaken(data []byte) {
 	}
 	c.log.snapshot = newSnapshot(c.tasks.applied, previous.quorum, c.members, data)
 	c.saveSnapshot(writeOwnSnapshot, c.log.snapshot)
-	c.log.compact(min(previous.index, c.neededAfter()))
+	c.log.compact(min(previous.index, c.lastDroppableIndex()))
 }
 
-// neededAfter returns the index after which a leader keeps its entries for members that are catching up. Without those
-// entries, a member whose transfer takes longer than the time between two snapshots would need one snapshot after
-// another.
-func (c *Core) neededAfter() uint64 {
-	needed := c.log.last()
+// lastDroppableIndex returns the highest index that may be dropped from memory. A leader keeps the later entries for members
+// that are catching up. Without those entries, a member whose transfer takes longer than the time between two snapshots
+// would need one snapshot after another. Nothing is kept for a member that is silent or more than Config.RetainedBytes behind.
+func (c *Core) lastDroppableIndex() uint64 {
+	droppable := c.log.last()
 	if c.leader == nil {
-		return needed
+		return droppable
 	}
-	limit := cmp.Or(c.cfg.RetainedBytes, defaultRetainedBytes)
+	maxRetainedBytes := cmp.Or(c.cfg.RetainedBytes, defaultRetainedBytes)
 	for id, p := range c.progress() {
 		reached := p.Match // the last index that the member has, or will have after its transfer
 		if t := c.leader.transferTo(id); t != nil {
 			reached = max(reached, t.snapshot.index)
 		}
-		if reached < c.log.base {
+		if reached < c.log.baseIndex {
 			continue // entries that the member needs are gone already
 		}
 		heardLately := c.peers.find(id).present(c.now)
-		if heardLately && c.log.bytesAfter(reached) <= limit {
-			needed = min(needed, reached)
+		if heardLately && c.log.bytesAfter(reached) <= maxRetainedBytes {
+			droppable = min(droppable, reached)
 		}
 	}
-	return needed
+	return droppable
 }
 
 // transfer is a snapshot on its way to a member, one chunk at a time. It lasts until the member has acknowledged the
 // snapshot to raft.
 type transfer struct {
-	to         raftID
-	snapshot   snapshot
-	delivered  bool // the member has all bytes and is storing them
-	received   int  // bytes, according to the member's last answer
-	sentAt     ticks
-	progressAt ticks
+	to            raftID
+	snapshot      snapshot
+	delivered     bool  // the member has all bytes and is storing them
+	receivedBytes int   // how much of the snapshot the member has, according to its last answer
+	sentAt        ticks // when the last chunk was sent
+	progressAt    ticks // when the transfer began, or the member last reported a new position
 }
 
 // transferTo returns the snapshot transfer to a member, or nil.
@@ -86,7 +86,7 @@ func (l *leaderState) transferTo(id raftID) *transfer {
 func (c *Core) beginTransfer(to raftID) {
 	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
 		// The transfer cannot begin, for one of two reasons:
-		//   - This node has no leaderState, which keeps the transfers.
+		//   - c.leader is nil, so there is no place to keep the transfer.
 		//   - The latest snapshot is from before the receiver became a member. The receiver's raft library would ignore it.
 		// Take a new snapshot and report a failure. Raft then asks again after the next heartbeat.
 		c.queueSnapshot()
@@ -102,8 +102,8 @@ func (c *Core) beginTransfer(to raftID) {
 // sendChunk sends the chunk that follows the bytes which the member has acknowledged.
 func (c *Core) sendChunk(t *transfer) {
 	t.sentAt = c.now
-	data := t.snapshot.data[t.received:min(t.received+chunkBytes, t.snapshot.size)]
-	c.send(t.to, chunkBody{term: c.leader.epoch, snapshot: t.snapshot.snapshotMeta, at: t.received, data: data})
+	data := t.snapshot.data[t.receivedBytes:min(t.receivedBytes+chunkBytes, t.snapshot.size)]
+	c.send(t.to, chunkBody{term: c.leader.epoch, snapshot: t.snapshot.snapshotMeta, startByte: t.receivedBytes, data: data})
 }
 
 // receiveChunkAck continues a transfer at the position that the member reports. That position can be lower than before,
@@ -117,14 +117,15 @@ func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
 		return // the acknowledgement is out of date
 	}
 	switch {
-	case a.received > t.snapshot.size: // invalid
-	case a.received == t.snapshot.size:
+	case a.receivedBytes > t.snapshot.size:
+		// The acknowledgement is invalid, and is ignored.
+	case a.receivedBytes == t.snapshot.size:
 		t.delivered, t.progressAt = true, c.now
 		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
-	case a.received == t.received:
+	case a.receivedBytes == t.receivedBytes:
 		// The acknowledgement is repeated. If it were answered too, every further chunk would be sent twice.
 	default:
-		t.received, t.progressAt = a.received, c.now
+		t.receivedBytes, t.progressAt = a.receivedBytes, c.now
 		c.sendChunk(t)
 	}
 }
@@ -138,7 +139,7 @@ func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
 		switch {
 		case !isMember || acknowledged:
 			return true
-		case c.now-t.progressAt >= transferEndTicks || !c.peers.find(t.to).present(c.now):
+		case c.now-t.progressAt >= transferTimeoutTicks || !c.peers.find(t.to).present(c.now):
 			c.raft.ReportSnapshot(uint64(t.to), raft.SnapshotFailure)
 			return true
 		case !t.delivered && c.now-t.sentAt >= chunkRetryTicks:
@@ -150,7 +151,8 @@ func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
 
 // receiveChunk collects a snapshot, and hands it to raft when it is complete.
 func (c *Core) receiveChunk(from raftID, ch chunkBody) {
-	meta, in := ch.snapshot, &c.incoming
+	meta := ch.snapshot
+	in := &c.incomingSnapshot
 	commit := c.raft.BasicStatus().GetCommit()
 	switch {
 	case ch.term < c.state.term || c.stalled() || c.inConflictWith(from, ch.term):
@@ -158,7 +160,7 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 		return
 	case meta.index <= commit:
 		// This node has everything in the snapshot already. Acknowledging all bytes ends the transfer.
-		c.send(from, chunkAckBody{index: meta.index, received: meta.size})
+		c.send(from, chunkAckBody{index: meta.index, receivedBytes: meta.size})
 		return
 	case meta.offset < c.log.endOffset(commit): // a higher index with a lower offset: not a snapshot of this log
 		return
@@ -167,7 +169,7 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 		*in = snapshot{snapshotMeta: meta}
 	}
 	// Ignore a chunk that is repeated or out of order. The acknowledgement below tells the leader where to continue.
-	if ch.at == len(in.data) {
+	if ch.startByte == len(in.data) {
 		in.data = append(in.data, ch.data...)
 	}
 	complete := len(in.data) == in.size
@@ -176,13 +178,13 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 		*in = snapshot{}
 		return // the leader repeats the unacknowledged chunk, and the answer to that makes it start over
 	}
-	c.send(from, chunkAckBody{index: meta.index, received: len(in.data)})
+	c.send(from, chunkAckBody{index: meta.index, receivedBytes: len(in.data)})
 	if complete {
 		c.step(&pb.Message{
 			Type: pb.MsgSnap.Enum(), From: new(uint64(from)), To: new(uint64(c.state.id)), Term: new(uint64(ch.term)),
 			Snapshot: in.raftSnapshot(),
 		})
-		// If raft accepts the snapshot, advance calls install, which reads c.incoming. So clear that only afterwards.
+		// If raft accepts the snapshot, advance calls install, which reads c.incomingSnapshot. So clear that only afterwards.
 		c.advance()
 		*in = snapshot{}
 	}
@@ -190,7 +192,7 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 
 // install replaces the log by the snapshot that has just been received.
 func (c *Core) install(accepted *pb.Snapshot) {
-	s := c.incoming
+	s := c.incomingSnapshot
 	invariant.Check(s.index == accepted.GetMetadata().GetIndex(), "raft accepted snapshot %d, but %d was received",
 		accepted.GetMetadata().GetIndex(), s.index)
 	c.cfg.Logger.Info("installing a metadata snapshot", "offset", s.offset, "epoch", s.term, "bytes", s.size)

@@ -23,8 +23,8 @@ func deposedWithConflicts(c *cluster) (old *simNode) {
 	}
 	c.run(2 * silenceTicks)
 	c.commit(30)
-	if log := c.leader().core.log; log.base <= old.core.state.commit || log.snapshot.index > old.core.log.last() {
-		c.t.Fatalf("log starts after %d, snapshot is at %d, old log ends at %d", log.base, log.snapshot.index, old.core.log.last())
+	if log := c.leader().core.log; log.baseIndex <= old.core.state.commit || log.snapshot.index > old.core.log.last() {
+		c.t.Fatalf("log starts after %d, snapshot is at %d, old log ends at %d", log.baseIndex, log.snapshot.index, old.core.log.last())
 	}
 	return old
 }
@@ -83,7 +83,7 @@ func TestATransferStartsAgainAfterItsReceiverRestarts(t *testing.T) {
 	c.padding = 8 * chunkBytes
 	old := deposedWithConflicts(c)
 	c.heal()
-	c.await("receive a part", 100, func() bool { return len(old.core.incoming.data) > chunkBytes })
+	c.await("receive a part", 100, func() bool { return len(old.core.incomingSnapshot.data) > chunkBytes })
 	c.crash(old)
 	c.start(old)
 	c.settle()

@@ -36,18 +36,18 @@ func (s *storage) snapshotFiles() (found []position, err error) {
 	return found, err
 }
 
-// commitSnapshot writes the file of st.snapshot and then st. A snapshot file counts only once the state names it.
+// commitSnapshot writes the snapshot's file and then the state file. A snapshot counts only once the state file names it.
 func (s *storage) commitSnapshot(st state, data []byte) error {
 	if st.snapshot.offset > 0 {
 		if err := s.writeFile(s.snapshotPath(st.snapshot.position), data); err != nil {
 			return err
 		}
 	}
-	return s.nameSnapshot(st)
+	return s.makeSnapshotCurrent(st)
 }
 
-// nameSnapshot writes the state file, which makes st.snapshot the current snapshot.
-func (s *storage) nameSnapshot(st state) error {
+// makeSnapshotCurrent writes the state file, which makes st.snapshot the current snapshot.
+func (s *storage) makeSnapshotCurrent(st state) error {
 	s.snapshot = st.snapshot
 	return s.writeFile(s.statePath(), st.encode())
 }
@@ -64,8 +64,8 @@ func (s *storage) replaceSnapshot(st state, data []byte) error {
 }
 
 // replaceSnapshotIfRoom is like replaceSnapshot, but keeps the old snapshot and the log if the disk is full. It is for
-// the node's own snapshots, which only save space and replay time. Such a snapshot can be larger than the space reserve,
-// and waiting for space would hold up the commits that free space by deleting topics.
+// the snapshots that the node takes itself, which only save space and replay time. Such a snapshot can be larger than the
+// log dir's space reserve, and waiting for space would hold up the commits that free space by deleting topics.
 func (s *storage) replaceSnapshotIfRoom(st state, data []byte) error {
 	// Write the snapshot's file only if the log dir can spare the space. Otherwise proceed as if the write had found none.
 	err := segment.ErrNoSpace
@@ -75,20 +75,20 @@ func (s *storage) replaceSnapshotIfRoom(st state, data []byte) error {
 	if segment.IsTransient(err) {
 		// Space or file descriptors are lacking. Store the rest of the state, with the snapshot that is already on disk.
 		st.snapshot = s.snapshot
-		return s.nameSnapshot(st)
+		return s.makeSnapshotCurrent(st)
 	}
 	if err != nil {
 		return err
 	}
-	if err := s.nameSnapshot(st); err != nil {
+	if err := s.makeSnapshotCurrent(st); err != nil {
 		return err
 	}
 	return s.removeBefore(st.snapshot.position)
 }
 
-// removeBefore removes the log and the snapshots before the snapshot at a position.
+// removeBefore removes the log and the snapshots that precede the snapshot at the given position.
 func (s *storage) removeBefore(at position) error {
-	if err := s.continueAfter(at); err != nil {
+	if err := s.prepareLogAfter(at); err != nil {
 		return err
 	}
 	if err := s.retry(func() error { return s.log.AdvanceStartOffset(at.offset) }); err != nil {
@@ -103,10 +103,10 @@ func (s *storage) removeBefore(at position) error {
 	return err
 }
 
-// continueAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
+// prepareLogAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
 // log may end before the snapshot's offset, or at that offset but in a later epoch that was never committed. In both
 // cases the log is emptied and restarted at the snapshot's offset.
-func (s *storage) continueAfter(at position) error {
+func (s *storage) prepareLogAfter(at position) error {
 	end := s.log.LogEndOffset()
 	endsAtSnapshot := end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term
 	if end > at.offset || endsAtSnapshot {

@@ -13,7 +13,8 @@ import (
 // This file defines the content of the state file, millrace-quorum-state, and the description of a snapshot that is part
 // of it.
 
-// quorumID tells quorums apart. It is the raftID of the founder, and 0 on a node that has not joined a quorum yet.
+// quorumID tells quorums apart. It is the raftID of the founder, the node that began the quorum. It is 0 on a node that has
+// not joined a quorum yet.
 type quorumID uint64
 
 // position is the place in the log just after an entry.
@@ -95,7 +96,7 @@ func (s state) encode() []byte {
 
 // decodeState reverses encode, and checks the checksum and the values.
 func decodeState(b []byte) (state, error) {
-	end := len(b) - crc32.Size // where the checksum begins; at least the version must come before it
+	end := len(b) - crc32.Size // where the checksum begins; at least the version byte must come before it
 	if end < 1 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
 		return state{}, errors.New("wrong checksum")
 	}

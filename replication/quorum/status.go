@@ -15,7 +15,7 @@ type Status struct {
 	// Listed are the nodes that should vote, with their addresses. Unlike Voters, they include a learner that still waits
 	// to become a voter.
 	Listed []Voter
-	// WaitingFor lists the voters from which nothing has come lately, while no leader is known.
+	// WaitingFor is set only while no leader is known. It lists the voters that this node has not heard from recently.
 	WaitingFor []NodeID
 	// Refusals lists the voters that refuse to let this node join.
 	Refusals []Refusal
@@ -43,7 +43,7 @@ type Replica struct {
 	LogEndOffset  int64         // how far the member's durable log is known to match the leader's
 	SinceHeard    time.Duration // since the member's last frame; gives LastFetchTimestamp
 	SinceCaughtUp time.Duration // since the member was last caught up; gives LastCaughtUpTimestamp
-	Directory     [16]byte      // zero if it is unknown
+	Directory     [16]byte      // the member's directory.id; zero if it is unknown
 }
 
 // Status returns the current status. The caller owns the result.
@@ -102,10 +102,10 @@ func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 	return replicas
 }
 
-// directoryOf returns the directory.id that a node has announced in its hello, or else the one in the recorded list of
-// voters. It is zero if neither is known.
+// directoryOf returns the directory.id that a node has announced when it connected, or else the one in the recorded list
+// of voters. It is zero if neither is known.
 func (c *Core) directoryOf(node NodeID) [16]byte {
-	announced := c.describe(node).Directory // zero if the node has not said hello
+	announced := c.announcedVoter(node).Directory // zero if the node has announced none
 	if announced != [16]byte{} {
 		return announced
 	}

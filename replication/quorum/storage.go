@@ -20,16 +20,22 @@ import (
 	"millrace/segment/vfs"
 )
 
-// This file loads the metadata log at a start, and carries out the Core's writes on a segment.Log and the files beside
-// it. Writes become durable in order. A write that finds the disk full waits for space, with two exceptions: optional
-// writes are left out, and a node without other members may hold writes in memory (held.go).
+// This file loads the metadata log at startup, and carries out the writes that the Core, the Raft state machine, asks for.
+// Batches go to a segment.Log. Beside the log are the snapshot, the marks file and the state file, which has the term, the
+// vote, the commit index and the identity of the current snapshot.
+//
+// Writes become durable in order. A write that finds the disk full waits for space, with two exceptions:
+//   - An optional write is skipped. Those are a new commit index, the marks, and a snapshot that this node has taken itself.
+//   - A node without other members may hold writes: it keeps them in memory, and reports them as stored (held.go).
 
 const (
 	logTopic = "__cluster_metadata"
 	logName  = logTopic + "-0"
 	// stateFileName differs from Kafka's quorum-state, which has another format and which Kafka may need again.
 	stateFileName = "millrace-quorum-state"
-	// marksFileName holds what a voter has seen of the other voters' progress.
+	// marksFileName is the file in which a voter keeps the highest marks that it has seen of the other voters. A mark summarizes
+	// a node's term, vote and acknowledged entries. A node that is behind its own earlier mark has had its storage rolled
+	// back, for example by the restore of a backup (mark.go).
 	marksFileName = "millrace-quorum-marks"
 	// retryInterval is the pause before a write is repeated that lacked disk space, memory or file descriptors.
 	retryInterval = 100 * time.Millisecond
@@ -60,28 +66,29 @@ type storage struct {
 	log     *segment.Log
 	changed chan struct{}   // signals that the durable offset has moved or the log has failed
 	stop    <-chan struct{} // ends waits with ErrClosed
-	// opening makes a full disk an error instead of a wait. It is set until openStorage returns, and by Recover, because
-	// nothing could end a wait then.
-	opening bool
+	// failOnNoSpace makes a full disk an error instead of a wait. It is set during openStorage and Recover, because nothing
+	// could end a wait then.
+	failOnNoSpace bool
 	// snapshot is the snapshot that the state file names. The Core may have a newer one, which was not written because the
 	// disk was full.
 	snapshot snapshotMeta
-	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
-	shortage   atomic.Pointer[error]
-	rolledBack func()      // may be nil; see Options.RolledBack
+	// noSpaceErr is the error of the write that is waiting for disk space, or nil. Any goroutine may read it.
+	noSpaceErr atomic.Pointer[error]
+	rolledBack func()      // Options.RolledBack, which is called before a rollback is recorded; may be nil
 	held       heldWrites  // the writes that were reported as stored, but are only in memory
 	mayHold    func() bool // reports whether the current write may be held if there is no space; set by write
 }
 
-// openStorage opens the metadata log and returns its content. It uses sm only to adopt a log that Apache Kafka has
-// written, which turns that log into the first snapshot of a quorum of one. Closing stop ends any later wait of the
-// storage.
+// openStorage opens the metadata log and returns its content. Closing stop ends any later wait of the storage.
+//
+// If Apache Kafka has written the log, openStorage adopts it: the log becomes the first snapshot of a quorum of one. That is
+// the only use of sm.
 func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, stop <-chan struct{}) (*storage, Stored, error) {
 	if disk == nil {
 		disk = vfs.OS{}
 	}
-	s := &storage{dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop, opening: true}
-	defer func() { s.opening = false }()
+	s := &storage{dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop, failOnNoSpace: true}
+	defer func() { s.failOnNoSpace = false }()
 	if err := s.openLog(dir, cfg); err != nil {
 		return nil, Stored{}, err
 	}
@@ -90,7 +97,7 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 		if s.log.LogEndOffset() == 0 { // a new or wiped node
 			return s, Stored{}, nil
 		}
-		stored, err := s.adopt(cfg, sm)
+		stored, err := s.adopt(cfg, sm) // records without a state file are taken to be Apache Kafka's
 		return s, stored, err
 	}
 	if err != nil {
@@ -100,21 +107,21 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	if err != nil {
 		return nil, Stored{}, withRemedy(fmt.Errorf("%s is corrupt: %w", s.statePath(), err))
 	}
-	// A node stores a term before any batch of it. If the log of a quorum of one ends in a later epoch than the stored
-	// term, Apache Kafka has therefore led it since the state was written.
-	quorumOfOne := cfg.alone() && st.snapshot.members.isOnlyVoter(st.id)
+	// The leader epoch of a batch is its Raft term, and Millrace stores a term before any batch of that term. If the log of a
+	// quorum of one ends in a later epoch than the stored term, Apache Kafka must have written to it since. Adopt it again.
+	quorumOfOne := cfg.isSoleVoter() && st.snapshot.members.isOnlyVoter(st.id)
 	if quorumOfOne && Epoch(s.log.LeaderEpoch()) > st.term {
 		stored, err := s.adopt(cfg, sm)
 		return s, stored, err
 	}
 	stored, err := s.load(st) // the caller ignores stored if err is set
-	stored.witnessed = s.loadMarks(cfg.Logger)
+	stored.peerMarks = s.loadMarks(cfg.Logger)
 	return s, stored, err
 }
 
 // loadMarks reads the marks that this voter has seen of the other voters. They only help to detect a rollback, so a
 // missing or unreadable file does not fail the start.
-func (s *storage) loadMarks(log *slog.Logger) (all []witnessed) {
+func (s *storage) loadMarks(log *slog.Logger) (all []voterMarks) {
 	path := filepath.Join(s.path, marksFileName)
 	content, err := os.ReadFile(path)
 	if err == nil {
@@ -159,8 +166,8 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
-		// The directory exists, or Lstat has failed and err is returned. The last run may have ended between a rename and
-		// the sync of the directory. Sync it now, because the node is about to act on the state that it finds there.
+		// The directory exists. The last run may have ended between a rename and the sync of the directory. Sync it now,
+		// because the node is about to act on the state that it finds there. Any other error of Lstat is returned here too.
 		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
 	}
 	// The directory is missing. If it was removed, the log dir may still remember the log's end offset, and has then opened
@@ -168,7 +175,7 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 	if end := s.log.LogEndOffset(); end > 0 {
 		// A standalone node has lost its metadata. Any other node deletes the log to begin at offset 0, and copies the
 		// records from the voters.
-		if cfg.alone() {
+		if cfg.isSoleVoter() {
 			return fmt.Errorf("the directory is missing, but had records up to offset %d", end)
 		}
 		if err := s.log.Delete(); err != nil {
@@ -203,17 +210,17 @@ func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
 func (s *storage) load(st state) (stored Stored, err error) {
 	stored.state = st
 	s.snapshot = st.snapshot
-	// Read and check the snapshot. One at offset 0 has no file.
+	// Read and check the snapshot. A snapshot at offset 0 has no file.
 	if st.snapshot.offset > 0 {
 		path := s.snapshotPath(st.snapshot.position)
-		const unknownPosition = -1
-		stored.data, err = os.ReadFile(path)
+		const unknownPosition = -1 // a CorruptionError's byte position in the file
+		stored.snapshotData, err = os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, unknownPosition, err})
 		} else if err != nil {
 			return Stored{}, err
 		}
-		if !(snapshot{st.snapshot, stored.data}).intact() {
+		if !(snapshot{st.snapshot, stored.snapshotData}).intact() {
 			cause := errors.New("wrong size or checksum")
 			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, unknownPosition, cause})
 		}
@@ -227,7 +234,7 @@ func (s *storage) load(st state) (stored Stored, err error) {
 		return Stored{}, err
 	}
 	// A crash may have interrupted the installation of the snapshot. Finish it, so that the log continues the snapshot.
-	if err := s.continueAfter(st.snapshot.position); err != nil {
+	if err := s.prepareLogAfter(st.snapshot.position); err != nil {
 		return Stored{}, err
 	}
 	// Read the batches after the snapshot. If that fails, next is the offset of the first batch that was not read.
@@ -250,8 +257,9 @@ func (s *storage) load(st state) (stored Stored, err error) {
 // in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...) // the writes that remain; rest[0] is the current one
-	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. A call
-	// that only retries held writes must not wait. That would block later writes that free space, such as a topic's deletion.
+	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. A call of
+	// write that only repeats held writes must not wait, because that would block later writes that free space, such as a
+	// topic's deletion.
 	onlyHeldWrites := len(writes) == 0
 	s.mayHold = func() bool { return onlyHeldWrites || s.held.allows(rest) }
 	isCommit := func(w Write) bool { return w.kind == writeCommit }
@@ -277,8 +285,8 @@ func (s *storage) write(writes []Write) error {
 // writeOne carries out w. A batch is only appended, and becomes durable later. Any other write first waits until the
 // earlier batches are durable, which keeps the order.
 //
-// The state file must name a snapshot that is on disk. The one in w.state may have been left out for lack of space, so a
-// write of the state alone names s.snapshot instead.
+// The state file must name a snapshot that is on disk. The snapshot in w.state may have been skipped for lack of space, so
+// a write that stores no snapshot itself names s.snapshot instead.
 func (s *storage) writeOne(w Write) error {
 	if w.kind == writeBatch {
 		return s.retry(func() error { return s.log.AppendAsFollower(w.batch) })
@@ -290,14 +298,14 @@ func (s *storage) writeOne(w Write) error {
 	case writeTruncate:
 		return s.retry(func() error { return s.log.Truncate(w.offset) })
 	case writeSnapshot:
-		return s.replaceSnapshot(w.state, w.data)
+		return s.replaceSnapshot(w.state, w.snapshotData)
 	case writeOwnSnapshot:
-		return s.replaceSnapshotIfRoom(w.state, w.data)
+		return s.replaceSnapshotIfRoom(w.state, w.snapshotData)
 	case writeCommit:
 		w.state.snapshot = s.snapshot
 		return s.writeFileIfRoom(s.statePath(), w.state.encode())
 	case writeMarks:
-		return s.writeFileIfRoom(filepath.Join(s.path, marksFileName), encodeMarks(w.witnessed))
+		return s.writeFileIfRoom(filepath.Join(s.path, marksFileName), encodeMarks(w.peerMarks))
 	}
 	// writeState and writeRollback remain.
 	if w.kind == writeRollback && s.rolledBack != nil {
@@ -343,10 +351,10 @@ func (s *storage) awaitDurable() error {
 
 // retry repeats f while it lacks disk space, write buffers or file descriptors. Raft cannot take an entry back, so a full
 // disk is a stall and not an error. In two cases retry does not wait for space:
-//   - While s.opening is set, it returns the error of f.
+//   - While s.failOnNoSpace is set, it returns the error of f.
 //   - If the write may be held in memory, it returns errHeld.
 func (s *storage) retry(f func() error) error {
-	defer s.shortage.Store(nil)
+	defer s.noSpaceErr.Store(nil)
 	for {
 		err := f()
 		if err == nil || s.log.Err() != nil { // a log that has failed does not recover
@@ -356,17 +364,17 @@ func (s *storage) retry(f func() error) error {
 		if !retriable {
 			return err
 		}
-		if vfs.IsNoSpace(err) { // the file system's own error; Node.NoSpace promises segment.ErrNoSpace
+		if vfs.IsNoSpace(err) { // wrap the file system's error, because callers of Node.NoSpace expect segment.ErrNoSpace
 			err = fmt.Errorf("%w: %w", segment.ErrNoSpace, err)
 		}
 		if errors.Is(err, segment.ErrNoSpace) {
-			if s.opening {
+			if s.failOnNoSpace {
 				return err
 			}
 			if s.mayHold != nil && s.mayHold() {
 				return errHeld
 			}
-			s.shortage.Store(new(err))
+			s.noSpaceErr.Store(new(err))
 		}
 		if !wait.Sleep(s.stop, retryInterval) {
 			return ErrClosed

@@ -46,7 +46,7 @@ func mustOpenStorage(t *testing.T, dir *segment.Dir, disk vfs.FS) (*storage, Sto
 }
 
 func sameStored(a, b Stored) bool {
-	return bytes.Equal(a.state.encode(), b.state.encode()) && bytes.Equal(a.data, b.data) &&
+	return bytes.Equal(a.state.encode(), b.state.encode()) && bytes.Equal(a.snapshotData, b.snapshotData) &&
 		slices.EqualFunc(a.batches, b.batches, func(x, y batch.Batch) bool { return bytes.Equal(x, y) })
 }
 
@@ -65,7 +65,7 @@ func everyKindOfWrite() (writes []Write) {
 	snap := func(offset int64, epoch Epoch) {
 		data := bytes.Repeat([]byte{1}, int(offset))
 		st.snapshot = newSnapshot(position{uint64(offset) + 1, epoch, offset}, 1, membership{voters: []raftID{id}}, data).snapshotMeta
-		writes = append(writes, Write{kind: writeSnapshot, state: st, data: data})
+		writes = append(writes, Write{kind: writeSnapshot, state: st, snapshotData: data})
 	}
 	install := func(offset int64, epoch Epoch) { truncate(offset); snap(offset, epoch) }
 

@@ -6,20 +6,22 @@ import (
 	"slices"
 )
 
-// This file maintains the list of voters, which names the nodes that should vote and their addresses. There are four sets:
+// This file maintains the list of voters, which names the nodes that should vote and their addresses. It deals with four
+// sets of voters:
 //
 //	configured     Config.Voters; it counts only until a leader records a list in the log
 //	recorded       c.members.listed, the list in the log
 //	suggested      another node's list (Suggest); it only tells this node whom to contact
 //	Raft's voters  c.members.voters, the raft IDs whose votes count; a listed node is only a learner until it has caught up
 //
-// A hello is the message in which a node announces its address and directory to another node.
+// A learner is a member of the quorum that copies the log but does not vote. A raft ID identifies a member within Raft; it is
+// not the node ID. A hello is the message in which a node announces its address and directory to another node.
 
 // Voter describes a node that votes, or that is promoted as soon as it has caught up.
 type Voter struct {
 	ID        NodeID
-	Address   string   // HOST:PORT for control connections; empty: unknown
-	Directory [16]byte // directory.id of the log dir with the metadata log; zero: unknown
+	Address   string   // HOST:PORT at which the node accepts the quorum's connections (control connections); empty if unknown
+	Directory [16]byte // directory.id of the log dir with the metadata log; zero if unknown
 }
 
 // maxAddressBytes bounds a Voter's address. It has room for the longest DNS name.
@@ -66,7 +68,7 @@ func withoutVoter(voters []Voter, node NodeID) []Voter {
 
 // Members returns the current view.
 func (c *Core) Members() Members {
-	m := Members{Voters: c.listedVoters(), Recorded: c.members.recorded(), Contacts: c.contacts()}
+	m := Members{Voters: c.listedVoters(), Recorded: c.members.hasVoterList(), Contacts: c.contacts()}
 	m.Alone = len(m.Contacts) == 1 && m.Contacts[0].ID == c.cfg.NodeID && len(c.members.learners) == 0
 	return m
 }
@@ -74,23 +76,23 @@ func (c *Core) Members() Members {
 // listedVoters returns the recorded list of voters, or else the one that would be recorded: the nodes of Raft's voters
 // and the configured voters. In that unrecorded list, a configured address overrides an announced one.
 func (c *Core) listedVoters() (voters []Voter) {
-	if c.members.recorded() {
+	if c.members.hasVoterList() {
 		return c.members.listed
 	}
 	for _, id := range c.members.voters {
-		voters = append(voters, c.describe(id.node()))
+		voters = append(voters, c.announcedVoter(id.node()))
 	}
 	for _, node := range c.cfg.Voters {
-		v := c.describe(node)
+		v := c.announcedVoter(node)
 		v.Address = cmp.Or(c.cfg.Addresses[node], v.Address)
 		voters = withVoter(voters, v)
 	}
 	return voters
 }
 
-// describe returns what a node has announced about itself in its hello. The address and directory are zero if the node is
-// not a member or has not been heard.
-func (c *Core) describe(node NodeID) Voter {
+// announcedVoter returns what a node has announced about itself in its hello. The address and directory are zero if the node
+// is not a member or has not been heard.
+func (c *Core) announcedVoter(node NodeID) Voter {
 	if node == c.cfg.NodeID {
 		return Voter{node, c.address, c.cfg.Directory}
 	}
@@ -119,8 +121,8 @@ func (c *Core) SetAddress(address string) {
 }
 
 // Suggest names the voters that another node knows after it has applied the log up to offset. This node says hello to
-// them until it has applied that offset too. That is how a new node, or one that has missed the changes of all voters,
-// finds the quorum. Votes are still counted by the membership alone.
+// them until it has applied that offset too. That is how a new node, or one that was away while all voters were replaced,
+// finds the quorum. A suggestion has no effect on whose votes count.
 func (c *Core) Suggest(voters []Voter, offset int64) {
 	// Ignore a list that is older than the current suggestion, or too long to be valid.
 	if offset < c.suggested.offset || len(voters) > maxMembers {
@@ -132,9 +134,9 @@ func (c *Core) Suggest(voters []Voter, offset int64) {
 }
 
 // dropOldSuggestion forgets the suggested voters once this node has applied the log up to their offset. A node that has
-// neither a recorded nor a configured list keeps them.
+// neither a recorded nor a configured list keeps them, because they are its only contacts.
 func (c *Core) dropOldSuggestion() {
-	knowsVoters := c.members.recorded() || len(c.cfg.Voters) > 0
+	knowsVoters := c.members.hasVoterList() || len(c.cfg.Voters) > 0
 	if c.suggested.voters != nil && knowsVoters && c.tasks.applied.offset >= c.suggested.offset {
 		c.suggested = suggestion{}
 		c.out.MembersChanged = true
@@ -153,12 +155,12 @@ var (
 	ErrNoMajority   = fmt.Errorf("%w: too few of the voters would be reachable", ErrRejected)
 )
 
-// AddVoter makes a running learner that has caught up a voter, if this node is the active leader. Errors and results are
-// as for Propose.
+// AddVoter promotes a learner to a voter, if this node is the active leader. The learner must be running and have caught up.
+// Errors and results are as for Propose.
 func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
 	id := c.members.memberOn(node) // 0 if the node is not a member
 	listed := c.listedVoters()
-	v := c.describe(node)
+	v := c.announcedVoter(node)
 	switch {
 	case !c.acceptsProposals():
 		return 0, ErrNotLeader
@@ -182,8 +184,8 @@ func (c *Core) isReadyToVote(id raftID) bool {
 }
 
 // RemoveVoter makes a voter a learner, if this node is the active leader. The voter may be down. A leader that is asked
-// to remove itself starts to hand over and returns ErrNotLeader, so that the caller asks its successor. After
-// ErrNewLeader, the caller should try again. Other errors and the results are as for Propose.
+// to remove itself starts to transfer its leadership and returns ErrNotLeader, so that the caller asks its successor.
+// After ErrNewLeader, the caller should try again. Other errors and the results are as for Propose.
 func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	id := c.members.memberOn(node)
 	listed := c.listedVoters()
@@ -199,7 +201,7 @@ func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
 	case !c.hasMajorityWithout(id):
 		// Other voters may only seem silent to a new leader. Hellos go only to voters, so a leader that was a learner a
 		// moment ago has not yet heard from all of them.
-		if c.now-c.leader.since < silenceTicks { // silenceTicks is how long a peer may be silent and still count as present
+		if c.now-c.leader.electedAt < silenceTicks { // silenceTicks is how long a peer may be silent and still count as present
 			return 0, ErrNewLeader
 		}
 		return 0, ErrNoMajority
@@ -216,14 +218,14 @@ func (c *Core) changeMembers(ch change) (ProposalID, error) {
 	if err := c.proposeChange(ch); err != nil {
 		return 0, err
 	}
-	return c.track(), nil
+	return c.trackProposal(), nil
 }
 
-// nextList returns the list of voters that the leader should record, or nil. The first list is recorded if this node or a
-// running peer has no configured voters, or if Config.RecordVoters asks for it. Later ones are recorded when a voter
-// announces another address or directory.
-func (c *Core) nextList() []Voter {
-	if !c.members.recorded() {
+// listToRecord returns the list of voters that the leader should record in the log now, or nil. The first list is recorded if
+// this node or a running peer has no configured voters, or if Config.RecordVoters asks for it. Later ones are recorded when a
+// voter announces another address or directory.
+func (c *Core) listToRecord() []Voter {
+	if !c.members.hasVoterList() {
 		needsList := func(p *peer) bool { return p.hello == helloNeedsList && p.present(c.now) }
 		if len(c.cfg.Voters) == 0 || c.cfg.RecordVoters || slices.ContainsFunc(c.peers, needsList) {
 			return c.listedVoters()
@@ -231,7 +233,7 @@ func (c *Core) nextList() []Voter {
 		return nil
 	}
 	for _, v := range c.members.listed {
-		if announced := c.describe(v.ID); announced.Address != "" && announced != v {
+		if announced := c.announcedVoter(v.ID); announced.Address != "" && announced != v {
 			return withVoter(c.members.listed, announced)
 		}
 	}

@@ -33,7 +33,7 @@ func goldenFrames() map[string]frame {
 	}
 	chunk := func(m membership) chunkBody {
 		s := snapshotMeta{position: position{index: 26, term: 27, offset: 28}, quorum: quorum, members: m, size: 29, crc: 30}
-		return chunkBody{term: 31, snapshot: s, at: 19, data: []byte("snapshot")}
+		return chunkBody{term: 31, snapshot: s, startByte: 19, data: []byte("snapshot")}
 	}
 	frames := map[string]frame{"hello, zero": {from: from, body: helloBody{}}}
 	for name, b := range map[string]body{
@@ -51,12 +51,12 @@ func goldenFrames() map[string]frame {
 		"refusal: lost commits":   refusedLostCommits,
 		"chunk":                   chunk(membership{voters: []raftID{from}, learners: []raftID{to}, retired: []raftID{quorum}, listed: voters}),
 		"chunk, no listed voters": chunk(membership{voters: []raftID{from}}),
-		"chunk ack":               chunkAckBody{index: 35, received: 36},
+		"chunk ack":               chunkAckBody{index: 35, receivedBytes: 36},
 		"chunk ack, zero":         chunkAckBody{},
 	} {
 		frames[name] = frame{
 			quorum: quorum, from: from, to: to, body: b, mark: runMark{7, mark{term: 8, voted: true, index: 9}},
-			seen: [2]runMark{{10, mark{term: 11, index: 12}}, {13, mark{term: 14, voted: true, index: 15}}},
+			seenMarks: [2]runMark{{10, mark{term: 11, index: 12}}, {13, mark{term: 14, voted: true, index: 15}}},
 		}
 	}
 	return frames

@@ -22,29 +22,29 @@ const (
 	writeRollback                     // like writeState, after storage was found to have lost data; see Options.RolledBack
 	writeTruncate                     // remove the batch that contains offset, and all later ones
 	writeBatch                        // append batch
-	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
+	writeSnapshot                     // store snapshotData, replace the state, and remove the log before that snapshot
 	writeOwnSnapshot                  // like writeSnapshot, for a snapshot that this node has taken; optional
-	writeMarks                        // store witnessed, the marks that this node has seen of the other voters; optional
+	writeMarks                        // store the marks that this node has seen of the other voters; optional
 )
 
 // Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
 // The kind says which of the other fields are set.
 type Write struct {
-	kind      writeKind
-	state     state
-	offset    int64
-	batch     batch.Batch
-	data      []byte
-	witnessed []witnessed
+	kind         writeKind
+	state        state
+	offset       int64
+	batch        batch.Batch
+	snapshotData []byte
+	peerMarks    []voterMarks
 }
 
 // Stored is the durable content of one node's storage, from which a Core starts. The zero value is an empty disk.
 // A simulation uses a Stored as the node's disk. A copy made by assignment is independent of the original.
 type Stored struct {
-	state     state
-	data      []byte        // of state.snapshot
-	batches   []batch.Batch // after state.snapshot
-	witnessed []witnessed
+	state        state
+	snapshotData []byte        // the content of the snapshot that state.snapshot describes
+	batches      []batch.Batch // the log after that snapshot
+	peerMarks    []voterMarks
 }
 
 // Apply makes w durable in s. It never modifies a slice in place, because copies of s share the slices.
@@ -53,37 +53,37 @@ func (s *Stored) Apply(w Write) {
 	case writeState, writeCommit, writeRollback:
 		s.state = w.state
 	case writeMarks:
-		s.witnessed = w.witnessed
+		s.peerMarks = w.peerMarks
 	case writeTruncate:
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.NextOffset() > w.offset })
 	case writeBatch:
 		s.batches = append(slices.Clip(s.batches), w.batch)
 	case writeSnapshot, writeOwnSnapshot:
-		s.state, s.data = w.state, w.data
+		s.state, s.snapshotData = w.state, w.snapshotData
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.BaseOffset() < w.state.snapshot.offset })
 	}
 }
 
 // writeQueue tracks the writes that are under way, and what waits for them.
 type writeQueue struct {
-	issued, done uint64       // how many writes were issued, and how many of them are durable
-	progressAt   ticks        // when a write last completed, or the queue stopped being empty
-	commit       uint64       // the highest commit index in a write
-	waiting      []afterWrite // in the order of seq
-	failure      error        // the error given to StorageFailed; nil while storage works
-	failedAt     ticks
+	issuedCount, durableCount uint64       // how many writes were issued, and how many of them are durable
+	progressAt                ticks        // when a write last completed, or the queue stopped being empty
+	issuedCommitIndex         uint64       // the highest commit index in a write
+	waiting                   []afterWrite // in ascending order of requiredWrites
+	failure                   error        // the error given to StorageFailed; nil while storage works
+	failedAt                  ticks        // when failure was set
 }
 
-// afterWrite is what happens when the first seq writes are durable.
+// afterWrite is the work that waits until a number of writes are durable.
 type afterWrite struct {
-	seq      uint64
-	mark     mark          // the term and vote that are durable then
-	snapshot *pb.Snapshot  // to add to raft's storage; may be nil
-	entries  []*pb.Entry   // to add to raft's storage
-	messages []*pb.Message // to send, or to step if they are for this node
+	requiredWrites uint64        // the work is done when writeQueue.durableCount has reached this
+	mark           mark          // the term and vote that are durable then
+	snapshot       *pb.Snapshot  // to add to raft's storage; may be nil
+	entries        []*pb.Entry   // to add to raft's storage
+	messages       []*pb.Message // to send, or to hand to the raft library if they are for this node
 }
 
-func (q *writeQueue) idle() bool { return q.done == q.issued }
+func (q *writeQueue) idle() bool { return q.durableCount == q.issuedCount }
 
 // stalled reports whether storage has failed or has made no progress for a long time.
 func (c *Core) stalled() bool {
@@ -95,15 +95,16 @@ func (c *Core) stalled() bool {
 
 // Stored reports that the next n writes are durable.
 func (c *Core) Stored(n int) {
-	c.writes.done += uint64(n)
-	invariant.Check(c.writes.done <= c.writes.issued, "%d writes completed, but %d were issued", c.writes.done, c.writes.issued)
+	c.writes.durableCount += uint64(n)
+	invariant.Check(c.writes.durableCount <= c.writes.issuedCount, "%d writes completed, but %d were issued", c.writes.durableCount, c.writes.issuedCount)
 	if n > 0 {
 		c.writes.progressAt = c.now
 	}
 	c.advance()
 }
 
-// StorageFailed reports that no further write will complete. A leader hands over first; then the Core stops with err.
+// StorageFailed reports that no further write will complete. The Core stops with err, but a leader first hands
+// over its leadership.
 func (c *Core) StorageFailed(err error) {
 	if c.writes.failure == nil {
 		c.writes.failure, c.writes.failedAt = err, c.now
@@ -111,13 +112,14 @@ func (c *Core) StorageFailed(err error) {
 	c.advance()
 }
 
-// issue hands w to storage. After a failure of storage, w is only counted, so that what waits for it is never released.
+// issue hands w to storage. After a failure of storage, w is counted but not handed over. It thus never
+// becomes durable, and the messages that wait for it are never sent.
 func (c *Core) issue(w Write) {
 	if c.writes.idle() {
 		c.writes.progressAt = c.now
 	}
-	c.writes.issued++
-	c.writes.commit = max(c.writes.commit, w.state.commit) // w.state is zero if w does not write the state
+	c.writes.issuedCount++
+	c.writes.issuedCommitIndex = max(c.writes.issuedCommitIndex, w.state.commit) // w.state is zero if w does not write the state
 	if c.writes.failure == nil {
 		c.out.Writes = append(c.out.Writes, w)
 	}
@@ -129,11 +131,12 @@ func (c *Core) saveState() { c.issue(Write{kind: writeState, state: c.state}) }
 func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
 	c.state.snapshot = s.snapshotMeta
 	c.state.commit = max(c.state.commit, s.index)
-	c.issue(Write{kind: kind, state: c.state, data: s.data})
+	c.issue(Write{kind: kind, state: c.state, snapshotData: s.data})
 }
 
-// store turns a MsgStorageAppend, the raft library's request to write, into writes: term and vote, snapshot, entries. The
-// responses in m, and the vote requests that raft has made together with m, are sent when those writes are durable.
+// store turns a MsgStorageAppend, the raft library's request to write, into Writes: first the term and vote, then the
+// snapshot, and then the entries. The responses in m, and the vote requests that raft has made together with m, are sent when
+// those writes are durable.
 //
 // The library would send vote requests at once. A candidate could then be elected by the others, lead, crash before its
 // term is on disk, and be elected in the same term again. Holding the requests back also keeps a node with stalled
@@ -162,17 +165,17 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 		c.issue(Write{kind: writeBatch, batch: b})
 	}
 	c.writes.waiting = append(c.writes.waiting, afterWrite{
-		seq:      c.writes.issued,
-		mark:     mark{term: c.state.term, voted: c.state.vote != 0},
-		snapshot: m.GetSnapshot(),
-		entries:  m.GetEntries(),
-		messages: slices.Concat(voteRequests, m.GetResponses()),
+		requiredWrites: c.writes.issuedCount,
+		mark:           mark{term: c.state.term, voted: c.state.vote != 0},
+		snapshot:       m.GetSnapshot(),
+		entries:        m.GetEntries(),
+		messages:       slices.Concat(voteRequests, m.GetResponses()),
 	})
 }
 
 // releaseStored hands the entries that have become durable to raft's storage, and sends the messages that waited for them.
 func (c *Core) releaseStored() {
-	for len(c.writes.waiting) > 0 && c.writes.waiting[0].seq <= c.writes.done {
+	for len(c.writes.waiting) > 0 && c.writes.waiting[0].requiredWrites <= c.writes.durableCount {
 		w := c.writes.waiting[0]
 		c.writes.waiting[0] = afterWrite{} // lets the garbage collector free the entries
 		c.writes.waiting = c.writes.waiting[1:]

@@ -86,7 +86,7 @@ func (p *process) assignReplicas() {
 		if r != nil {
 			r.tracef("is removed")
 			r.stop(isr.ErrNotLeader)
-			p.replicas[i], p.subscriptions = nil, max(p.subscriptions, r.machine.Subscriptions())
+			p.replicas[i], p.subscriptions = nil, max(p.subscriptions, r.machine.LastSubscriptionNumber())
 			p.stats.RemovedReplicas++
 		}
 		p.disk.logs[i] = &memoryLog{}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Pooled buffers have capacities that are powers of two.
+// Pooled buffers have capacities that are powers of two, from 1<<minPooledShift (256 bytes) to 1<<maxPooledShift (8 MiB).
 const (
 	minPooledShift = 8
 	maxPooledShift = 23
@@ -15,15 +15,15 @@ const (
 // bufferPools[i] holds buffers with a capacity of at least 1<<i bytes.
 var bufferPools [maxPooledShift + 1]sync.Pool
 
-// buffer holds the batches of one frame.
+// buffer holds the record batches of one frame, the message in which a leader sends batches to a follower.
 type buffer struct {
 	bytes  []byte
-	memory reservation // the buffer's share of a bound in Memory; zero unless the caller of getBuffer sets it
+	memory reservation // what the buffer is charged against a limit of Memory; zero unless the caller of getBuffer sets it
 }
 
 // getBuffer returns a buffer of length n, which must be between 1 and maxPooledBytes.
 func getBuffer(n int) *buffer {
-	shift := max(bits.Len(uint(n-1)), minPooledShift)
+	shift := max(bits.Len(uint(n-1)), minPooledShift) // 1<<shift is the smallest pooled capacity that fits n
 	b, ok := bufferPools[shift].Get().(*buffer)
 	if !ok {
 		b = &buffer{bytes: make([]byte, 1<<shift)}
@@ -48,6 +48,7 @@ func (b *buffer) Release() {
 	}
 	b.memory.release()
 	if cap(b.bytes) <= maxPooledBytes {
-		bufferPools[bits.Len(uint(cap(b.bytes)))-1].Put(b)
+		shift := bits.Len(uint(cap(b.bytes))) - 1 // rounds down, so the capacity is at least 1<<shift
+		bufferPools[shift].Put(b)
 	}
 }

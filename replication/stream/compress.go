@@ -59,22 +59,23 @@ var (
 
 // compressor compresses the frames of one connection. Any goroutine may call compress.
 type compressor struct {
-	setting codec           // what the follower has asked for
-	memory  *fair.Semaphore // bounds the memory for the compressed frames of all connections; nil without a bound
-	current atomic.Uint32   // the codec in use
+	setting      codec           // what the follower has asked for
+	memory       *fair.Semaphore // bounds the memory for the compressed frames of all connections; nil without a bound
+	currentCodec atomic.Uint32   // the codec in use
 
-	// The remaining fields serve codecAuto, with which tick chooses the codec periodically.
-	starved     atomic.Int64 // nanoseconds since lastTick for which the follower has reported waiting for the network
-	compressing atomic.Int64 // nanoseconds since lastTick that were spent in compress
-	selector    codecSelector
-	lastTick    time.Time
+	// The remaining fields are for the setting codecAuto. The method tick then chooses the codec periodically, based on
+	// the time lost to a slow network and the time spent on compression.
+	starvedNs     atomic.Int64 // nanoseconds since lastTick for which the follower has reported waiting for the network
+	compressingNs atomic.Int64 // nanoseconds since lastTick that were spent in compress
+	selector      codecSelector
+	lastTick      time.Time
 }
 
 func (c *compressor) init(setting codec) {
 	c.setting = setting
 	c.lastTick = time.Now()
 	if setting != codecAuto {
-		c.current.Store(uint32(setting))
+		c.currentCodec.Store(uint32(setting))
 	}
 }
 
@@ -85,63 +86,64 @@ func (c *compressor) tick(writerDelay time.Duration) {
 		return
 	}
 	now := time.Now()
-	starved := time.Duration(c.starved.Swap(0)) - writerDelay
-	compressing := time.Duration(c.compressing.Swap(0))
+	starved := time.Duration(c.starvedNs.Swap(0)) - writerDelay
+	compressing := time.Duration(c.compressingNs.Swap(0))
 	next := c.selector.observe(now.Sub(c.lastTick), starved, compressing)
-	c.current.Store(uint32(next))
+	c.currentCodec.Store(uint32(next))
 	c.lastTick = now
 }
 
-// compress returns the batches to send in a frame, whose header is r. If compression is worthwhile, it releases batches,
-// returns their compressed form, and sets the codec and wireSize of r. Otherwise it returns batches and leaves r unchanged. It
-// reads file ranges, and so may wait for the disk.
-func (c *compressor) compress(r *record, batches []segment.Range) []segment.Range {
-	use := codec(c.current.Load())
-	if use == codecNone || r.size < minCompressBytes || r.size > maxCompressBytes {
+// compress returns the bytes to send after the header of a frame. If compression is worthwhile, it releases batches, returns
+// their compressed form, and sets header.codec and header.wireSize. Otherwise it returns batches and leaves header unchanged.
+// It reads file ranges, and so may wait for the disk.
+func (c *compressor) compress(header *record, batches []segment.Range) []segment.Range {
+	chosen := codec(c.currentCodec.Load())
+	if chosen == codecNone || header.size < minCompressBytes || header.size > maxCompressBytes {
 		return batches
 	}
 	// Reserve memory for a contiguous copy of the batches and for the result. If there is none, send the frame
 	// uncompressed instead of waiting.
-	memory := reservation{of: c.memory, bytes: bufferBytes(r.size) + bufferBytes(s2.MaxEncodedLen(r.size))}
+	memory := reservation{semaphore: c.memory, bytes: bufferBytes(header.size) + bufferBytes(s2.MaxEncodedLen(header.size))}
 	if !memory.tryAcquire() {
 		return batches
 	}
 	defer memory.release()
 	began := time.Now()
-	defer func() { c.compressing.Add(int64(time.Since(began))) }()
+	defer func() { c.compressingNs.Add(int64(time.Since(began))) }()
 	// The codecs need contiguous input. Copy the batches unless they are a single range in memory.
 	plain := batches[0].Mem
-	if len(plain) < r.size { // there are further ranges, or the first is in a file and has no Mem
-		joined := getBuffer(r.size)
+	if len(plain) < header.size { // there are further ranges, or the first is in a file and has no Mem
+		joined := getBuffer(header.size)
 		defer joined.Release()
 		plain = joined.bytes
-		if !join(plain, batches) {
+		if !copyRanges(plain, batches) {
 			return batches // a file could not be read; sending the same range will report the error
 		}
 	}
-	if uncompressedBytes(plain) < r.size/2 {
+	if uncompressedBytes(plain) < header.size/2 {
 		return batches // the producers have already compressed most of the frame
 	}
-	packed := getBuffer(s2.MaxEncodedLen(r.size)) // also for zstd, which grows the buffer if it needs more
-	if use == codecS2 {
+	packed := getBuffer(s2.MaxEncodedLen(header.size)) // also for zstd, which grows the buffer if it needs more
+	if chosen == codecS2 {
 		packed.bytes = s2.Encode(packed.bytes, plain)
 	} else {
 		packed.bytes = zstdEncoder().EncodeAll(plain, packed.bytes[:0])
 	}
-	if len(packed.bytes) >= r.size {
+	if len(packed.bytes) >= header.size {
 		packed.Release()
 		return batches
 	}
-	r.codec = use
-	r.wireSize = len(packed.bytes)
+	header.codec = chosen
+	header.wireSize = len(packed.bytes)
 	// The buffer takes over the reservation, so the deferred memory.release does nothing.
-	packed.memory, memory = memory, reservation{}
+	packed.memory = memory
+	memory = reservation{}
 	batches = release(batches) // drops the references of the original batches, and empties the slice for reuse
-	return append(batches, segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
+	return append(batches, segment.Range{Mem: packed.bytes, Len: header.wireSize, Ref: packed})
 }
 
-// join copies the ranges to dst, and reports whether all could be read.
-func join(dst []byte, ranges []segment.Range) bool {
+// copyRanges copies the ranges to dst, and reports whether all could be read.
+func copyRanges(dst []byte, ranges []segment.Range) bool {
 	for _, r := range ranges {
 		if r.Mem != nil {
 			copy(dst, r.Mem)
@@ -153,7 +155,7 @@ func join(dst []byte, ranges []segment.Range) bool {
 	return true
 }
 
-// uncompressedBytes returns the size of the batches that their producer did not compress.
+// uncompressedBytes returns the total size of the batches that their producer did not compress.
 func uncompressedBytes(batches []byte) (n int) {
 	for len(batches) >= batch.HeaderSize {
 		b := batch.Batch(batches)
@@ -168,8 +170,8 @@ func uncompressedBytes(batches []byte) (n int) {
 	return n
 }
 
-// decompress returns the size bytes that packed holds, in a buffer that the caller must release. c must be codecS2 or
-// codecZstd, and size must be between 1 and maxCompressBytes.
+// decompress decompresses packed into a buffer that the caller must release. The codec must be codecS2 or codecZstd. size
+// is the expected length of the result, and must be between 1 and maxCompressBytes.
 func decompress(c codec, packed []byte, size int) (*buffer, error) {
 	plain := getBuffer(size)
 	var n int

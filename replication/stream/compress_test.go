@@ -53,7 +53,9 @@ func saturate(p *pair, onAppend func([]byte)) func() codec {
 		o.LogEndOffset = 1 << 40
 	})
 	s := p.leader.streamTo(followerID)
-	return func() codec { return codec(max(s.tail.compressor.current.Load(), s.catchUp.compressor.current.Load())) }
+	return func() codec {
+		return codec(max(s.tail.compressor.currentCodec.Load(), s.catchUp.compressor.currentCodec.Load()))
+	}
 }
 
 func TestAutoDoublesThePayloadOfALimitedLink(t *testing.T) {

@@ -23,7 +23,7 @@
 //
 // A system call and the wake-up of its reader cost far more than a frame. So one write carries the frames of all partitions that
 // have new batches. The follower appends those that arrive together before it wakes the log dir's writer, and one write carries
-// the reports of a whole commit group.
+// the reports for all partitions that were flushed together.
 //
 // Every frame carries the high watermark. If there are no new batches to send, a new high watermark gets an empty frame
 // within 50 ms, or at once if consumers read from the partition's followers. A new log start offset is sent at once,
@@ -31,10 +31,12 @@
 //
 // # Flow control
 //
-// The follower assigns each subscription to a lane, one lane for each of its log dirs. On each connection every lane has
-// a window of credit in bytes, and a goroutine that appends its frames. The follower returns a frame's credit after the
-// append. It can therefore keep reading from the socket, and a hung disk stops only its own lane. A replica that
-// moves to another log dir keeps its lane until it subscribes again.
+// A lane is the group of subscriptions whose replicas are in one log dir of the follower. The follower assigns each
+// subscription to its lane. A replica that moves to another log dir keeps its lane until it subscribes again.
+//
+// On each connection every lane has a window of credit in bytes, and a goroutine that appends its frames. Sending a frame uses
+// credit, and the follower returns that credit after the append. The follower can therefore keep reading from the socket, and
+// a hung disk stops only its own lane.
 //
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
 // through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs, the buffers in which a log
@@ -46,8 +48,8 @@
 //
 // # Throttles
 //
-// Before each catch-up frame the leader asks the replica for a [Throttle]. A subscription that must wait leaves the
-// queue and holds no credit, so it delays no other one. Frames on the tail connection are never throttled.
+// Before each catch-up frame the leader asks the replica for a [Throttle]. A subscription that must wait gives up its
+// turn and holds no credit, so it delays no other one. Frames on the tail connection are never throttled.
 //
 // # Format
 //
@@ -63,8 +65,8 @@
 //
 // # Compression
 //
-// A frame is compressed as a whole, unless the producer has compressed most of it. With "auto", the leader compresses
-// while the link is the bottleneck; see autocodec.go.
+// A frame is compressed as a whole, unless the producer has compressed most of it. With the codec "auto", the leader compresses
+// while the network is the bottleneck; see autocodec.go.
 //
 // # Goroutines and locks
 //

@@ -16,31 +16,35 @@ import (
 	"millrace/replication/isr"
 )
 
-// smallBytes is the size below which the reader appends a frame itself, instead of waking the goroutine of its lane.
-const smallBytes = inputBufferBytes / 2
+// smallFrameBytes is the size below which the reader appends a frame itself, instead of waking the goroutine of its lane.
+const smallFrameBytes = inputBufferBytes / 2
 
-// followerLink is the follower's end of one connection. Three kinds of goroutine use it:
+// followerLink is the follower's end of one connection. The leader pushes frames over it, which are messages with record
+// batches. Each log dir of the follower has a lane with its own flow control: a frame uses up credit of its lane, and the
+// follower returns that credit after the append.
 //
-//   - The reader (read) receives frames and queues them by lane, that is, by log dir.
+// Three kinds of goroutine use a followerLink:
+//
+//   - The reader (read) receives frames and queues them by lane.
 //   - One goroutine for each lane (runLane) delivers the queued frames to their replicas, which append them.
 //   - The writer (write) sends the replicas' messages, and returns the credit of the delivered frames to the leader.
 //
 // The reader never waits for an append, so a hung disk stops only its own lane.
 type followerLink struct {
 	link
-	subscriber *subscriber
-	ctx        context.Context         // ends with the stream
-	fail       context.CancelCauseFunc // ends the stream
-	window     int64                   // bytes of credit for each lane
+	subscriber  *subscriber
+	ctx         context.Context         // ends with the stream
+	fail        context.CancelCauseFunc // ends the stream
+	windowBytes int64                   // bytes of credit for each lane
 
 	// memoryOfLane has, for each lane, the semaphore that bounds the queued frames of the lane's log dir. The two
 	// connections of the stream share it.
 	memoryOfLane *laneMemory
 
 	mu    sync.Mutex     // guards lanes and their queues
-	lanes []*receiveLane // those that have had a frame; only the reader adds to it
+	lanes []*receiveLane // the lanes that the leader has used; only the reader adds to it
 
-	// scope is open while the reader appends frames that have arrived together, and is otherwise nil. An open scope
+	// scope is set while the reader appends frames that have arrived together, and is otherwise nil. Until endScope, it
 	// defers the wake-up of the log dir's writer, so that these frames share a commit group.
 	scope *handoff.Scope
 
@@ -50,7 +54,7 @@ type followerLink struct {
 }
 
 // receiveLane is the follower's queue of frames for one log dir. Its counters are running totals of credit, in bytes.
-// Invariant: returned <= processed <= received.
+// Invariant: returnedCredit <= processedCredit <= receivedCredit.
 type receiveLane struct {
 	id   uint8
 	wake signal // wakes runLane
@@ -60,10 +64,10 @@ type receiveLane struct {
 	// finishing counts the goroutine, if any, that finishes an append which the reader has begun (deliverInPlace).
 	finishing sync.WaitGroup
 
-	received  int64        // for the frames that have arrived; belongs to the reader
-	processed atomic.Int64 // for the frames that have been delivered
-	returned  atomic.Int64 // given back to the leader
-	requested atomic.Int64 // the leader is waiting for the credit up to here
+	receivedCredit  int64        // for the frames that have arrived; belongs to the reader
+	processedCredit atomic.Int64 // for the frames that have been delivered
+	returnedCredit  atomic.Int64 // given back to the leader
+	requestedCredit atomic.Int64 // the leader is waiting for the credit up to here
 }
 
 // receivedFrame is a frame in the queue of a lane.
@@ -72,7 +76,8 @@ type receivedFrame struct {
 	batches *buffer // as on the wire; nil if there are none
 }
 
-// read handles the leader's records until the connection fails.
+// read handles the leader's records until the connection fails. A record here is a unit of the stream protocol, such as a
+// frame or a keep-alive, and not a Kafka record.
 func (l *followerLink) read() error {
 	defer l.dropFrames()
 	defer l.endScope()
@@ -101,7 +106,7 @@ func (l *followerLink) handleRecord(r *record) error {
 		return nil
 	case r.typ != messageRecord || fromFollower(r.message.Kind): // not a record that a leader sends
 		return r.unexpected()
-	case r.lane == noLane: // a refusal, which has no batches
+	case r.lane == noLane: // the leader refuses a subscription; that message has no batches
 		l.deliver(r, nil)
 		return nil
 	}
@@ -119,13 +124,13 @@ func (l *followerLink) endScope() {
 func (l *followerLink) receiveFrame(r *record) (err error) {
 	lane := l.lane(r.lane)
 	// The leader may start a frame of any size while some credit is left, so the cost of r is not part of this check.
-	if lane.received-lane.returned.Load() >= l.window {
+	if lane.receivedCredit-lane.returnedCredit.Load() >= l.windowBytes {
 		return fmt.Errorf("%w: a frame without credit", errProtocol)
 	}
 	// Only in an idle lane can the reader deliver a frame without overtaking an earlier one.
-	laneIdle := lane.processed.Load() == lane.received
-	lane.received += r.cost()
-	if laneIdle && r.codec == codecNone && r.size < smallBytes {
+	laneIdle := lane.processedCredit.Load() == lane.receivedCredit
+	lane.receivedCredit += r.creditCost()
+	if laneIdle && r.codec == codecNone && r.size < smallFrameBytes {
 		return l.deliverInPlace(lane, r)
 	}
 	l.endScope() // readBatches may wait for memory or for the socket
@@ -163,7 +168,7 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 	if replica := l.recipient(r); replica != nil {
 		finish = replica.TryStep(r.message, batches)
 	}
-	cost := r.cost()
+	cost := r.creditCost()
 	if finish == nil {
 		l.endDelivery(lane, cost)
 		return nil
@@ -178,7 +183,7 @@ func (l *followerLink) deliverInPlace(lane *receiveLane, r *record) error {
 
 // readBatches waits until the lane's log dir has memory for the batches of r, and reads them.
 func (l *followerLink) readBatches(r *record) (*buffer, error) {
-	reserved := reservation{of: l.memoryOfLane[r.lane].Load(), bytes: bufferBytes(r.wireSize)}
+	reserved := reservation{semaphore: l.memoryOfLane[r.lane].Load(), bytes: bufferBytes(r.wireSize)}
 	if r.codec != codecNone {
 		reserved.bytes += int64(r.size) // for the decompressed copy
 	}
@@ -194,8 +199,8 @@ func (l *followerLink) readBatches(r *record) (*buffer, error) {
 	return b, nil
 }
 
-// lane returns a lane, and starts it if it is new. Only the reader may call it. No other goroutine changes l.lanes, so the
-// search needs no lock.
+// lane returns the lane with the given ID, and starts it if it is new. Only the reader may call it. No other goroutine changes
+// l.lanes, so the search needs no lock.
 func (l *followerLink) lane(id uint8) *receiveLane {
 	for _, lane := range l.lanes {
 		if lane.id == id {
@@ -211,17 +216,17 @@ func (l *followerLink) lane(id uint8) *receiveLane {
 }
 
 // requestCredit handles a creditRequestRecord: the credit of the frames received so far is returned as soon as they are
-// processed. The leader asks for this before it moves a subscription to the other connection.
+// processed. The leader asks for this before it moves a subscription to the stream's other connection.
 func (l *followerLink) requestCredit(id uint8) {
 	lane := l.lane(id)
-	lane.requested.Store(lane.received)
+	lane.requestedCredit.Store(lane.receivedCredit)
 	// Wake the writer for the credit that is ready now. endDelivery wakes it for the rest.
-	if lane.returned.Load() < lane.processed.Load() {
+	if lane.returnedCredit.Load() < lane.processedCredit.Load() {
 		l.wake.raise()
 	}
 }
 
-// dropFrames frees the queued frames when the connection has failed. A lane with a hung disk would hold them for ever.
+// dropFrames frees the queued frames when the connection has failed. A lane with a hung disk would hold them forever.
 func (l *followerLink) dropFrames() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -242,7 +247,7 @@ func (l *followerLink) runLane(lane *receiveLane) {
 				l.fail(err)
 				return
 			}
-			l.endDelivery(lane, f.cost())
+			l.endDelivery(lane, f.creditCost())
 		}
 	}
 }
@@ -259,10 +264,10 @@ func (l *followerLink) nextFrame(lane *receiveLane) (receivedFrame, bool) {
 // endDelivery records that a frame of the given cost was processed. Credit usually travels with the next progress report or
 // keep-alive, which saves a message for each frame.
 func (l *followerLink) endDelivery(lane *receiveLane, cost int64) {
-	processed := lane.processed.Add(cost)
+	processed := lane.processedCredit.Add(cost)
 	// Wake the writer only if the leader has asked for this credit, or if a quarter of the window is ready to be
-	// returned.
-	if processed <= lane.requested.Load() || processed-lane.returned.Load() >= l.window/4 {
+	// returned. In the second case the credit goes back early, so that the leader does not run out of it.
+	if processed <= lane.requestedCredit.Load() || processed-lane.returnedCredit.Load() >= l.windowBytes/4 {
 		l.wake.raise()
 	}
 }
@@ -304,7 +309,8 @@ func (l *followerLink) write() error { return l.runWriter(l.ctx, l.writeDue) }
 
 // writeDue sends what is due in one write.
 func (l *followerLink) writeDue() error {
-	if l.socket.conn.Purpose == peer.ReplicaTail { // the catch-up connection carries none of the replicas' messages
+	// Of the stream's two connections, only the tail connection carries the replicas' messages. The catch-up connection does not.
+	if l.socket.conn.Purpose == peer.ReplicaTail {
 		l.addMessages()
 	}
 	l.addCredit()
@@ -314,7 +320,7 @@ func (l *followerLink) writeDue() error {
 	}
 	// Report how long the reader has waited for the network, from which the leader chooses its compression. The report is
 	// added only to a write that happens anyway.
-	if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
+	if starved := time.Duration(l.socket.reader.starvation.unreportedNanos.Swap(0)); starved > 0 {
 		l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
 	}
 	return l.socket.flush(&l.out)
@@ -343,7 +349,7 @@ func (l *followerLink) laneOf(partition election.PartitionID) uint8 {
 	if l.laneOfDir[dir] == noLane {
 		id := uint8(len(l.laneOfDir)%math.MaxUint8 + 1)
 		l.laneOfDir[dir] = id
-		l.memoryOfLane[id].Store(l.subscriber.transport.memory.receivedFor(dir))
+		l.memoryOfLane[id].Store(l.subscriber.transport.memory.semaphoreForDir(dir))
 	}
 	return l.laneOfDir[dir]
 }
@@ -353,9 +359,9 @@ func (l *followerLink) addCredit() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, lane := range l.lanes {
-		if bytes := lane.processed.Load() - lane.returned.Load(); bytes > 0 {
-			lane.returned.Add(bytes)
-			l.out.add(&record{typ: creditRecord, lane: lane.id, bytes: bytes}, nil)
+		if bytes := lane.processedCredit.Load() - lane.returnedCredit.Load(); bytes > 0 {
+			lane.returnedCredit.Add(bytes)
+			l.out.add(&record{typ: creditRecord, lane: lane.id, creditBytes: bytes}, nil)
 		}
 	}
 }

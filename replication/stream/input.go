@@ -6,14 +6,16 @@ import (
 	"slices"
 )
 
-// inputBufferBytes is the size of a read for small records. Larger batches are read straight into their buffer.
+// inputBufferBytes is the size of the read buffer. Batches that are larger bypass it, and are read straight into their own.
 const inputBufferBytes = 64 << 10
 
-// input reads records and batches from a connection.
+// input reads a connection of the replication stream. A record here is not a Kafka record, but the unit of the stream's wire
+// format: a type byte, a length byte and that many further bytes. Some records are followed by Kafka batches.
 type input struct {
 	reader *bufio.Reader
 	// midRecord is set from the first byte of a record until the next call of readRecord, and so also while the record's
-	// batches are read. It tells the socket's starvationMeter whether a read that has to wait does so within a record.
+	// batches are read. The socket's starvationMeter uses it: a read that has to wait within a record may be waiting for a
+	// slow network, whereas a wait between records only means that the peer has nothing to send.
 	midRecord bool
 }
 
@@ -48,8 +50,8 @@ func (in *input) next(n int) ([]byte, error) {
 // hasRecord reports whether readRecord can return without a read from the connection.
 func (in *input) hasRecord() bool {
 	buffered, _ := in.reader.Peek(in.reader.Buffered()) // cannot fail
-	// A record is a type byte, a length byte and that many further bytes.
-	return len(buffered) >= 2 && len(buffered) >= 2+int(buffered[1])
+	const prefixBytes = 2                               // the type and the length
+	return len(buffered) >= prefixBytes && len(buffered) >= prefixBytes+int(buffered[1])
 }
 
 // readBatches reads n bytes into a buffer that the caller must release. n must be positive. Above the size of pooled

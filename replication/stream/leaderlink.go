@@ -12,8 +12,12 @@ import (
 	"millrace/segment"
 )
 
-// One write on the tail connection carries at most about this many frames and bytes of batches. The limits bound the
-// log's memory (slabs) that a blocked write keeps in use.
+// A leader pushes record batches to a follower in frames. A stream has two connections for them: the tail connection for
+// recent batches that are in memory, and the catch-up connection for the others. The follower limits the bytes in flight
+// by granting credit. See the package comment.
+
+// One write on the tail connection carries at most about this many frames and bytes of batches. A blocked write keeps the
+// log's buffers for those batches in use, and the limits bound that memory.
 const (
 	maxWriteFrames = 256
 	maxWriteBytes  = 1 << 20
@@ -33,9 +37,16 @@ type segmentFile interface {
 // credit. Its writer (write) asks the stream's scheduler for turns, each of which permits one subscription to send one
 // frame.
 //
-// A frame is read from the log, prepared (its record is built and its batches are compressed), committed (its credit is
-// charged) and written. On the tail connection the writer does all of that itself, for batches that are in memory. On the
-// catch-up connection each frame gets a goroutine, which may wait for the disk.
+// A frame goes through four steps:
+//
+//  1. Its batches are read from the log.
+//  2. It is prepared: its batches are compressed, and its record is built. A record is the unit of the stream's wire
+//     format, not a Kafka record.
+//  3. It is committed: the scheduler charges it to the follower's credit.
+//  4. It is written to the socket.
+//
+// On the tail connection the writer does all steps itself. On the catch-up connection each frame gets a goroutine, which may
+// wait for the disk.
 type leaderLink struct {
 	link
 	stream     *leaderStream
@@ -53,9 +64,9 @@ type leaderLink struct {
 func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
 	l := &leaderLink{link: link{socket: sock, wake: newWriterSignal()}, stream: s, queue: queue}
 	queue.wake = l.wake
-	queue.window = hello.bytes
+	queue.windowBytes = hello.creditBytes
 	l.compressor.init(hello.codec)
-	l.compressor.memory = s.transport.memory.compressed
+	l.compressor.memory = s.transport.memory.compressedSemaphore
 	return l
 }
 
@@ -64,8 +75,9 @@ func (l *leaderLink) isTail() bool { return l.queue == &l.stream.scheduler.tail 
 // tick lets the compressor choose its codec, and then checks the time limits of the connection as link.tick does. The
 // follower may be silent for silenceTicks.
 func (l *leaderLink) tick(silenceTicks int) error {
-	// The writer's own delay makes the follower wait too, and the compressor must not blame the network for that.
-	l.compressor.tick(time.Duration(l.socket.writer.delay.Swap(0)))
+	// The compressor takes the time that the follower waits for data as a sign of a slow network. Tell it how much delay the
+	// writer itself has caused, which must not count.
+	l.compressor.tick(time.Duration(l.socket.writer.localDelayNanos.Swap(0)))
 	return l.link.tick(silenceTicks)
 }
 
@@ -106,9 +118,9 @@ func (l *leaderLink) handle(r *record) error {
 	case r.typ == messageRecord && fromFollower(r.message.Kind) && l.isTail():
 		l.stream.deliver(r)
 	case r.typ == creditRecord:
-		return l.stream.scheduler.returnCredit(l.queue, r.lane, r.bytes)
-	case r.typ == starvedRecord:
-		l.compressor.starved.Add(int64(r.starved))
+		return l.stream.scheduler.returnCredit(l.queue, r.lane, r.creditBytes)
+	case r.typ == starvedRecord: // the follower reports how long it has waited for data
+		l.compressor.starvedNs.Add(int64(r.starved))
 	case r.typ == keepAliveRecord: // needs no action
 	default:
 		return r.unexpected()
@@ -116,9 +128,11 @@ func (l *leaderLink) handle(r *record) error {
 	return nil
 }
 
+// write runs the writer until the connection fails or the stream ends.
 func (l *leaderLink) write() error { return l.runWriter(l.stream.ctx, l.writeDue) }
 
-// writeDue sends what is due in one write.
+// writeDue collects everything that is ready to be sent, and sends it in one write. Catch-up frames are only started here:
+// their goroutines write them.
 func (l *leaderLink) writeDue() error {
 	if l.isTail() {
 		l.stream.addRefusals(&l.out)
@@ -140,7 +154,7 @@ func (l *leaderLink) writeDue() error {
 // a new subscription that is more than one frame behind.
 func (l *leaderLink) addTailFrames() {
 	scheduler := &l.stream.scheduler
-	for n := 0; n < maxWriteFrames && l.out.payload < maxWriteBytes; n++ {
+	for n := 0; n < maxWriteFrames && l.out.payloadBytes < maxWriteBytes; n++ {
 		t, ok := scheduler.next(l.queue)
 		if !ok {
 			return
@@ -158,7 +172,7 @@ func (l *leaderLink) addTailFrames() {
 		}
 		l.ranges = release(f.batches) // releases the batches that commit has not taken, and keeps the empty slice
 	}
-	l.wake.raise() // the write is full, and more frames may be ready
+	l.wake.raise() // this write is full, so have the writer run again for the remaining frames
 }
 
 // startCatchUpFrames starts a goroutine for each frame that there is credit for. A read that waits for the disk thus
@@ -238,7 +252,7 @@ type frame struct {
 	turn
 	batches []segment.Range
 	end     int64 // the offset after the batches; turn.offset if there are none
-	err     error // of the read; if set, there are no batches
+	err     error // why the read has failed; if set, there are no batches
 	record  record
 }
 

@@ -20,9 +20,12 @@ var (
 	errIncomplete = errors.New("the follower has opened only one of two connections")
 )
 
-// leaderStream is the leader's end of a stream. The follower dials the two connections separately, and begins each with a
-// helloRecord that has the stream's ID. The first connection to arrive creates the leaderStream, and the second completes
-// it.
+// leaderStream is the leader's end of a stream, which replicates partitions to one follower over two connections. The tail
+// connection serves the partitions that are up to date, and the catch-up connection those that are far behind or must be read
+// from disk.
+//
+// The follower dials the two connections separately, and begins each with a helloRecord that has the stream's ID. The first
+// connection to arrive creates the leaderStream, and the second completes it.
 //
 // At most one stream of a follower is served at a time. When a stream ends, Broker.FollowerLost ends all subscriptions of
 // the follower. If the next stream were already being served, its subscriptions would end too. The next stream therefore
@@ -42,7 +45,7 @@ type leaderStream struct {
 	tail, catchUp *leaderLink
 
 	mu       sync.Mutex // guards refusals
-	refusals outbox     // sent by the writer of the tail connection
+	refusals outbox     // Diverged and OutOfRange messages, which the writer of the tail connection sends
 }
 
 // admit reads the hello of a new connection, and adds the connection to its stream.
@@ -78,27 +81,27 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.newest[follower]
+	s := t.newestStreams[follower]
 	// The first connection of a stream creates the stream.
 	if s == nil || s.id != hello.streamID {
 		previous := s
 		s = &leaderStream{transport: t, follower: follower, id: hello.streamID, complete: make(chan struct{}), done: make(chan struct{})}
 		s.ctx, s.fail = context.WithCancelCause(t.ctx)
-		t.newest[follower] = s
+		t.newestStreams[follower] = s
 		t.wg.Go(func() { s.run(previous) })
-	}
-	slot, queue := &s.tail, &s.scheduler.tail
-	if purpose == peer.ReplicaCatchUp {
-		slot, queue = &s.catchUp, &s.scheduler.catchUp
 	}
 	// A stream that has ended takes no connection. run may already have closed its sockets, and would miss this one.
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
-	if *slot != nil {
+	switch {
+	case purpose == peer.ReplicaTail && s.tail == nil:
+		s.tail = newLeaderLink(s, sock, &s.scheduler.tail, hello)
+	case purpose == peer.ReplicaCatchUp && s.catchUp == nil:
+		s.catchUp = newLeaderLink(s, sock, &s.scheduler.catchUp, hello)
+	default:
 		return fmt.Errorf("%w: the stream already has this connection", errProtocol)
 	}
-	*slot = newLeaderLink(s, sock, queue, hello)
 	if s.tail != nil && s.catchUp != nil {
 		close(s.complete)
 	}
@@ -122,8 +125,8 @@ func (s *leaderStream) run(previous *leaderStream) {
 	// The stream has ended. Let its successor start, and close the connections that have arrived.
 	t := s.transport
 	t.mu.Lock()
-	if t.newest[s.follower] == s {
-		delete(t.newest, s.follower)
+	if t.newestStreams[s.follower] == s {
+		delete(t.newestStreams, s.follower)
 	}
 	links := [...]*leaderLink{s.tail, s.catchUp}
 	t.mu.Unlock()
@@ -136,18 +139,18 @@ func (s *leaderStream) run(previous *leaderStream) {
 }
 
 // serve runs a complete stream until it fails, and then reports the loss to the Broker. While the stream is in
-// Transport.serving, Transport.Send and Transport.StartSending use it.
+// Transport.servingStreams, Transport.Send and Transport.StartSending use it.
 func (s *leaderStream) serve() {
 	t := s.transport
 	s.scheduler.announceDelay = t.limits.announceDelay
 	t.mu.Lock()
-	t.serving[s.follower] = s
+	t.servingStreams[s.follower] = s
 	t.mu.Unlock()
 	t.opts.Logger.Info("replication stream established", "follower", s.follower, "compression", s.tail.compressor.setting.String())
 	// supervise runs the readers and writers of both connections, and returns why the stream has ended.
 	err := t.supervise(s.ctx, s.fail, &t.wg, s.tail, s.catchUp)
 	t.mu.Lock()
-	delete(t.serving, s.follower)
+	delete(t.servingStreams, s.follower)
 	t.mu.Unlock()
 	t.noteLost("follower", s.follower, err)
 	t.opts.Broker.FollowerLost(s.follower)
@@ -161,7 +164,7 @@ func (s *leaderStream) refuse(id election.PartitionID, m isr.Message) {
 	s.tail.wake.raise()
 }
 
-// addRefusals moves the messages that refuse has queued to out.
+// addRefusals moves the messages from s.refusals to out.
 func (s *leaderStream) addRefusals(out *output) {
 	s.mu.Lock()
 	refusals := s.refusals.take(nil /* spare */)
@@ -179,8 +182,9 @@ func (s *leaderStream) deliver(r *record) {
 		return // this broker may not have the partition yet; the follower repeats its subscription
 	}
 	if r.message.Kind == isr.Subscribe {
-		// If the replica accepts the subscription, it calls Transport.StartSending during Step. isr.Message has no lane,
-		// so the scheduler is told the lane beforehand.
+		// If the replica accepts the subscription, it calls Transport.StartSending during Step. That call needs the
+		// subscription's lane, which stands for the follower's log dir. isr.Message has no field for the lane, so the
+		// scheduler is told the lane beforehand.
 		s.scheduler.expectSubscription(r.lane)
 	}
 	r.message.From, r.message.To = s.follower, opts.ID

@@ -7,12 +7,13 @@ import (
 	"millrace/net/handoff"
 )
 
-// link is what the leader's and the follower's end of a connection have in common.
+// link is what the leader's and the follower's end of a connection have in common. Each end has two goroutines: a reader and
+// a writer.
 type link struct {
 	socket       *socket
 	wake         *writerSignal
 	keepAliveDue atomic.Bool // set by tick, and cleared by addKeepAlive
-	out          output      // belongs to the writer
+	out          output      // the records for the next write; only the writer uses it
 }
 
 // writerSignal wakes the writer of a connection. It implements handoff.Target.
@@ -46,17 +47,17 @@ func (l *link) runWriter(ctx context.Context, write func() error) error {
 	return nil
 }
 
-// tick checks the connection's time limits, and asks for a keep-alive if nothing was written since the last tick. silence
-// is Options.SilenceTimeout in ticks.
-func (l *link) tick(silence int) error {
+// tick checks the connection's time limits, and asks for a keep-alive if nothing was written since the last tick. It is
+// called periodically. silenceTicks is Options.SilenceTimeout as a number of those calls.
+func (l *link) tick(silenceTicks int) error {
 	// wait.tick returns for how many ticks the reader or the writer has been blocked on the socket.
-	if l.socket.reader.wait.tick() >= silence {
+	if l.socket.reader.wait.tick() >= silenceTicks {
 		return errSilent
 	}
-	if l.socket.writer.wait.tick() >= max(writeStallTicks, silence) {
+	if l.socket.writer.wait.tick() >= max(writeStallTicks, silenceTicks) {
 		return errWriteStalled
 	}
-	if hasWritten := l.socket.writer.active.Swap(false); !hasWritten {
+	if hasWritten := l.socket.writer.hasWritten.Swap(false); !hasWritten {
 		l.keepAliveDue.Store(true)
 		l.wake.raise() // wakes the writer at once
 	}

@@ -103,7 +103,7 @@ func (p *pair) rawStream(id uint64) (conns [2]*peer.Conn) {
 	for i, purpose := range []peer.Purpose{peer.ReplicaTail, peer.ReplicaCatchUp} {
 		c := must(peer.Dialer(nil).Dial(context.Background(), p.leaderAddr, identity(followerID), leaderID, purpose))
 		p.t.Cleanup(func() { c.Close() })
-		writeRecord(c, record{typ: helloRecord, streamID: id, bytes: 1 << 30})
+		writeRecord(c, record{typ: helloRecord, streamID: id, creditBytes: 1 << 30})
 		conns[i] = c
 	}
 	return conns
@@ -173,8 +173,8 @@ func encode(r record, batches ...byte) []byte { return append(r.appendTo(nil), b
 func TestLeaderEndsAHostileStream(t *testing.T) {
 	for name, input := range map[string][]byte{
 		"unknown type":           {99, 0},
-		"second hello":           encode(record{typ: helloRecord, bytes: 1}),
-		"credit that is not due": encode(record{typ: creditRecord, lane: 1, bytes: 1}),
+		"second hello":           encode(record{typ: helloRecord, creditBytes: 1}),
+		"credit that is not due": encode(record{typ: creditRecord, lane: 1, creditBytes: 1}),
 		"frame from a follower":  encode(frameRecord(codecNone, maxFrameBytes, maxFrameBytes)),
 	} {
 		t.Run(name, func(t *testing.T) {

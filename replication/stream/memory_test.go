@@ -27,7 +27,7 @@ func TestAFollowerWaitsForMemoryAndReturnsAllOfIt(t *testing.T) {
 		p := newPair(t, compression)
 		p.follower.memory.init(Memory{ReceivedPerDir: bound})
 		p.leader.memory.init(Memory{Compressed: bound})
-		received := p.follower.memory.receivedFor("")
+		received := p.follower.memory.semaphoreForDir("")
 		tail, tailFollower := p.add(0)
 		tailFollower.subscribe()
 		p.awaitCopy(tail, tailFollower)
@@ -47,7 +47,7 @@ func TestAFollowerWaitsForMemoryAndReturnsAllOfIt(t *testing.T) {
 		p.awaitCopy(cold, coldFollower)
 		runtest.Until(t, time.Minute, "all memory is returned", func() bool {
 			onFollower, _ := received.Usage()
-			onLeader, _ := p.leader.memory.compressed.Usage()
+			onLeader, _ := p.leader.memory.compressedSemaphore.Usage()
 			return onFollower+onLeader == 0
 		})
 	}

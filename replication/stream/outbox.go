@@ -11,13 +11,14 @@ type envelope struct {
 	message   isr.Message
 }
 
-// outbox holds the unsent messages to one broker, apart from frames. Each such message makes the earlier ones of its
-// partition obsolete, so the outbox keeps only the newest and is bounded by the number of partitions.
+// outbox holds the unsent messages to one broker, apart from the frames that carry batches. Each such message makes the
+// earlier ones of its partition obsolete, so the outbox keeps only the newest and is bounded by the number of partitions.
 type outbox struct {
 	queue    []envelope
 	position map[election.PartitionID]int // the index in queue of each partition's message
 }
 
+// put queues a message. It takes the place of the partition's earlier message, if there is one.
 func (o *outbox) put(id election.PartitionID, m isr.Message) {
 	if i, ok := o.position[id]; ok {
 		o.queue[i].message = m
@@ -34,7 +35,7 @@ func (o *outbox) put(id election.PartitionID, m isr.Message) {
 func (o *outbox) take(spare []envelope) []envelope {
 	taken := o.queue
 	for i := range taken {
-		delete(o.position, taken[i].partition) // clear would take time in proportion to the largest size ever
+		delete(o.position, taken[i].partition) // the builtin clear would take time in proportion to the map's peak size
 	}
 	o.queue = spare[:0]
 	return taken

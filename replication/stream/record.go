@@ -11,23 +11,29 @@ import (
 	"millrace/replication/isr"
 )
 
-// recordType says what a record means, and which of its fields are set. A record is the unit of this package's wire
-// format, and not a Kafka record.
+// This file encodes and decodes records, the units of this package's wire format. They are not Kafka records. A record is a
+// type byte, a length byte and its fields, most of which are varints.
+//
+// Several records serve flow control. The follower assigns each partition to a lane, one lane for each of its log dirs. A
+// lane's credit is the number of bytes that the leader may still send in it. A frame, which is a message with record
+// batches, uses up credit. The follower returns that credit after it has appended the batches.
+
+// recordType says what a record means, and which of its fields are set.
 type recordType uint8
 
 const (
-	// helloRecord is the follower's first record on a connection. It has a streamID, a codec, and in bytes the
-	// window, which is the credit that each lane begins with.
+	// helloRecord is the follower's first record on a connection. It has a streamID, a codec and creditBytes.
+	// The latter is the window: the credit that each lane begins with.
 	helloRecord recordType = iota + 1
 	// keepAliveRecord has no fields.
 	keepAliveRecord
 	// messageRecord has a lane, partition and message. If the message is a Frame, it also has a codec, size and wireSize.
 	messageRecord
-	// creditRecord returns bytes of credit to a lane.
+	// creditRecord returns creditBytes of credit to a lane.
 	creditRecord
 	// creditRequestRecord asks the follower to return a lane's credit as soon as it has processed the earlier frames.
 	creditRequestRecord
-	// starvedRecord reports how long the follower has waited for the link since its last report; see starvationMeter.
+	// starvedRecord reports how long the follower has waited for the network since its last report; see starvationMeter.
 	starvedRecord
 )
 
@@ -45,8 +51,8 @@ const (
 	maxStarvedReport = time.Hour
 	// progressSlowDisk is an optional last field of a Progress message. It is present if the follower's disk is slow.
 	progressSlowDisk = 1
-	// progressNearlyFull says in a Progress message that the follower's disk is nearly full. A broker of version 1.0 would
-	// refuse a record with a further field, so the value goes in the high watermark field, which Progress does not need.
+	// progressNearlyFull is sent as the high watermark of a Progress message if the follower's disk is nearly full. Progress
+	// has no other use for that field, and a Millrace 1.0 broker would refuse a record with a further one.
 	progressNearlyFull = 1
 )
 
@@ -59,10 +65,10 @@ type record struct {
 	codec          codec
 	partition      election.PartitionID
 	message        isr.Message
-	size, wireSize int    // of the batches, before and after compression
-	streamID       uint64 // the same in the hellos of both connections of a stream
-	bytes          int64  // the window in a helloRecord, or the returned credit in a creditRecord
-	starved        time.Duration
+	size, wireSize int           // bytes of a frame's batches, before and after compression
+	streamID       uint64        // the same in the hellos of both connections of a stream
+	creditBytes    int64         // the window in a helloRecord, or the returned credit in a creditRecord
+	starved        time.Duration // the wait that a starvedRecord reports
 }
 
 // fromFollower reports whether messages of kind k go from a follower to its leader.
@@ -70,8 +76,8 @@ func fromFollower(k isr.MessageKind) bool {
 	return k == isr.Subscribe || k == isr.Progress || k == isr.Unsubscribe || k == isr.Corrupt
 }
 
-// cost returns the credit that a message from the leader takes.
-func (r *record) cost() int64 { return int64(r.size) + frameOverhead }
+// creditCost returns the credit that a message from the leader takes.
+func (r *record) creditCost() int64 { return int64(r.size) + frameOverhead }
 
 func (r *record) unexpected() error {
 	return fmt.Errorf("%w: unexpected record of type %d (%v) in lane %d", errProtocol, r.typ, r.message.Kind, r.lane)
@@ -83,16 +89,16 @@ func (r *record) appendTo(b []byte) []byte {
 	start := len(b)
 	switch r.typ {
 	case helloRecord:
-		b = appendVarints(b, int64(r.streamID), int64(r.codec), r.bytes)
+		b = appendVarints(b, int64(r.streamID), int64(r.codec), r.creditBytes)
 	case messageRecord:
-		m, s := &r.message, &r.message.Subscription
+		m, sub := &r.message, &r.message.Subscription
 		highWatermark := m.HighWatermark
 		if m.Disk.NearlyFull { // Disk is set only in a Progress message, which has no high watermark
 			highWatermark = progressNearlyFull
 		}
 		b = append(b, r.partition.Topic[:]...)
 		b = appendVarints(b, int64(r.partition.Index), int64(r.lane), int64(m.Kind),
-			int64(s.LeaderEpoch), int64(s.BrokerEpoch), int64(s.Number),
+			int64(sub.LeaderEpoch), int64(sub.BrokerEpoch), int64(sub.Number),
 			int64(m.LastEpoch), m.Offset, m.EndOffset, highWatermark, m.LogStartOffset)
 		if m.Kind == isr.Frame {
 			b = appendVarints(b, int64(r.codec), int64(r.size), int64(r.wireSize))
@@ -100,7 +106,7 @@ func (r *record) appendTo(b []byte) []byte {
 			b = appendVarints(b, progressSlowDisk)
 		}
 	case creditRecord:
-		b = appendVarints(b, int64(r.lane), r.bytes)
+		b = appendVarints(b, int64(r.lane), r.creditBytes)
 	case creditRequestRecord:
 		b = appendVarints(b, int64(r.lane))
 	case starvedRecord:
@@ -120,18 +126,18 @@ func appendVarints(b []byte, values ...int64) []byte {
 // parse sets r to the record with the given type and fields.
 func (r *record) parse(typ recordType, body []byte) error {
 	*r = record{typ: typ}
-	f := fields{rest: body}
+	f := fieldReader{rest: body}
 	switch typ {
 	case helloRecord:
 		r.streamID = uint64(f.int64())
 		r.codec = codec(f.between(0, int64(codecAuto)))
-		r.bytes = f.between(1, maxCreditBytes)
+		r.creditBytes = f.between(1, maxCreditBytes)
 	case keepAliveRecord:
 	case messageRecord:
 		r.parseMessage(&f)
 	case creditRecord:
 		r.lane = uint8(f.between(1, math.MaxUint8))
-		r.bytes = f.between(1, maxCreditBytes)
+		r.creditBytes = f.between(1, maxCreditBytes)
 	case creditRequestRecord:
 		r.lane = uint8(f.between(1, math.MaxUint8))
 	case starvedRecord:
@@ -146,16 +152,16 @@ func (r *record) parse(typ recordType, body []byte) error {
 }
 
 // parseMessage reads the fields of a messageRecord, and marks f as invalid if they are out of bounds or inconsistent.
-func (r *record) parseMessage(f *fields) {
-	m, s := &r.message, &r.message.Subscription
+func (r *record) parseMessage(f *fieldReader) {
+	m, sub := &r.message, &r.message.Subscription
 	n := copy(r.partition.Topic[:], f.rest) // if the topic ID is cut short, reading the next field fails
 	f.rest = f.rest[n:]
 	r.partition.Index = int32(f.between(0, math.MaxInt32))
 	r.lane = uint8(f.between(0, math.MaxUint8))
 	m.Kind = isr.MessageKind(f.between(int64(isr.Subscribe), int64(isr.OutOfRange))) // the first and the last kind
-	s.LeaderEpoch = f.leaderEpoch()
-	s.BrokerEpoch = isr.BrokerEpoch(f.int64())
-	s.Number = uint64(f.int64())
+	sub.LeaderEpoch = f.leaderEpoch()
+	sub.BrokerEpoch = isr.BrokerEpoch(f.int64())
+	sub.Number = uint64(f.int64())
 	m.LastEpoch = f.leaderEpoch()
 	m.Offset = f.between(0, math.MaxInt64)
 	m.EndOffset = f.between(-1, math.MaxInt64)
@@ -191,17 +197,17 @@ func (r *record) parseMessage(f *fields) {
 	}
 }
 
-// fields reads the fields of a record, and remembers whether any was missing or out of bounds.
-type fields struct {
+// fieldReader reads the fields of a record, and remembers whether any was missing or out of bounds.
+type fieldReader struct {
 	rest    []byte
 	invalid bool
 }
 
 // require marks the record as invalid unless the condition holds.
-func (f *fields) require(holds bool) { f.invalid = f.invalid || !holds }
+func (f *fieldReader) require(holds bool) { f.invalid = f.invalid || !holds }
 
 // between reads the next varint, which must lie in [lo, hi]. Otherwise it marks the record as invalid and returns 0.
-func (f *fields) between(lo, hi int64) int64 {
+func (f *fieldReader) between(lo, hi int64) int64 {
 	v, n := binary.Varint(f.rest)
 	if n <= 0 || v < lo || v > hi {
 		f.invalid = true
@@ -211,8 +217,8 @@ func (f *fields) between(lo, hi int64) int64 {
 	return v
 }
 
-func (f *fields) int64() int64 { return f.between(math.MinInt64, math.MaxInt64) }
+func (f *fieldReader) int64() int64 { return f.between(math.MinInt64, math.MaxInt64) }
 
-func (f *fields) leaderEpoch() isr.LeaderEpoch {
+func (f *fieldReader) leaderEpoch() isr.LeaderEpoch {
 	return isr.LeaderEpoch(f.between(int64(isr.NoLeaderEpoch), math.MaxInt32))
 }

@@ -20,9 +20,9 @@ func sampleRecords() []record {
 		LastEpoch: math.MaxInt32, Offset: math.MaxInt64 - 1, EndOffset: math.MaxInt64, HighWatermark: math.MaxInt64, LogStartOffset: math.MaxInt64,
 	}
 	return []record{
-		{typ: helloRecord, streamID: math.MaxUint64, codec: codecAuto, bytes: 32 << 20},
+		{typ: helloRecord, streamID: math.MaxUint64, codec: codecAuto, creditBytes: 32 << 20},
 		{typ: keepAliveRecord},
-		{typ: creditRecord, lane: 3, bytes: 1000},
+		{typ: creditRecord, lane: 3, creditBytes: 1000},
 		{typ: creditRequestRecord, lane: 3},
 		{typ: starvedRecord, starved: time.Second},
 		{typ: messageRecord, message: isr.Message{Kind: isr.Diverged, LastEpoch: isr.NoLeaderEpoch, EndOffset: -1}},

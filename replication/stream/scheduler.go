@@ -8,38 +8,42 @@ import (
 	"millrace/replication/isr"
 )
 
+// A stream has two connections: tail, for partitions that are up to date, and catch-up, for the others. Its subscriptions are
+// grouped into lanes, one for each log dir of the follower. Flow control is by credit, in bytes, for each lane and connection:
+// sending a frame uses credit, and the follower returns the credit once it has appended the frame.
+
 const (
 	// frameBytes is how much a partition may send in one turn, unless a single batch is larger.
 	frameBytes = 512 << 10
-	// maxTailBacklog is how many bytes a partition may be behind before it moves to the catch-up connection.
-	maxTailBacklog = 8 << 20
+	// maxTailBacklogBytes is how far a partition may be behind before it moves from the tail to the catch-up connection.
+	maxTailBacklogBytes = 8 << 20
 	// readRetryDelay is the pause after the log could not be read.
 	readRetryDelay = 250 * time.Millisecond
 )
 
-// sendLane is the leader's account of one lane on one connection. Each subscription has a Sender, which belongs to one lane.
+// sendLane is the leader's state of one lane on one connection. Each subscription has a Sender, which belongs to one lane.
 type sendLane struct {
 	id    uint8
-	queue *sendQueue
+	queue *sendQueue // of the connection
 
 	ready  senderList // the senders that have something to send
 	moving senderList // the senders that wait for their credit to return, and then change connections
 
-	sent          int64 // running total of the credit that frames have used
-	returned      int64 // running total of the credit that the follower has returned
-	reserved      int64 // credit that is set aside for the frames that are being prepared
+	sentBytes     int64 // running total of the credit that frames have used
+	returnedBytes int64 // running total of the credit that the follower has returned
+	reservedBytes int64 // credit that is set aside for the frames that are being prepared
 	requestCredit bool  // the writer is to send a creditRequestRecord
 }
 
 // creditInUse returns the credit of the frames that were sent, and that the follower has not returned yet.
-func (l *sendLane) creditInUse() int64 { return l.sent - l.returned }
+func (l *sendLane) creditInUse() int64 { return l.sentBytes - l.returnedBytes }
 
 // sendQueue holds the senders of one connection.
 type sendQueue struct {
-	wake     *writerSignal // wakes the connection's writer
-	window   int64         // bytes of credit for each lane
-	lanes    []*sendLane   // by ID, from 1
-	nextLane int           // the index at which the search for a ready sender begins
+	wake        *writerSignal // wakes the connection's writer
+	windowBytes int64         // bytes of credit for each lane
+	lanes       []*sendLane   // by ID, from 1
+	nextLane    int           // the index at which the search for a ready sender begins
 }
 
 // lane returns the lane with the given ID, which must be at least 1. It creates lanes as needed.
@@ -57,8 +61,8 @@ func (q *sendQueue) lane(id uint8) *sendLane {
 // credit. The frame is then read without the lock, and commit replaces the reservation by the frame's real cost.
 //
 // A sender starts on the tail connection. It moves to the catch-up connection if its batches are not in memory or it
-// starts far behind (the writer then calls divert), or if it falls behind by maxTailBacklog. It moves back when it has
-// reached the log end offset.
+// starts far behind (the writer then calls divert), or if it falls behind by maxTailBacklogBytes. It moves back when it
+// has reached the log end offset.
 //
 // The methods schedule, resume, backOff and move require mu to be held. The others take it.
 //
@@ -69,7 +73,7 @@ type scheduler struct {
 	tail, catchUp sendQueue
 	delayed       senderList    // senders whose only news is the high watermark
 	announceDelay time.Duration // the longest time that a sender stays in delayed
-	timerSet      bool          // endDelay will be called
+	timerSet      bool          // a timer is running that will call endDelay
 	subscribeLane uint8         // the lane of the Subscribe message that is being delivered
 }
 
@@ -96,18 +100,18 @@ func (c *scheduler) add(s *Sender) {
 	defer c.mu.Unlock()
 	s.scheduler = c
 	s.lane = c.tail.lane(max(c.subscribeLane, 1)) // subscribeLane is 0 until the first Subscribe
-	s.leader = s.notified
-	s.announced = Offsets{HighWatermark: -1} // no frame was sent yet
-	s.backlog.target = s.notified.LogEndOffset
+	s.leaderOffsets = s.notified                  // the leader's latest offsets
+	s.announced = Offsets{HighWatermark: -1}      // no frame was sent yet
+	s.backlog.targetOffset = s.notified.LogEndOffset
 	c.schedule(s)
 }
 
 // notify records the leader's new offsets. Senders that are neither idle nor delayed pick them up when they next take a
 // turn or are scheduled.
-func (c *scheduler) notify(s *Sender, now Offsets) {
+func (c *scheduler) notify(s *Sender, offsets Offsets) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.leader = now
+	s.leaderOffsets = offsets
 	if s.state == idle || s.state == delayed {
 		c.schedule(s)
 	}
@@ -118,7 +122,7 @@ func (c *scheduler) stop(s *Sender) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.state == sending {
-		s.lane.queue.wake.raise() // others can use its credit, even if its read never returns
+		s.lane.queue.wake.raise() // other senders can now use its reserved credit, even if its read never returns
 	}
 	if s.state != stopped {
 		s.enter(stopped, nil)
@@ -128,10 +132,10 @@ func (c *scheduler) stop(s *Sender) {
 // schedule queues an idle or delayed sender if it has something to send. A new high watermark alone waits up to
 // announceDelay for batches to carry it, unless consumers read from followers.
 func (c *scheduler) schedule(s *Sender) {
-	newBatches := s.offset < s.leader.LogEndOffset
-	newLogStart := s.leader.LogStartOffset > s.announced.LogStartOffset
-	newHighWatermark := s.leader.HighWatermark > s.announced.HighWatermark
-	consumersWait := newHighWatermark && s.leader.FollowerReads
+	newBatches := s.nextOffset < s.leaderOffsets.LogEndOffset
+	newLogStart := s.leaderOffsets.LogStartOffset > s.announced.LogStartOffset
+	newHighWatermark := s.leaderOffsets.HighWatermark > s.announced.HighWatermark
+	consumersWait := newHighWatermark && s.leaderOffsets.FollowerReads
 	needsFirstFrame := !s.hasSentFrame() // even an empty frame tells the follower that the subscription was accepted
 	switch {
 	case newBatches || newLogStart || consumersWait || needsFirstFrame:
@@ -164,11 +168,11 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 	for range q.lanes {
 		lane := q.lanes[q.nextLane]
 		q.nextLane = (q.nextLane + 1) % len(q.lanes)
-		hasCredit := lane.creditInUse()+lane.reserved < q.window
+		hasCredit := lane.creditInUse()+lane.reservedBytes < q.windowBytes
 		if s := lane.ready.First; s != nil && hasCredit {
 			s.enter(sending, nil) // reserves frameBytes
 			return turn{
-				sender: s, offset: s.offset, logEndOffset: s.leader.LogEndOffset,
+				sender: s, offset: s.nextOffset, logEndOffset: s.leaderOffsets.LogEndOffset,
 				first: !s.hasSentFrame(), readErrors: s.readErrors,
 			}, true
 		}
@@ -176,14 +180,16 @@ func (c *scheduler) next(q *sendQueue) (turn, bool) {
 	return turn{}, false
 }
 
-// commit ends a turn that has produced the message r, charges its credit and sets its lane. If commit reports true, the
-// caller must write r before any message that is committed later on the same connection. Otherwise it must drop r.
+// commit ends a turn that has produced r, a frame or an OutOfRange message in its wire form. It charges the cost of r to the
+// lane's credit, and sets r.lane. If commit reports true, the caller must write r before any message that is committed later
+// on the same connection. Otherwise the caller must drop r.
 //
 // readFailed means that the log could not be read. r is then a frame without batches. It is still sent, and the sender pauses.
 func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s, m := t.sender, &r.message
+	s := t.sender
+	m := &r.message
 	lane := s.lane
 	if s.state == stopped {
 		return false
@@ -193,31 +199,31 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 		// caller is the writer itself, which needs no wake-up.
 		lane.queue.wake.raise()
 	}
-	if lane.creditInUse() >= lane.queue.window {
+	if lane.creditInUse() >= lane.queue.windowBytes {
 		// Another sender's frame cost more than was reserved for it, and has used up the window. The follower would
 		// refuse r, so the sender queues again and repeats its read later.
 		c.resume(s)
 		return false
 	}
 	r.lane = lane.id
-	lane.sent += r.cost()
+	lane.sentBytes += r.creditCost()
 	if m.Kind != isr.Frame { // OutOfRange, the last message of the subscription
 		s.enter(stopped, nil)
 		return true
 	}
 	// Record the frame, and decide what the sender does next.
-	s.position = lane.sent
-	s.offset = m.EndOffset
+	s.creditAtLastFrame = lane.sentBytes
+	s.nextOffset = m.EndOffset
 	s.announced = Offsets{LogStartOffset: m.LogStartOffset, HighWatermark: m.HighWatermark}
-	s.backlog.sent(r.size, s.offset, s.leader.LogEndOffset)
+	s.backlog.countFrame(r.size, s.nextOffset, s.leaderOffsets.LogEndOffset)
 	if readFailed {
 		s.readErrors++
 		c.backOff(s, readRetryDelay)
 		return true
 	}
 	s.readErrors = 0
-	fellBehind := lane.queue == &c.tail && s.backlog.bytes > maxTailBacklog
-	caughtUp := lane.queue == &c.catchUp && s.offset >= t.logEndOffset
+	fellBehind := lane.queue == &c.tail && s.backlog.sentBytes > maxTailBacklogBytes
+	caughtUp := lane.queue == &c.catchUp && s.nextOffset >= t.logEndOffset
 	if fellBehind || caughtUp {
 		c.move(s)
 	} else {
@@ -240,7 +246,7 @@ func (c *scheduler) postpone(t turn, pause time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := t.sender; s.state != stopped {
-		s.lane.queue.wake.raise() // others can use its credit
+		s.lane.queue.wake.raise() // other senders can now use its reserved credit
 		c.backOff(s, pause)
 	}
 }
@@ -263,11 +269,12 @@ func (c *scheduler) backOff(s *Sender, pause time.Duration) {
 	})
 }
 
-// move changes the sender's connection as soon as the follower has processed its frames on the current one. The leader
-// knows that from the returned credit: s.position is the value of lane.sent after the sender's last frame. If that credit
-// is still outstanding, move asks the follower for it, and returnCredit calls move again.
+// move changes the sender's connection as soon as the follower has processed its frames on the current one, so that the frames
+// stay in order. s.creditAtLastFrame is the value of lane.sentBytes after the sender's last frame, so that frame has been processed
+// once lane.returnedBytes has reached s.creditAtLastFrame. Until then, the sender waits in lane.moving. move asks the follower to
+// return its credit, and returnCredit calls move again.
 func (c *scheduler) move(s *Sender) {
-	if lane := s.lane; lane.returned < s.position {
+	if lane := s.lane; lane.returnedBytes < s.creditAtLastFrame {
 		s.enter(moving, &lane.moving)
 		lane.requestCredit = true
 		lane.queue.wake.raise()
@@ -279,23 +286,23 @@ func (c *scheduler) move(s *Sender) {
 		other = &c.catchUp
 	}
 	s.lane = other.lane(s.lane.id)
-	s.position = 0 // the sender has no outstanding frame on the new connection
+	s.creditAtLastFrame = 0 // the sender has no outstanding frame on the new connection
 	c.schedule(s)
 }
 
-// returnCredit handles a creditRecord for lane id of q. It completes the moves that were waiting for this credit, and
-// wakes the writer if a sender is ready.
-func (c *scheduler) returnCredit(q *sendQueue, id uint8, bytes int64) error {
+// returnCredit handles a creditRecord, with which the follower returns credit to one lane of q. It completes the moves that
+// were waiting for this credit, and wakes the writer if a sender is ready.
+func (c *scheduler) returnCredit(q *sendQueue, laneID uint8, bytes int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	lane := q.lane(id)
-	if lane.returned+bytes > lane.sent {
+	lane := q.lane(laneID)
+	if lane.returnedBytes+bytes > lane.sentBytes {
 		return fmt.Errorf("%w: %d bytes of credit returned, but only %d are in use", errProtocol, bytes, lane.creditInUse())
 	}
-	lane.returned += bytes
+	lane.returnedBytes += bytes
 	for s := lane.moving.First; s != nil; {
 		next := s.Next // move unlinks s
-		if s.position <= lane.returned {
+		if s.creditAtLastFrame <= lane.returnedBytes {
 			c.move(s)
 		}
 		s = next

@@ -29,7 +29,7 @@ type socket struct {
 	conn     *peer.Conn
 	raw      syscall.RawConn
 	counters *counters
-	input    input
+	input    input // buffers and decodes what Read returns
 	reader   socketReader
 	writer   socketWriter
 	tls      *tlsLayer // nil on a plaintext connection
@@ -97,12 +97,12 @@ func (s *socket) flush(out *output) (err error) {
 	defer out.reset()
 	s.counters.writes.Add(1)
 	if s.tls != nil {
-		err = s.tls.encrypt(out.finish())
+		err = s.tls.encryptAndSend(out.collectRanges())
 	} else {
-		err = s.send(out.finish())
+		err = s.send(out.collectRanges())
 	}
 	if err == nil {
-		s.counters.payloadSent.Add(int64(out.payload))
+		s.counters.payloadSent.Add(int64(out.payloadBytes))
 	}
 	return err
 }
@@ -111,25 +111,26 @@ func (s *socket) flush(out *output) (err error) {
 func (s *socket) send(ranges []segment.Range) error {
 	w := &s.writer
 	w.rest = ranges
-	w.written = 0
+	w.writtenBytes = 0
 	w.err = nil
+	w.networkWait = 0
 	began := time.Now()
-	w.backlogged = 0
 	err := s.raw.Write(w.attempt)
-	w.delay.Add(int64(time.Since(began) - w.backlogged)) // the part of this write that the network did not cause
-	w.active.Store(true)
-	s.counters.wireSent.Add(int64(w.written))
+	w.localDelayNanos.Add(int64(time.Since(began) - w.networkWait)) // the part of this write that the network did not cause
+	w.hasWritten.Store(true)
+	s.counters.wireSent.Add(int64(w.writtenBytes))
 	if err == nil && w.err != nil {
 		err = fmt.Errorf("write: %w", w.err)
 	}
 	return err
 }
 
-// socketReader is the state of a read.
+// socketReader is the state of a socket's reads. The supervisor that the comments mention is the goroutine that ends a stream
+// when its connections are silent or stuck.
 type socketReader struct {
 	attempt    func(fd uintptr) bool // try, bound once so that a read does not allocate
 	input      *input                // tells whether a wait begins in the middle of a record
-	wait       waitMarker            // shows the stream's supervisor how long the peer has been silent
+	wait       waitMarker            // shows the supervisor how long the peer has been silent
 	starvation starvationMeter       // measures the waits that are due to a slow network
 
 	// The argument and the results of try.
@@ -146,35 +147,35 @@ func (r *socketReader) try(fd uintptr) bool {
 	}
 	if r.err == unix.EAGAIN {
 		if r.wait.begin() { // false if an earlier attempt of this read has already begun the wait
-			r.starvation.drained(time.Now(), r.input.midRecord)
+			r.starvation.beginWait(time.Now(), r.input.midRecord)
 		}
 		return false
 	}
 	if r.wait.end() { // true if this read had to wait
-		r.starvation.resumed(time.Now())
+		r.starvation.endWait(time.Now())
 	}
 	r.starvation.received(r.n)
 	return true
 }
 
-// socketWriter is the state of a write.
+// socketWriter is the state of a socket's writes.
 type socketWriter struct {
-	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
-	wait    waitMarker            // shows the supervisor how long the socket has been full
-	active  atomic.Bool           // set by each write; the supervisor clears it, and asks for a keep-alive if it was unset
+	attempt    func(fd uintptr) bool // try, bound once so that a write does not allocate
+	wait       waitMarker            // shows the supervisor how long the socket has been full
+	hasWritten atomic.Bool           // set by each write; the supervisor clears it, and asks for a keep-alive if it was unset
 
-	// delay sums the nanoseconds spent in writes, without the time in which the network was the limit (backlogged). It
+	// localDelayNanos sums the time spent in writes, except the time in which the network was the limit (networkWait). It
 	// serves the choice of compression. The follower reports how long it has waited for data, and the leader compresses if
-	// the network has caused those waits. A slow writer makes the follower wait too, so the leader subtracts delay first.
-	delay atomic.Int64
+	// the network has caused those waits. A slow writer makes the follower wait too, so the leader first subtracts this sum.
+	localDelayNanos atomic.Int64
 
 	// The state of the write in progress.
-	rest       []segment.Range // not written yet
-	iovecs     []unix.Iovec
-	written    int
-	err        error
-	waitBegan  time.Time
-	backlogged time.Duration // how long this write has waited while the socket had unsent data
+	rest         []segment.Range // not written yet
+	iovecs       []unix.Iovec
+	writtenBytes int
+	err          error
+	waitBegan    time.Time     // when the socket was last found full
+	networkWait  time.Duration // how long this write has waited while the socket had unsent data
 }
 
 // try writes as much as possible, and reports false if the socket is full.
@@ -183,7 +184,7 @@ func (w *socketWriter) try(fd uintptr) bool {
 	// (SIOCOUTQNSD), because the socket then had data to send throughout.
 	if hasWaited := w.wait.end(); hasWaited {
 		if unsent, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD); err == nil && unsent > 0 {
-			w.backlogged += time.Since(w.waitBegan)
+			w.networkWait += time.Since(w.waitBegan)
 		}
 	}
 	for len(w.rest) > 0 {
@@ -230,7 +231,7 @@ func (w *socketWriter) writeSome(fd uintptr) (int, error) {
 
 // advance removes n written bytes from w.rest.
 func (w *socketWriter) advance(n int) {
-	w.written += n
+	w.writtenBytes += n
 	for len(w.rest) > 0 && n >= w.rest[0].Len {
 		n -= w.rest[0].Len
 		w.rest = w.rest[1:]

@@ -21,16 +21,19 @@ var redialBackoff = wait.Backoff{First: 10 * time.Millisecond, Max: 250 * time.M
 
 // subscriber is the follower's side of replication from one leader. It has at most one stream at a time, and connects on
 // demand: a Subscribe message starts the goroutine run, which ends when there is no stream and no recent Subscribe.
+//
+// A stream has two connections. The tail connection carries the follower's messages, and the batches of partitions that are
+// up to date. The catch-up connection carries batches that come from segment files, or for partitions that are far behind.
 type subscriber struct {
 	transport *Transport
 	leader    isr.BrokerID
 	wake      *writerSignal // wakes the writer of the tail connection
 
-	mu          sync.Mutex // guards outbox, running and wantedUntil
-	outbox      outbox
-	running     bool      // run is dialing or serving
-	wantedUntil time.Time // when run stops dialing
-	unreachable bool      // a failed dial was logged; owned by run
+	mu                sync.Mutex // guards outbox, running and wantedUntil
+	outbox            outbox     // the messages that wait to be sent to the leader
+	running           bool       // run is dialing or serving
+	wantedUntil       time.Time  // when run stops dialing
+	dialFailureLogged bool       // set until a dial succeeds again; only the goroutine run uses it
 }
 
 // send queues m for the leader, and does not block. Only a Subscribe starts dialing. Any other message is dropped unless
@@ -50,7 +53,8 @@ func (s *subscriber) send(id election.PartitionID, m isr.Message) {
 	}
 }
 
-// takeMessages empties the outbox for the writer of the tail connection. The outbox reuses the memory of spare.
+// takeMessages empties the outbox for the writer of the tail connection. The outbox reuses the memory of spare for the
+// next messages.
 func (s *subscriber) takeMessages(spare []envelope) []envelope {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,9 +71,9 @@ func (s *subscriber) run() {
 		case err == nil:
 			s.serve(tail, catchUp)
 			pauses = 0
-			s.unreachable = false
-		case !s.unreachable && t.ctx.Err() == nil: // log only the first failure, and none during a shutdown
-			s.unreachable = true
+			s.dialFailureLogged = false
+		case !s.dialFailureLogged && t.ctx.Err() == nil: // log only the first failure, and none during a shutdown
+			s.dialFailureLogged = true
 			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
 		}
 		wait.Sleep(t.ctx.Done(), redialBackoff.Delay(pauses))
@@ -116,13 +120,15 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	ctx, fail := context.WithCancelCause(t.ctx)
 	// Each connection begins with a hello. The leader pairs the two connections by their common streamID.
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
-	memoryOfLane := new(laneMemory) // for each lane, the memory limit of its log dir; both connections share it
+	// A lane is the group of subscriptions whose replicas are in one log dir. memoryOfLane has the memory limit of each lane's
+	// log dir, and both connections share it.
+	memoryOfLane := new(laneMemory)
 	// newLink returns the follower's end of one connection, with its hello queued.
 	newLink := func(sock *socket, wake *writerSignal, window int64) *followerLink {
-		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
+		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, windowBytes: window}
 		l.laneOfDir = make(map[any]uint8)
 		l.memoryOfLane = memoryOfLane
-		hello.bytes = window // the credit of each lane on this connection
+		hello.creditBytes = window // the flow-control window of each lane on this connection
 		l.out.add(&hello, nil)
 		wake.raise()
 		return l

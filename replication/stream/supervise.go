@@ -39,8 +39,8 @@ type waitMarker struct {
 	changes atomic.Uint64 // counts the starts and ends of waits, and so is odd during a wait
 
 	// Owned by the supervisor.
-	seen  uint64 // changes at the last tick
-	ticks int    // the last result of tick
+	seen  uint64 // the value of changes at the last tick
+	ticks int    // how many ticks the current wait has lasted
 }
 
 // begin marks the start of a wait, and reports false if one is already in progress.
@@ -79,8 +79,8 @@ type endpoint interface {
 	// read and write run until the stream fails.
 	read() error
 	write() error
-	// tick returns an error if the connection has exceeded a time limit. silence is the limit for a read, in ticks.
-	tick(silence int) error
+	// tick returns an error if the connection has exceeded a time limit. silenceTicks is the limit for a read.
+	tick(silenceTicks int) error
 	// interrupt makes all reads and writes of the socket fail.
 	interrupt()
 }

@@ -9,9 +9,12 @@ import (
 	"millrace/segment"
 )
 
-// This file limits the rate of catch-up frames on the leader. Each rate has a budget, whose debt grows with every frame
-// and is paid off at that rate. A sender may read its next frame when its budgets have almost no debt. The size of a frame
-// is not known before the read, so a full frame (frameBytes) is charged first, and the charge is corrected afterwards.
+// This file limits the rate of catch-up frames, in which the leader sends older batches to a follower that is behind. A
+// sender is the leader's side of one subscription.
+//
+// Each rate has a budget, whose debt grows with every frame and is paid off at that rate. A sender may read its next frame
+// when its budgets have almost no debt. The size of a frame is not known before the read, so a full frame (frameBytes) is
+// charged first, and the charge is corrected afterwards.
 
 const (
 	// throttleRecheck is the longest pause of a throttled sender. It then asks its replica for the Throttle again, and so
@@ -36,8 +39,8 @@ type Throttle struct {
 
 // budget tracks how much has been sent under one rate.
 type budget struct {
-	debt float64   // bytes that were sent ahead of the rate
-	at   time.Time // when debt was last updated
+	debtBytes float64   // bytes that were sent ahead of the rate
+	updatedAt time.Time // when debtBytes was last updated
 	// Senders that wait for the same budget should not all wake at the same moment. Only the first one therefore waits
 	// for the end of the debt, and sets awaitedUntil. Until that time, the others pause for throttleRecheck.
 	awaitedUntil time.Time
@@ -49,25 +52,26 @@ type budgetKey struct {
 	backlogOnly bool
 }
 
+// anyFollower is the follower in the key of the leader's budget, which all followers share.
 const anyFollower isr.BrokerID = -1
 
 // wait returns how long a sender must pause before it asks again, or 0 if it may send. rate is in bytes per second, and a
 // rate of 0 lets nothing through. The debt is paid off at the current rate, so a rate that was set too low by mistake has
 // no effect once it is corrected.
 func (b *budget) wait(now time.Time, rate float64) time.Duration {
-	b.debt = max(0, b.debt-rate*now.Sub(b.at).Seconds())
-	b.at = now
-	if rate > 0 && b.debt <= rate*throttleBurst.Seconds() {
+	b.debtBytes = max(0, b.debtBytes-rate*now.Sub(b.updatedAt).Seconds())
+	b.updatedAt = now
+	if rate > 0 && b.debtBytes <= rate*throttleBurst.Seconds() {
 		return 0 // the debt is within the allowed burst
 	}
-	outlastsLongestPause := b.debt >= rate*throttleRecheck.Seconds() // always true for a rate of 0
+	outlastsLongestPause := b.debtBytes >= rate*throttleRecheck.Seconds() // always true for a rate of 0
 	anotherSenderWaits := now.Before(b.awaitedUntil)
 	if outlastsLongestPause || anotherSenderWaits {
 		return throttleRecheck
 	}
 	// This sender returns exactly when the debt is paid off. awaitedUntil is throttleBurst earlier, because from then on
 	// the debt is within the allowed burst, and any sender may send.
-	wait := time.Duration(b.debt / rate * float64(time.Second))
+	wait := time.Duration(b.debtBytes / rate * float64(time.Second))
 	b.awaitedUntil = now.Add(wait - throttleBurst)
 	return wait
 }
@@ -81,9 +85,9 @@ type budgets struct {
 // charge names the budgets that have paid for a frame: the follower's and the leader's. Either may be nil.
 type charge [2]*budget
 
-// take charges a full frame to the follower's and the leader's budget. If either has too much debt, take charges
+// chargeFullFrame charges frameBytes to the follower's and the leader's budget. If either has too much debt, it charges
 // neither, and returns how long to wait.
-func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c charge, wait time.Duration) {
+func (all *budgets) chargeFullFrame(now time.Time, follower isr.BrokerID, t Throttle) (c charge, wait time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	limits := [...]struct {
@@ -110,7 +114,7 @@ func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c ch
 	return c, 0
 }
 
-// chargeActualBytes corrects a charge to the size of its frame.
+// chargeActualBytes corrects a charge from frameBytes to the actual size of its frame.
 func (all *budgets) chargeActualBytes(c charge, bytes int) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -120,7 +124,7 @@ func (all *budgets) chargeActualBytes(c charge, bytes int) {
 func (c charge) add(bytes int) {
 	for _, b := range c {
 		if b != nil {
-			b.debt += float64(bytes)
+			b.debtBytes += float64(bytes)
 		}
 	}
 }
@@ -148,7 +152,7 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 	var paid charge // stays empty if no limit applies
 	if throttled && !exempt {
 		var wait time.Duration
-		paid, wait = budgets.take(time.Now(), l.stream.follower, throttle)
+		paid, wait = budgets.chargeFullFrame(time.Now(), l.stream.follower, throttle)
 		if wait > 0 {
 			l.stream.scheduler.postpone(f.turn, wait)
 			return false

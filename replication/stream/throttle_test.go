@@ -26,7 +26,7 @@ func TestThrottledSubscriptionsShareTheirRates(t *testing.T) {
 				if due[i] > now {
 					continue
 				}
-				paid, wait := all.take(start.Add(now), isr.BrokerID(i%2), c.throttle)
+				paid, wait := all.chargeFullFrame(start.Add(now), isr.BrokerID(i%2), c.throttle)
 				due[i] = now + wait
 				if wait == 0 {
 					all.chargeActualBytes(paid, frameBytes/2)

@@ -19,6 +19,10 @@ import (
 // as Step for a message, and returns actions, such as Send, StartSending and Append, for its owner to carry out. The
 // owner implements Broker and Replica, through which a Transport delivers events, and calls the Transport for the actions
 // that use the network.
+//
+// A follower subscribes to a partition, and the leader then pushes frames: messages with record batches. A stream carries all
+// subscriptions between one follower and one leader. It has a tail connection for frames from memory and a catch-up
+// connection for the others. Flow control is by lane, and a follower has one lane for each of its log dirs.
 
 // Broker is the set of replicas that a Transport serves. The Transport holds none of its locks when it calls a Broker
 // or a Replica.
@@ -26,8 +30,8 @@ type Broker interface {
 	// Replica returns the local replica of a partition, or nil. It is called for each message, and must not wait for I/O.
 	Replica(id election.PartitionID) Replica
 	// LeaderLost reports the end of the stream from leader. It must call isr.Replica.StreamLost(leader) on the replicas
-	// whose role is Follower, and on no others. A replica that leads uses the stream in the opposite direction, which is
-	// still intact. If that replica ended its subscription, the other broker would not know that it has to subscribe again.
+	// whose role is Follower, and on no others. The replicas that lead use a separate stream to the same broker, which is
+	// still intact. If they ended that broker's subscriptions, it would not know that it has to subscribe again.
 	LeaderLost(leader isr.BrokerID)
 	// FollowerLost reports the end of the stream to follower. It must call isr.Replica.StreamLost(follower) on the
 	// replicas whose role is Leader, and on no others.
@@ -94,7 +98,7 @@ type counters struct {
 	writes atomic.Int64 // for tests
 }
 
-// limits are the sizes and times that tests shorten.
+// limits holds sizes and times that are constant in production. They are fields so that tests can reduce them.
 type limits struct {
 	tailWindow, catchUpWindow int64         // a lane's credit in bytes, on the tail and on the catch-up connection
 	tick                      time.Duration // how often a stream's supervisor checks its connections
@@ -118,31 +122,31 @@ type Transport struct {
 	compression codec
 	limits      limits
 	counters    counters
-	budgets     budgets // of the replication throttles
+	budgets     budgets // the state of the replication throttles
 	memory      memory  // enforces opts.Memory, the bounds on buffers for frames
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
 	wg     sync.WaitGroup
 
-	mu      sync.RWMutex                 // guards the three maps
-	leaders map[isr.BrokerID]*subscriber // never shrinks
-	// newest holds each follower's latest stream, and serving the one whose messages are being delivered. They differ
-	// while a new stream waits for the end of its predecessor.
-	newest, serving map[isr.BrokerID]*leaderStream
+	mu          sync.RWMutex                 // guards the three maps
+	subscribers map[isr.BrokerID]*subscriber // this broker's side as a follower, by leader; entries are never removed
+	// newestStreams holds each follower's latest stream, and servingStreams the one whose messages are being delivered.
+	// They differ while a new stream waits for the end of its predecessor.
+	newestStreams, servingStreams map[isr.BrokerID]*leaderStream
 }
 
 // New returns a Transport. It starts no goroutine until there is a stream.
 func New(opts Options) *Transport {
 	opts.Logger = cmp.Or(opts.Logger, slog.Default())
 	t := &Transport{
-		opts:        opts,
-		compression: codecByName(opts.Compression),
-		limits:      defaultLimits,
-		budgets:     budgets{byKey: map[budgetKey]*budget{}},
-		leaders:     make(map[isr.BrokerID]*subscriber),
-		newest:      make(map[isr.BrokerID]*leaderStream),
-		serving:     make(map[isr.BrokerID]*leaderStream),
+		opts:           opts,
+		compression:    codecByName(opts.Compression),
+		limits:         defaultLimits,
+		budgets:        budgets{byKey: map[budgetKey]*budget{}},
+		subscribers:    make(map[isr.BrokerID]*subscriber),
+		newestStreams:  make(map[isr.BrokerID]*leaderStream),
+		servingStreams: make(map[isr.BrokerID]*leaderStream),
 	}
 	t.limits.silenceTicks = max(t.limits.silenceTicks, int(opts.SilenceTimeout/t.limits.tick))
 	t.memory.init(opts.Memory)
@@ -172,12 +176,13 @@ func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 
 // StartSending carries out the action isr.StartSending, whose message is m, and returns the sender of the subscription.
 // Call it during the Replica.Step that delivered the subscription, because only then is the subscription's lane known.
-// now holds the leader's current offsets. If the stream has already ended, the sender does nothing.
+// current holds the leader's offsets. If the stream has already ended, the sender does nothing.
 // StartSending does not block.
-func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, now Offsets) *Sender {
-	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, offset: m.Offset, notified: now}
-	// A Throttle with BacklogOnly exempts as many records as are appended from now on. None has been appended yet.
-	sender.exemption.usedUpTo = now.LogEndOffset
+func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, current Offsets) *Sender {
+	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, nextOffset: m.Offset, notified: current}
+	// Under a Throttle with BacklogOnly, each record that is appended after the subscription lets the sender send one record
+	// unthrottled. That count starts at the current log end offset.
+	sender.exemption.usedUpTo = current.LogEndOffset
 	if s := t.streamTo(m.To); s != nil {
 		s.scheduler.add(sender)
 	}
@@ -218,23 +223,23 @@ func (t *Transport) spawn(f func()) bool {
 func (t *Transport) streamTo(follower isr.BrokerID) *leaderStream {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.serving[follower]
+	return t.servingStreams[follower]
 }
 
 // subscriberTo returns the subscriber for a leader, and creates it at the first use.
 func (t *Transport) subscriberTo(leader isr.BrokerID) *subscriber {
 	t.mu.RLock()
-	s := t.leaders[leader]
+	s := t.subscribers[leader]
 	t.mu.RUnlock()
 	if s != nil {
 		return s
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.leaders[leader] == nil {
-		t.leaders[leader] = &subscriber{transport: t, leader: leader, wake: newWriterSignal()}
+	if t.subscribers[leader] == nil {
+		t.subscribers[leader] = &subscriber{transport: t, leader: leader, wake: newWriterSignal()}
 	}
-	return t.leaders[leader]
+	return t.subscribers[leader]
 }
 
 // noteLost counts and logs the end of a stream, unless Close has caused it. role is that of the other broker: "leader" or

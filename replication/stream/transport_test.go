@@ -342,7 +342,7 @@ func TestOutboxKeepsTheNewestMessageOfEachPartition(t *testing.T) {
 
 func TestPartitionsAndLanesTakeTurns(t *testing.T) {
 	var c scheduler
-	c.tail.window, c.tail.wake = 1<<30, newWriterSignal()
+	c.tail.windowBytes, c.tail.wake = 1<<30, newWriterSignal()
 	for i, lane := range []uint8{1, 1, 2} {
 		c.expectSubscription(lane)
 		c.add(&Sender{partition: partitionID(i), notified: Offsets{LogEndOffset: 100}})

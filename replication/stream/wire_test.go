@@ -24,10 +24,10 @@ func goldenRecords() map[string]record {
 		return r
 	}
 	return map[string]record{
-		"hello":          {typ: helloRecord, streamID: 13, codec: codecAuto, bytes: 14},
-		"hello, least":   {typ: helloRecord, bytes: 1},
+		"hello":          {typ: helloRecord, streamID: 13, codec: codecAuto, creditBytes: 14},
+		"hello, least":   {typ: helloRecord, creditBytes: 1},
 		"keep-alive":     {typ: keepAliveRecord},
-		"credit":         {typ: creditRecord, lane: 15, bytes: 16},
+		"credit":         {typ: creditRecord, lane: 15, creditBytes: 16},
 		"credit request": {typ: creditRequestRecord, lane: 17},
 		"starved":        {typ: starvedRecord, starved: 18},
 		"starved, zero":  {typ: starvedRecord},

@@ -2,7 +2,7 @@ package batch
 
 import "encoding/binary"
 
-// Positions of the header fields, bytes from the start of the batch.
+// Positions of the header fields, in bytes from the start of the batch.
 const (
 	posBaseOffset      = 0
 	posLength          = 8
@@ -20,8 +20,8 @@ const (
 
 	// HeaderSize is the size in bytes of the header, up to the first record.
 	HeaderSize = 61
-	// LogOverhead is the size in bytes of base offset and length, which the
-	// length field does not count.
+	// LogOverhead is the size in bytes of the first two fields, base offset and
+	// length, which the length field does not count.
 	LogOverhead = 12
 )
 

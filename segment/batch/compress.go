@@ -35,7 +35,7 @@ func Recompress(dst []byte, b Batch, codec Codec, level, limit int) (Batch, erro
 		return nil, err
 	}
 	out := Batch(dst[start:])
-	// The codec is in the second, low byte of the big-endian attributes.
+	// Replace the codec bits, which are in the second, low byte of the big-endian attributes.
 	out[posAttributes+1] = out[posAttributes+1]&^codecMask | byte(codec)
 	out.finish()
 	return out, nil
@@ -150,8 +150,8 @@ func appendZstd(dst []byte, level int, src []byte) ([]byte, error) {
 		// A window of 1 MiB keeps the encoders small. The option WithLowerEncoderMem would save memory too, but it makes
 		// the encoder move the whole window for each block.
 		options := []zstd.EOption{zstd.WithEncoderLevel(speed), zstd.WithWindowSize(1 << 20)}
-		// At the best level, the encoder keeps over 40 MiB for each concurrent call and never frees it, so calls take
-		// turns.
+		// At the best level, the encoder keeps over 40 MiB for each concurrent call and never frees it, so allow only one
+		// call at a time.
 		if speed == zstd.SpeedBestCompression {
 			options = append(options, zstd.WithEncoderConcurrency(1))
 		}

@@ -92,14 +92,14 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
 }
 
-// grow returns the next size of a buffer that is too small. The result is wanted, except that a buffer stops once at
-// UsualDecompressedBytes. For example, a buffer of 48 MiB for which 192 MiB are wanted grows to 64 MiB first. A batch of
-// 64 MiB would otherwise get a buffer three times its size.
-func grow(size, wanted int) int {
+// grow returns the next size of a buffer that is too small. That is normally wantedSize, but a buffer below
+// UsualDecompressedBytes does not grow past that size in one step. For example, a buffer of 48 MiB for which 192 MiB are
+// wanted grows to 64 MiB first. A batch of 64 MiB would otherwise get a buffer three times its size.
+func grow(size, wantedSize int) int {
 	if size < UsualDecompressedBytes {
-		return min(wanted, UsualDecompressedBytes)
+		return min(wantedSize, UsualDecompressedBytes)
 	}
-	return wanted
+	return wantedSize
 }
 
 // readAll appends r to dst until EOF. It fails with ErrBomb after more than limit bytes.
@@ -225,12 +225,12 @@ func isOneLZ4Frame(src []byte) bool {
 		return size
 	}
 	// Each block begins with its size in 4 bytes, whose top bit marks an uncompressed block. A size of 0 is the end mark.
-	for at := headerSize + optional(lz4ContentSize, 8); at+4 <= len(src); {
-		block := binary.LittleEndian.Uint32(src[at:])
-		if block == 0 {
-			return at+4+optional(lz4ContentChecksum, 4) == len(src)
+	for pos := headerSize + optional(lz4ContentSize, 8); pos+4 <= len(src); {
+		sizeField := binary.LittleEndian.Uint32(src[pos:])
+		if sizeField == 0 {
+			return pos+4+optional(lz4ContentChecksum, 4) == len(src)
 		}
-		at += 4 + int(block&^uncompressedBit) + optional(lz4BlockChecksums, 4)
+		pos += 4 + int(sizeField&^uncompressedBit) + optional(lz4BlockChecksums, 4)
 	}
 	return false
 }
@@ -289,8 +289,8 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 	}
 	// maxSize is the largest size worth trying: the limit, or the most that src can expand to.
 	maxSize := min(limit, int(maxExpansion(Zstd, int64(len(src)))))
-	// The first guess is the largest of the room in dst, 4 times the input and the declared size. Each retry quadruples
-	// it.
+	// The first guess is the largest of three sizes: the room in dst, 4 times the input, and the size that the frame
+	// declares. Each retry quadruples the guess.
 	firstGuess := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize))
 	for size := firstGuess; ; size = grow(size, max(4*size, zstdMaxBlock)) {
 		size = min(size, maxSize)
@@ -315,9 +315,9 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 	}
 }
 
-// xerialHeader begins the framing of snappy-java, which Java clients write: the magic, the version and the lowest
-// compatible version, both 1. Each block begins with its length, a big-endian uint32. Other clients write one raw
-// block.
+// xerialHeader begins the xerial framing, which Java clients write with the library snappy-java. The header has the magic,
+// then the version (1) and the lowest compatible version (1). Blocks follow, each preceded by its length as a big-endian
+// uint32. Other clients use no framing, and write one raw block.
 var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1}
 
 const xerialMagicSize = 8

@@ -21,6 +21,6 @@
 // # Compression
 //
 // ValidateRecords, Records, ForEach, Recompress and Retain decompress a compressed batch into a pooled buffer. That
-// takes too long for an event loop. The caller limits the decompressed size, and sizes declared in the input are not
-// trusted. In a broker the limit comes from a Slot.
+// takes too long to be done on a network event loop. The caller limits the decompressed size, and sizes declared in the input are not
+// trusted. In a broker the limit comes from a Slot, which bounds the memory that the process uses for decompression.
 package batch

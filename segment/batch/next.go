@@ -6,10 +6,10 @@ import (
 	"iter"
 )
 
-// minLength is the length field of a batch without records.
+// minLength is the value of the length field in a batch without records.
 const minLength = HeaderSize - LogOverhead
 
-// Next returns the first batch in b and its size in bytes. It checks only the length and the magic.
+// Next returns the first batch in b and its size in bytes. It checks only the length field and the magic byte.
 //
 // It returns io.EOF if b is empty, and ErrCorrupt if b does not start with a batch, for example if it holds zeros. It
 // returns ErrShort if b ends inside the batch. size is then the number of bytes known to be needed. That number comes

@@ -8,12 +8,12 @@ import (
 	"math/bits"
 )
 
-// Record is a view of one record in the uncompressed bytes of a batch.
+// Record is one record of a batch. Its slices are views: they point into the uncompressed bytes of the batch.
 type Record struct {
 	OffsetDelta    int32
 	TimestampDelta int64
 	Key, Value     []byte // nil is null, which is not the same as empty
-	// HeaderCount and RawHeaders are the headers, undecoded; see Headers.
+	// RawHeaders holds HeaderCount encoded headers. The method Headers decodes them.
 	HeaderCount int32
 	RawHeaders  []byte
 }
@@ -36,7 +36,7 @@ func readRecord(b []byte) (r Record, size int, err error) {
 		return r, 0, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(b))
 	}
 	size = n + int(length)
-	b = b[n+1 : size] // without attributes, which are unused
+	b = b[n+1 : size] // skips the length and the attributes byte, which is unused
 	if r.TimestampDelta, n = binary.Varint(b); n <= 0 {
 		return r, 0, fmt.Errorf("%w: malformed timestamp delta", ErrInvalidRecord)
 	}
@@ -127,12 +127,12 @@ func nullableBytes(b []byte) (field, rest []byte, ok bool) {
 // negative if the varint is invalid. The common case of one byte is handled here.
 func varint32(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
-		return int32(b[0]>>1) ^ -int32(b[0]&1), 1
+		return int32(b[0]>>1) ^ -int32(b[0]&1), 1 // undoes the zigzag encoding, in which the lowest bit is the sign
 	}
 	return longVarint32(b)
 }
 
-// longVarint32 is varint32 for a b that does not begin with a one-byte varint. It has a fast path for two bytes.
+// longVarint32 is varint32 for input that does not begin with a one-byte varint. It has a fast path for two bytes.
 func longVarint32(b []byte) (v int32, n int) {
 	if len(b) > 1 && b[1] < 0x80 {
 		u := uint32(b[0]&0x7f) | uint32(b[1])<<7
@@ -145,7 +145,7 @@ func longVarint32(b []byte) (v int32, n int) {
 	return int32(v64), n
 }
 
-// appendRecord appends a record.
+// appendRecord appends a whole record to dst, in the format that readRecord decodes.
 func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headers []Header) []byte {
 	headerBytes := 0
 	for _, h := range headers {
@@ -196,6 +196,6 @@ func nullableSize(field []byte) int {
 
 // varintSize returns the size of v as a zigzag varint, which holds 7 bits in each byte.
 func varintSize(v int64) int {
-	u := uint64(v)<<1 ^ uint64(v>>63)
-	return (bits.Len64(u|1) + 6) / 7
+	zigzag := uint64(v)<<1 ^ uint64(v>>63)
+	return (bits.Len64(zigzag|1) + 6) / 7 // rounds up; the |1 makes zero take one byte
 }

@@ -4,22 +4,22 @@ import "fmt"
 
 // RecordIter iterates over the records of a batch. It is not safe for concurrent use.
 type RecordIter struct {
-	rest  []byte // the encoded records that Next has not read yet
-	count int32  // records left, according to the header
+	rest        []byte // the encoded records that Next has not read yet
+	recordsLeft int32  // how many records Next has not read yet, according to the batch header
 	// The offset deltas of the remaining records lie in [nextDelta, lastDelta].
 	nextDelta, lastDelta int32
 
-	rec  Record // the current record
-	raw  []byte // the encoding of rec
-	err  error
-	size int     // of all records, decompressed
-	buf  *[]byte // decompressed bytes, nil if the batch is not compressed
+	rec        Record // the current record
+	raw        []byte // the encoding of rec
+	err        error
+	totalBytes int     // the size of all records, decompressed
+	buf        *[]byte // decompressed bytes, nil if the batch is not compressed
 }
 
 // Records returns an iterator over the records of b. It fails with ErrBomb if b decompresses to more than limit bytes.
 // The caller must call Close, which invalidates the records.
 func Records(b Batch, limit int) (*RecordIter, error) {
-	it := &RecordIter{rest: b.Records(), count: b.Count(), lastDelta: b.LastOffsetDelta()}
+	it := &RecordIter{rest: b.Records(), recordsLeft: b.Count(), lastDelta: b.LastOffsetDelta()}
 	if c := b.Codec(); c != None {
 		buf, err := decompress(c, it.rest, limit)
 		if err != nil {
@@ -27,16 +27,16 @@ func Records(b Batch, limit int) (*RecordIter, error) {
 		}
 		it.rest, it.buf = *buf, buf
 	}
-	if int64(it.count)*minRecordSize > int64(len(it.rest)) || it.count < 0 {
+	if int64(it.recordsLeft)*minRecordSize > int64(len(it.rest)) || it.recordsLeft < 0 {
 		it.Close()
 		return nil, fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrInvalidRecord, b.Count(), len(it.rest))
 	}
-	it.size = len(it.rest)
+	it.totalBytes = len(it.rest)
 	return it, nil
 }
 
 // Size returns the size of all records after decompression.
-func (it *RecordIter) Size() int { return it.size }
+func (it *RecordIter) Size() int { return it.totalBytes }
 
 // BufferBytes returns the memory that Close releases. It can be megabytes even for a small batch.
 func (it *RecordIter) BufferBytes() int {
@@ -50,12 +50,12 @@ func (it *RecordIter) BufferBytes() int {
 //
 // Next guarantees that the offset deltas of the records rise and stay within the batch, because callers use them as
 // indexes. It corrects a stored delta that breaks this rule. That can happen in a batch that has never passed
-// ValidateRecords: one that a mirror has copied from another cluster, or one from a Kafka log dir.
+// ValidateRecords: one that was mirrored from another cluster, or one from a log dir that Kafka has written.
 func (it *RecordIter) Next() bool {
 	if it.err != nil {
 		return false
 	}
-	if it.count == 0 {
+	if it.recordsLeft == 0 {
 		if len(it.rest) != 0 {
 			it.err = fmt.Errorf("%w: %d bytes after the last record", ErrInvalidRecord, len(it.rest))
 		}
@@ -66,9 +66,9 @@ func (it *RecordIter) Next() bool {
 		it.err = err
 		return false
 	}
-	it.count--
-	// Clamp the delta: it must exceed the previous one, and leave an offset for each of the it.count records that follow.
-	rec.OffsetDelta = max(min(rec.OffsetDelta, it.lastDelta-it.count), it.nextDelta)
+	it.recordsLeft--
+	// Clamp the delta: it must exceed the previous one, and leave an offset for each of the records that follow.
+	rec.OffsetDelta = max(min(rec.OffsetDelta, it.lastDelta-it.recordsLeft), it.nextDelta)
 	it.rec = rec
 	it.raw, it.rest = it.rest[:size], it.rest[size:]
 	it.nextDelta = rec.OffsetDelta + 1
@@ -90,7 +90,7 @@ func (it *RecordIter) Close() {
 		putBuffer(it.buf)
 		it.buf = nil
 	}
-	it.rest, it.count = nil, 0
+	it.rest, it.recordsLeft = nil, 0
 	it.rec, it.raw = Record{}, nil
 }
 

@@ -16,11 +16,11 @@ type RetainOptions struct {
 	// HorizonMs is the time after which tombstones may be removed (KIP-534). If the batch keeps a tombstone and has no
 	// delete horizon yet, HorizonMs becomes its delete horizon. NoTimestamp sets no horizon.
 	HorizonMs int64
-	// Expires gives the batch the delete horizon HorizonMs even if it keeps no tombstone. Compaction sets it for a transaction
-	// marker that is no longer needed.
-	Expires bool
-	Level   int // compression level for a rewritten batch; see DefaultLevel
-	Limit   int // Retain fails with ErrBomb if b decompresses to more bytes than this
+	// ForceHorizon gives the batch the delete horizon HorizonMs even if it keeps no tombstone. Compaction sets it for a
+	// transaction marker that is no longer needed.
+	ForceHorizon bool
+	Level        int // compression level for a rewritten batch; see DefaultLevel
+	Limit        int // Retain fails with ErrBomb if b decompresses to more bytes than this
 }
 
 // Retain filters the records of b and returns the result and its number of records. The result is b itself if nothing
@@ -45,28 +45,28 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	if len(records) > maxPooledBytes { // growing in steps would leave several times as much garbage
 		*keptRecords = make([]byte, 0, len(records))
 	}
-	r := recordFilter{b: b, newest: math.MinInt64}
+	r := recordFilter{b: b, maxTimestamp: math.MinInt64}
 	*keptRecords, err = r.walk(*keptRecords, records, o.Keep)
 	if err != nil {
 		return nil, 0, err
 	}
-	needsHorizon := r.tombstones || o.Expires
+	needsHorizon := r.keptTombstone || o.ForceHorizon
 	setsHorizon := needsHorizon && o.HorizonMs != NoTimestamp && !b.HasDeleteHorizon()
 	switch {
-	case r.kept == 0:
+	case r.keptCount == 0:
 		return nil, 0, nil
-	case r.kept == b.Count() && !setsHorizon:
-		return b, r.kept, nil
+	case r.keptCount == b.Count() && !setsHorizon:
+		return b, r.keptCount, nil
 	}
 
 	// A new delete horizon replaces the base timestamp, so the deltas must change for the timestamps to stay the same.
-	base := b.BaseTimestamp()
+	baseTimestamp := b.BaseTimestamp()
 	if setsHorizon {
-		moved := getBuffer()
-		defer putBuffer(moved)
-		*moved = rebase(*moved, *keptRecords, base-o.HorizonMs)
-		keptRecords = moved
-		base = o.HorizonMs
+		rebased := getBuffer()
+		defer putBuffer(rebased)
+		*rebased = rebase(*rebased, *keptRecords, baseTimestamp-o.HorizonMs)
+		keptRecords = rebased
+		baseTimestamp = o.HorizonMs
 	}
 
 	// Write the new batch, with a copy of the old header, and update the fields that have changed.
@@ -79,21 +79,21 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	if setsHorizon {
 		out[posAttributes+1] |= attrDeleteHorizon // in the low byte of the attributes
 	}
-	binary.BigEndian.PutUint64(out[posBaseTimestamp:], uint64(base))
-	binary.BigEndian.PutUint32(out[posCount:], uint32(r.kept))
+	binary.BigEndian.PutUint64(out[posBaseTimestamp:], uint64(baseTimestamp))
+	binary.BigEndian.PutUint32(out[posCount:], uint32(r.keptCount))
 	if !b.IsLogAppendTime() { // with LogAppendTime, the max timestamp is the time of every record and must stay
-		out.SetMaxTimestamp(r.newest)
+		out.SetMaxTimestamp(r.maxTimestamp)
 	}
 	out.finish() // sets the length and the CRC
-	return out, r.kept, nil
+	return out, r.keptCount, nil
 }
 
 // recordFilter is the state of Retain's pass over the records of a batch.
 type recordFilter struct {
-	b          Batch
-	kept       int32
-	newest     int64 // largest timestamp of a kept record
-	tombstones bool  // a kept record has a null value
+	b             Batch
+	keptCount     int32
+	maxTimestamp  int64 // largest timestamp of a kept record
+	keptTombstone bool  // a kept record has a null value
 }
 
 // walk appends to dst each encoded record for which keep returns true, and updates r.
@@ -109,9 +109,9 @@ func (r *recordFilter) walk(dst, records []byte, keep func(*Record) bool) ([]byt
 		}
 		if keep(&rec) {
 			dst = append(dst, records[:size]...)
-			r.kept++
-			r.newest = max(r.newest, r.b.BaseTimestamp()+rec.TimestampDelta)
-			r.tombstones = r.tombstones || rec.Value == nil
+			r.keptCount++
+			r.maxTimestamp = max(r.maxTimestamp, r.b.BaseTimestamp()+rec.TimestampDelta)
+			r.keptTombstone = r.keptTombstone || rec.Value == nil
 		}
 		records = records[size:]
 	}
@@ -126,15 +126,15 @@ func (r *recordFilter) walk(dst, records []byte, keep func(*Record) bool) ([]byt
 func rebase(dst, records []byte, diff int64) []byte {
 	for len(records) > 0 {
 		// A record is its length and a body. The body is one byte of attributes, the timestamp delta and further fields.
-		length, n := varint32(records)
-		body := records[n : n+int(length)]
-		records = records[n+int(length):]
-		delta, k := binary.Varint(body[1:])
-		after := body[1+k:]
-		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(after)))
+		length, lengthBytes := varint32(records)
+		body := records[lengthBytes : lengthBytes+int(length)]
+		records = records[lengthBytes+int(length):]
+		delta, deltaBytes := binary.Varint(body[1:])
+		otherFields := body[1+deltaBytes:]
+		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(otherFields)))
 		dst = append(dst, body[0])
 		dst = binary.AppendVarint(dst, delta+diff)
-		dst = append(dst, after...)
+		dst = append(dst, otherFields...)
 	}
 	return dst
 }
@@ -148,7 +148,7 @@ func AppendSubset(dst []byte, b Batch, records [][]byte) []byte {
 		dst = append(dst, r...)
 	}
 	out := Batch(dst[start:])
-	// attrHidden marks a batch with records that consumers must not see. A subset has only records that they are sent.
+	// attrHidden marks a batch with records that consumers must not see. The subset has no such records, so the bit is cleared.
 	binary.BigEndian.PutUint16(out[posAttributes:], uint16(b.Attributes()&^(codecMask|attrHidden)))
 	binary.BigEndian.PutUint32(out[posCount:], uint32(len(records)))
 	out.finish()
@@ -195,8 +195,8 @@ func (b Batch) EndBefore(offset int64) {
 // offset 0, and librdkafka assumes that a record did not fit and doubles its size limit. So the batch is a transaction
 // marker without a producer.
 //
-// Some clients would deliver the marker as a record. All clients drop records before their position, so the marker's record
-// is placed at offset-1.
+// Some clients would deliver the marker as a record. To prevent that, the marker's record is placed at offset-1: all clients
+// drop the records before their position.
 func Skip(offset, end int64) Batch {
 	const timestampMs = 0
 	b := Marker{ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, Commit: true}.Batch(timestampMs)

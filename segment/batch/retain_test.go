@@ -66,7 +66,7 @@ func TestRetainKeepsOffsetsTimesAndCodec(t *testing.T) {
 				}
 				out, n, err := Retain(nil, b, RetainOptions{
 					Keep:      func(r *Record) bool { return kept[string(r.Key)] },
-					HorizonMs: c.horizon, Expires: c.expires, Level: DefaultLevel, Limit: 1 << 20,
+					HorizonMs: c.horizon, ForceHorizon: c.expires, Level: DefaultLevel, Limit: 1 << 20,
 				})
 				if err != nil || int(n) != len(c.keep) {
 					t.Fatalf("%d kept, %v", n, err)

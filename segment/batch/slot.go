@@ -4,8 +4,8 @@ package batch
 // Hold, which may wait until the memory is available. Both fail without calling f if the caller no longer wants the
 // result.
 type Slot interface {
-	// Do calls f with the number of bytes to which f may decompress b. If f fails with ErrBomb, Do may call it again with
-	// a higher limit.
+	// Do calls f, which may decompress the batch to at most limit bytes. If f fails with ErrBomb, which means that the batch
+	// exceeds the limit, Do may call f again with a higher limit.
 	Do(b Batch, f func(limit int) error) error
 	// Hold calls f, which may copy n bytes of stored batches into memory, and may call Do.
 	Hold(n int, f func() error) error

@@ -21,8 +21,8 @@ func CRCCorrections(n int, got, want uint32) iter.Seq2[int, byte] {
 			for range 8 {
 				// A forward step shifts right, and adds the polynomial if the bit shifted out was 1. The top bit of the
 				// polynomial is set, so the top bit of the register tells which bit that was.
-				low := register >> 31
-				register = (register^low*crc32.Castagnoli)<<1 | low
+				shiftedOut := register >> 31
+				register = (register^shiftedOut*crc32.Castagnoli)<<1 | shiftedOut
 			}
 			if register <= 0xff && !yield(pos, byte(register)) {
 				return

@@ -139,8 +139,9 @@ func (b Batch) validateAttributes() error {
 	return nil
 }
 
-// ValidateStored checks the header of a whole batch that a mirror has fetched from another cluster. Unlike a producer's batch,
-// it may be a marker, and may have lost records to compaction. ValidateStored checks neither the CRC nor the records.
+// ValidateStored checks the header of a whole batch that was fetched from another cluster to mirror a topic. Unlike a
+// producer's batch, it may be a transaction marker, and may have lost records to compaction. ValidateStored checks neither
+// the CRC nor the records.
 func (b Batch) ValidateStored() error {
 	_, isMarker := b.Marker()
 	count := b.Count()
@@ -158,12 +159,13 @@ func (b Batch) ValidateStored() error {
 		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(b.Attributes()))
 	case b.IsControl() && count > 0 && !isSingleMarker: // count is 0 if compaction has removed the marker
 		return fmt.Errorf("%w: a control batch that is not a transaction marker", ErrInvalidRecord)
-	// A ResetMarker is exempt: it is the broker's own marker, and has no producer by design.
+	// A ResetMarker is exempt. The broker appends it to make the log forget all producers, so it has no producer of its own.
 	case b.IsTransactional() && !b.HasProducer() && !b.IsResetMarker():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)
 	}
 	return nil
 }
 
-// maxStoredMarkerBytes leaves room for later versions of a marker, which has 78 bytes today.
+// maxStoredMarkerBytes is the size of the largest marker batch that ValidateStored accepts. A marker has 78 bytes today, and
+// the rest leaves room for later versions.
 const maxStoredMarkerBytes = 1024

@@ -9,6 +9,7 @@ import (
 
 // DeepOptions holds the rules of a topic that apply to individual records.
 type DeepOptions struct {
+	// NowMs is the time from which BeforeMaxMs and AfterMaxMs are measured.
 	NowMs int64
 	// BeforeMaxMs and AfterMaxMs are message.timestamp.before.max.ms and message.timestamp.after.max.ms. math.MaxInt64
 	// means no limit.
@@ -17,7 +18,8 @@ type DeepOptions struct {
 	LogAppendTime bool
 	// Compacted is set if each record must have a key.
 	Compacted bool
-	// MaxDecompressedBytes bounds the decompressed size of the batch. A larger batch fails with ErrBomb.
+	// MaxDecompressedBytes bounds the decompressed size of the batch. A larger batch counts as a decompression bomb, and
+	// fails with ErrBomb.
 	MaxDecompressedBytes int
 	// MaxRecordBytes is max.decompressed.message.bytes. As in Kafka, it bounds each record of a compressed batch,
 	// without the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
@@ -50,16 +52,16 @@ func (r *rejection) Unwrap() error { return r.kind }
 // maxRecordErrors bounds the RecordErrors of one batch.
 const maxRecordErrors = 100
 
-// earliest and latest return the inclusive limits of a record's timestamp.
-func (o *DeepOptions) earliest() int64 {
-	if o.BeforeMaxMs >= o.NowMs { // would be before 1970, and may overflow
+// earliestTimestamp and latestTimestamp return the inclusive limits of a record's timestamp.
+func (o *DeepOptions) earliestTimestamp() int64 {
+	if o.BeforeMaxMs >= o.NowMs { // the limit would be before 1970, and the subtraction may overflow
 		return math.MinInt64
 	}
 	return o.NowMs - o.BeforeMaxMs
 }
 
-func (o *DeepOptions) latest() int64 {
-	if o.AfterMaxMs > math.MaxInt64-o.NowMs {
+func (o *DeepOptions) latestTimestamp() int64 {
+	if o.AfterMaxMs > math.MaxInt64-o.NowMs { // the sum would overflow
 		return math.MaxInt64
 	}
 	return o.NowMs + o.AfterMaxMs
@@ -91,22 +93,22 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 			return nil, err
 		}
 	}
-	// A malformed record ends the validation at once. Records that only break a rule of the topic are collected in w, and
-	// w.result reports them at the end.
-	w := newWalk(b, o)
-	if err := w.all(records, b.Count()); err != nil {
+	// A malformed record ends the validation at once. Records that only break a rule of the topic are collected in v, and
+	// v.result reports them at the end.
+	v := newRecordValidator(b, o)
+	if err := v.checkAll(records, b.Count()); err != nil {
 		return nil, err
 	}
-	// An error of CheckContent is returned in place of the errors in w.
+	// An error of CheckContent is returned in place of the errors in v.
 	if errs, err := checkContents(records, o.CheckContent); err != nil {
 		return errs, err
 	}
 	// With LogAppendTime the broker overwrites the max timestamp later, so it needs no correction.
-	if w.max != b.MaxTimestamp() && !o.LogAppendTime {
-		b.SetMaxTimestamp(w.max)
+	if v.maxTimestamp != b.MaxTimestamp() && !o.LogAppendTime {
+		b.SetMaxTimestamp(v.maxTimestamp)
 		b.FixCRC()
 	}
-	return w.result()
+	return v.result()
 }
 
 // checkContents calls check, which may be nil, with each record, and stops at the first error. The records must be
@@ -132,7 +134,7 @@ func checkContents(records []byte, check func(Record) error) ([]RecordError, err
 }
 
 // checkRecordSizes fails if a record declares more than limit bytes. A limit of 0 means no limit. It stops without an
-// error at a malformed length, which walk.all reports afterwards.
+// error at a malformed length, which recordValidator.checkAll reports afterwards.
 func checkRecordSizes(records []byte, limit int) error {
 	if limit <= 0 {
 		return nil
@@ -153,47 +155,45 @@ func checkRecordSizes(records []byte, limit int) error {
 // refuseLogAppendTime rejects each record of a batch whose producer set the timestamp type to LogAppendTime. Kafka rejects
 // such a batch only if the topic uses LogAppendTime. For other topics it clears the attribute.
 func refuseLogAppendTime(b Batch) ([]RecordError, error) {
-	var w walk
+	var v recordValidator
 	for i := range min(b.Count(), maxRecordErrors) {
-		w.refuse(i, ErrInvalidTimestamp, fmt.Sprintf("Invalid timestamp type in message with offset %d. Producer should not set timestamp type to LogAppendTime.", i))
+		v.refuse(i, ErrInvalidTimestamp, fmt.Sprintf("Invalid timestamp type in message with offset %d. Producer should not set timestamp type to LogAppendTime.", i))
 	}
-	return w.result()
+	return v.result()
 }
 
-// walk is the state of one validating pass over the records of a batch.
-type walk struct {
-	base             int64 // base timestamp
-	max              int64 // largest timestamp so far
-	earliest, latest int64 // limits of a timestamp
+// recordValidator is the state of one validating pass over the records of a batch.
+type recordValidator struct {
+	baseTimestamp    int64 // of the batch
+	maxTimestamp     int64 // of the records so far
+	earliest, latest int64 // the inclusive limits of a record's timestamp
 	// shownEarliest and shownLatest are the limits for error messages. As in Kafka's messages, they may have overflowed.
 	shownEarliest, shownLatest int64
 	needsKeys                  bool // each record must have a key
 	checkHeaders               func(Record) error
 
-	errors []RecordError
-	// refused counts the records that break a rule, and kind is the resulting error for the batch.
-	refused int
-	kind    error
-	// headerErr is the first error of checkHeaders.
-	headerErr error
+	errors       []RecordError // at most maxRecordErrors
+	refusedCount int           // counts the records that break a rule, including those beyond maxRecordErrors
+	errorKind    error         // what the batch's error must match: ErrInvalidTimestamp or ErrInvalidRecord; nil if no record is refused
+	headerErr    error         // the first error of checkHeaders
 }
 
-func newWalk(b Batch, o DeepOptions) walk {
-	w := walk{
-		base: b.BaseTimestamp(), max: math.MinInt64,
+func newRecordValidator(b Batch, o DeepOptions) recordValidator {
+	v := recordValidator{
+		baseTimestamp: b.BaseTimestamp(), maxTimestamp: math.MinInt64,
 		earliest: math.MinInt64, latest: math.MaxInt64,
 		shownEarliest: o.NowMs - o.BeforeMaxMs, shownLatest: o.NowMs + o.AfterMaxMs,
 		needsKeys: o.Compacted, checkHeaders: o.CheckHeaders,
 	}
 	if !o.LogAppendTime {
-		w.earliest, w.latest = o.earliest(), o.latest()
+		v.earliest, v.latest = o.earliestTimestamp(), o.latestTimestamp()
 	}
-	return w
+	return v
 }
 
-// all checks count encoded records, which must fill the slice exactly. It returns an error for a malformed record. A
-// record that breaks a rule of the topic is only noted in w.
-func (w *walk) all(records []byte, count int32) error {
+// checkAll checks the encoded records, whose number is count and which must fill the slice exactly. It returns an error for a
+// malformed record. A record that breaks a rule of the topic is only noted in v.
+func (v *recordValidator) checkAll(records []byte, count int32) error {
 	for i := int32(0); i < count; i++ {
 		timestampDelta, nullKey, size := skipPlain(records, i)
 		if size == 0 { // the fast path does not apply, so decode the record fully
@@ -207,17 +207,17 @@ func (w *walk) all(records []byte, count int32) error {
 			if !r.validateHeaders() {
 				return fmt.Errorf("%w: record %d has malformed headers", ErrInvalidRecord, i)
 			}
-			if w.checkHeaders != nil && r.HeaderCount > 0 {
-				w.applyHeaderCheck(r)
+			if v.checkHeaders != nil && r.HeaderCount > 0 {
+				v.applyHeaderCheck(r)
 			}
 			timestampDelta, nullKey, size = r.TimestampDelta, r.Key == nil, n
 		}
 		records = records[size:]
-		ts := w.base + timestampDelta
-		w.max = max(w.max, ts)
-		lacksKey := nullKey && w.needsKeys
-		if lacksKey || ts < w.earliest || ts > w.latest {
-			w.checkRules(i, ts, nullKey)
+		ts := v.baseTimestamp + timestampDelta
+		v.maxTimestamp = max(v.maxTimestamp, ts)
+		lacksKey := nullKey && v.needsKeys
+		if lacksKey || ts < v.earliest || ts > v.latest {
+			v.refuseForKeyOrTimestamp(i, ts, nullKey)
 		}
 	}
 	if len(records) != 0 {
@@ -238,10 +238,10 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	//   - Any other odd value is a negative length, or the -1 that shortUvarint returns for a long varint. One test of the
 	//     low bit finds both.
 	const null = 1
-	// head is the most that is read before the key: the attributes, the timestamp delta, and three short varints (length,
-	// offset delta and key length).
-	const head = 1 + binary.MaxVarintLen64 + 3*shortVarint
-	if len(b) < head {
+	// maxBytesBeforeKey is the most that is read before the key: the attributes, the timestamp delta, and three short varints
+	// (length, offset delta and key length).
+	const maxBytesBeforeKey = 1 + binary.MaxVarintLen64 + 3*maxShortVarintLen
+	if len(b) < maxBytesBeforeKey {
 		return 0, false, 0
 	}
 	length, at := shortUvarint(b, 0)
@@ -265,7 +265,7 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	}
 	at += keyLength >> 1
 	// The offset delta is still zigzag-encoded too. The second test makes sure that the value length can be read.
-	if offsetDelta != int(i)<<1 || at+shortVarint > len(b) {
+	if offsetDelta != int(i)<<1 || at+maxShortVarintLen > len(b) {
 		return 0, false, 0
 	}
 	valueLength, at := shortUvarint(b, at)
@@ -279,10 +279,10 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	return timestampDelta, keyLength == null, end
 }
 
-// shortVarint is the maximum number of bytes that shortUvarint reads.
-const shortVarint = 3
+// maxShortVarintLen is the maximum number of bytes that shortUvarint reads.
+const maxShortVarintLen = 3
 
-// shortUvarint decodes the unsigned varint at b[at:], which must hold shortVarint bytes, and returns it with the position
+// shortUvarint decodes the unsigned varint at b[at:], which must hold maxShortVarintLen bytes, and returns it with the position
 // after it. It returns -1 for a longer varint. It must stay small enough to be inlined: function calls took two thirds of
 // the validation time.
 func shortUvarint(b []byte, at int) (u, next int) {
@@ -299,60 +299,61 @@ func shortUvarint(b []byte, at int) (u, next int) {
 	return -1, at
 }
 
-// checkRules is called for record i if it lacks a required key or has a timestamp outside the limits. It refuses the
-// record, unless the only fault is that the timestamp is NoTimestamp.
-func (w *walk) checkRules(i int32, ts int64, nullKey bool) {
+// refuseForKeyOrTimestamp is called for record i if it lacks a required key or has a timestamp outside the limits. It
+// refuses the record, unless the only fault is that the timestamp is NoTimestamp.
+func (v *recordValidator) refuseForKeyOrTimestamp(i int32, ts int64, nullKey bool) {
 	switch {
-	case nullKey && w.needsKeys:
-		w.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")
-	case ts != NoTimestamp: // the key is in order, so the fault is the timestamp
+	case nullKey && v.needsKeys:
+		v.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")
+	case ts != NoTimestamp: // the key is acceptable, so the fault is the timestamp
 		message := ""
-		if len(w.errors) < maxRecordErrors { // a small compressed batch can hold millions of records
+		// Format the message only if it will be reported, because a small compressed batch can hold millions of records.
+		if len(v.errors) < maxRecordErrors {
 			message = fmt.Sprintf(
 				"Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
-				ts, i, w.shownEarliest, w.shownLatest)
+				ts, i, v.shownEarliest, v.shownLatest)
 		}
-		w.refuse(i, ErrInvalidTimestamp, message)
+		v.refuse(i, ErrInvalidTimestamp, message)
 	}
 }
 
 // applyHeaderCheck refuses r if checkHeaders does. It stops checking once no more errors can be reported, because an
 // error is costly and a small compressed batch can hold millions of records.
-func (w *walk) applyHeaderCheck(r Record) {
-	if len(w.errors) == maxRecordErrors {
+func (v *recordValidator) applyHeaderCheck(r Record) {
+	if len(v.errors) == maxRecordErrors {
 		return
 	}
-	if err := w.checkHeaders(r); err != nil {
-		w.refuse(r.OffsetDelta, ErrInvalidRecord, err.Error())
-		if w.headerErr == nil {
-			w.headerErr = fmt.Errorf("%w: record %d: %w", ErrInvalidRecord, r.OffsetDelta, err)
+	if err := v.checkHeaders(r); err != nil {
+		v.refuse(r.OffsetDelta, ErrInvalidRecord, err.Error())
+		if v.headerErr == nil {
+			v.headerErr = fmt.Errorf("%w: record %d: %w", ErrInvalidRecord, r.OffsetDelta, err)
 		}
 	}
 }
 
 // refuse notes that record i breaks a rule. If any record has an invalid timestamp, that becomes the error of the batch.
-func (w *walk) refuse(i int32, kind error, message string) {
-	w.refused++
-	if w.kind != ErrInvalidTimestamp {
-		w.kind = kind
+func (v *recordValidator) refuse(i int32, kind error, message string) {
+	v.refusedCount++
+	if v.errorKind != ErrInvalidTimestamp {
+		v.errorKind = kind
 	}
-	if len(w.errors) < maxRecordErrors {
-		w.errors = append(w.errors, RecordError{Index: i, Err: kind, Message: message})
+	if len(v.errors) < maxRecordErrors {
+		v.errors = append(v.errors, RecordError{Index: i, Err: kind, Message: message})
 	}
 }
 
 // result returns the refused records and the error for the whole batch, or nil and nil if no record was refused.
-func (w *walk) result() ([]RecordError, error) {
-	switch w.kind {
+func (v *recordValidator) result() ([]RecordError, error) {
+	switch v.errorKind {
 	case nil:
 		return nil, nil
 	case ErrInvalidTimestamp:
-		return w.errors, &rejection{"One or more records have been rejected due to invalid timestamp", w.kind}
+		return v.errors, &rejection{"One or more records have been rejected due to invalid timestamp", v.errorKind}
 	}
 	// Some clients show only the error of the batch, so prefer a specific message to the general one below.
-	if w.headerErr != nil {
-		return w.errors, w.headerErr
+	if v.headerErr != nil {
+		return v.errors, v.headerErr
 	}
-	return w.errors, &rejection{fmt.Sprintf(
-		"One or more records have been rejected due to %d record errors in total", w.refused), w.kind}
+	return v.errors, &rejection{fmt.Sprintf(
+		"One or more records have been rejected due to %d record errors in total", v.refusedCount), v.errorKind}
 }

@@ -21,7 +21,7 @@ type Key struct {
 	Partition int32
 }
 
-// File is one checkpoint file.
+// File is one checkpoint file, which holds an offset for each partition. It is safe for concurrent use.
 type File struct {
 	fs   vfs.FS
 	path string
@@ -140,7 +140,8 @@ func (f *File) Write() error {
 	// Write a copy of the entries without holding mu, so that the other methods do not wait for the disk.
 	entries := maps.Clone(f.entries)
 	f.dirty = false
-	f.removing, f.removed = f.removed, map[Key]bool{}
+	f.removing = f.removed
+	f.removed = map[Key]bool{}
 	f.mu.Unlock()
 
 	err := vfs.WriteAtomic(f.fs, f.path, format(entries))
@@ -157,8 +158,8 @@ func (f *File) Write() error {
 	return err
 }
 
-// Close waits for a Write in progress. Another process may own the file afterwards, so each later Write fails if it has
-// changes to write.
+// Close waits for a Write in progress, and makes each later Write fail if it has changes to write. The reason is that another
+// process may own the file after Close.
 func (f *File) Close() {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()

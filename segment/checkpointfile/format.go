@@ -22,14 +22,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // VerifyChecksum checks the content of a checkpoint file against the checksum in its last line, if it has one.
 func VerifyChecksum(b []byte) error {
-	// at is the start of the last line. The search leaves out the final byte, which is the newline that ends that line.
-	at := bytes.LastIndexByte(b[:max(len(b)-1, 0)], '\n') + 1
-	stored, ok := strings.CutPrefix(string(b[at:]), checksumPrefix)
+	// Find the start of the last line. The search leaves out the final byte, which is the newline that ends that line.
+	lastLineStart := bytes.LastIndexByte(b[:max(len(b)-1, 0)], '\n') + 1
+	stored, ok := strings.CutPrefix(string(b[lastLineStart:]), checksumPrefix)
 	if !ok {
 		return nil // the file has no checksum
 	}
 	stored = strings.TrimSpace(stored)
-	if computed := crc32.Checksum(b[:at], castagnoli); stored != strconv.FormatUint(uint64(computed), 10) {
+	if computed := crc32.Checksum(b[:lastLineStart], castagnoli); stored != strconv.FormatUint(uint64(computed), 10) {
 		return fmt.Errorf("stored CRC %s does not match computed CRC %d", stored, computed)
 	}
 	return nil
@@ -88,10 +88,14 @@ func parseEntry(line string) (key Key, offset int64, ok bool) {
 		return Key{}, 0, false
 	}
 	partition, err := strconv.ParseInt(fields[1], 10, 32)
-	if err == nil {
-		offset, err = strconv.ParseInt(fields[2], 10, 64)
+	if err != nil {
+		return Key{}, 0, false
 	}
-	return Key{fields[0], int32(partition)}, offset, err == nil && offset >= 0
+	offset, err = strconv.ParseInt(fields[2], 10, 64)
+	if err != nil || offset < 0 {
+		return Key{}, 0, false
+	}
+	return Key{fields[0], int32(partition)}, offset, true
 }
 
 // format returns the content of a checkpoint file with the entries, sorted, and a checksum.

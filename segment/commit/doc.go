@@ -26,7 +26,7 @@
 //	                                                     +--> later: write-back --> the log's file
 //
 // For example, 100 logs each get 1 KiB while a group is in flight. When that group completes, all 100 go to the journal in one write
-// of 100 KiB, with one flush. A log that has got 1 MiB in the same time writes it to its own file, in parallel with the group.
+// of 100 KiB, with one flush. A log that has received 1 MiB in the same time writes it to its own file, in parallel with the group.
 //
 // # The writer
 //
@@ -34,13 +34,13 @@
 // one completes or a log is pushed. One pass of its loop has four steps:
 //
 //  1. It asks each pushed log what it needs ([Log.Dispatch]). A log with a small commit joins the next group at once.
-//  2. It submits direct commits, then the group, then write-backs, as far as each kind may be in flight.
-//  3. It sleeps in the engine.
+//  2. It submits direct commits, then the group, then write-backs, up to each kind's limit on writes in flight.
+//  3. It sleeps in the engine until a write completes or a log is pushed.
 //  4. It tells the logs of the completed writes ([Log.FinishGroup], [Log.FinishWrite]). They acknowledge their records, and push
 //     themselves again if they have more.
 //
-// A small commit thus takes the log's lock twice, in steps 1 and 4. A log may have to wait for a place in a group or for a
-// direct commit. Only then does the writer call Dispatch again, because the log may have grown or been closed since.
+// A small commit thus takes the log's lock twice, in steps 1 and 4. The writer calls Dispatch a second time only for a log
+// that had to wait for a place in a group or for a direct commit, because that log may have grown or been closed meanwhile.
 //
 // A log that joins a group adds only references to its memory. The bytes must then be copied and checksummed. The writer
 // does that for a group below Options.CopierBytes. A second goroutine, the copier, does it for a larger group, just before
@@ -48,7 +48,7 @@
 //
 // # Backpressure
 //
-// The journal takes bytes faster than write-back can move them on. The bytes occupy memory until their write-back, and room
+// The journal takes bytes faster than write-back can copy them to the logs' files. The bytes occupy memory until their write-back, and room
 // in the journal until a checkpoint. Under overload, the pipeline therefore delays commit groups, which
 // slows the producers down evenly to what the disk sustains:
 //

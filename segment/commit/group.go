@@ -11,33 +11,37 @@ import (
 	"millrace/segment/uring"
 )
 
+// A commit group makes the new bytes of many logs durable with one write to the journal, the log dir's write-ahead log. Each
+// log has one entry in the group. The bytes reach the logs' own files later, by write-back. The functions in this file run
+// on the pipeline's goroutine, which is called the writer.
+
 const (
-	// MaxGroupBytes is the maximum size of a commit group. A log must not ask for a place for a larger entry.
+	// MaxGroupBytes is the maximum size of a commit group. A log must not try to add a larger entry to a group.
 	MaxGroupBytes = 4 << 20
-	// minParallelGroupBytes is the size from which a group is submitted while another is in flight, to keep the disk
-	// busy. A smaller group waits and collects more logs.
+	// minParallelGroupBytes is the size at or above which a group is submitted while another is in flight, to keep the
+	// disk busy. A smaller group waits and collects more logs.
 	minParallelGroupBytes = 1 << 20
 )
 
 // group is one commit group and the write that makes it durable.
 type group struct {
-	op      uring.Op
-	iov     [1]unix.Iovec
-	content *journal.Group
-	members []Log         // the logs that have an entry in content
-	closed  bool          // takes no further members, because the copying of their bytes into content has begun
-	place   journal.Place // where in the journal the group is written
-	begun   time.Time
+	op        uring.Op
+	iov       [1]unix.Iovec
+	content   *journal.Group
+	members   []Log         // the logs that have an entry in content
+	closed    bool          // takes no further members, because the copying of their bytes into content has begun
+	place     journal.Place // where in the journal the group is written
+	startedAt time.Time     // when the write was submitted
 }
 
 // groups holds the commit groups. While up to journal.Depth groups are in flight, the next one is filled from other logs.
 // Only the writer uses it.
 type groups struct {
-	waiting   wait.Queue[Log] // logs that wait for a place in a group
-	filling   *group          // the group that logs join now
-	free      []*group
-	inFlight  int
-	paceTimer *time.Timer // wakes the writer when a paced group is due; nil until first used
+	waitingLogs wait.Queue[Log] // logs that wait for a place in a group
+	filling     *group          // the group that logs join now
+	free        []*group
+	inFlight    int         // the number of groups that are being written
+	paceTimer   *time.Timer // wakes the writer when the pacer's delay of a group is over; nil until first used
 }
 
 // init allocates the groups: one for each write that may be in flight, and one to fill.
@@ -65,7 +69,7 @@ func (s *groups) unmap() {
 	}
 }
 
-func (s *groups) empty() bool { return s.waiting.Len() == 0 && s.filling.content.Empty() }
+func (s *groups) empty() bool { return s.waitingLogs.Len() == 0 && s.filling.content.Empty() }
 
 // startNext takes a free group to fill.
 func (s *groups) startNext() {
@@ -82,7 +86,7 @@ func (s *groups) isReady() bool {
 	return s.inFlight < journal.Depth && s.filling.content.Size() >= minParallelGroupBytes
 }
 
-// wakeAfter wakes the engine after the delay.
+// wakeAfter wakes the writer, which sleeps in the I/O engine, after the delay.
 func (s *groups) wakeAfter(delay time.Duration, e uring.Engine) {
 	if s.paceTimer == nil {
 		s.paceTimer = time.AfterFunc(delay, e.Wake)
@@ -93,10 +97,10 @@ func (s *groups) wakeAfter(delay time.Duration, e uring.Engine) {
 
 // fillGroup dispatches the waiting logs in order, until one of them finds no place in the group being filled.
 func (p *Pipeline) fillGroup() {
-	const isNext = true // no log has waited longer than the head of the queue
-	q := &p.groups.waiting
+	const firstInLine = true // no log has waited longer than the head of the queue
+	q := &p.groups.waitingLogs
 	for q.Len() > 0 {
-		if done := p.dispatch(q.Items()[0], isNext); !done {
+		if dispatched := p.dispatch(q.Items()[0], firstInLine); !dispatched {
 			return // the log stays at the head of the queue, and waits for the next group
 		}
 		q.Pop()
@@ -108,7 +112,7 @@ func (p *Pipeline) fillGroup() {
 // each group therefore waits until as many bytes have reached the files as the previous group had.
 func (p *Pipeline) yieldsToWriteback() bool {
 	writebackIsBehind := p.writes.owedBytes > 0
-	writebackIsQueued := p.writes.writebacks.Len() > 0 // otherwise there is nothing to wait for
+	writebackIsQueued := p.writes.writebackQueue.Len() > 0 // otherwise there is nothing to wait for
 	memoryIsShort := p.pass.Pressure > 0
 	return writebackIsBehind && writebackIsQueued && memoryIsShort
 }
@@ -119,8 +123,9 @@ func (p *Pipeline) submitGroup() bool {
 	if !p.groups.isReady() || p.yieldsToWriteback() {
 		return false
 	}
-	g, j := p.groups.filling, p.opts.Journal
-	// During a checkpoint, the pacer spaces the groups so that the journal's room lasts.
+	g := p.groups.filling
+	j := p.opts.Journal
+	// During a checkpoint, the pacer spaces the groups so that the journal does not fill up before the checkpoint ends.
 	if delay := p.pacer.delay(time.Now()); delay > 0 {
 		p.groups.wakeAfter(delay, p.opts.Engine)
 		return false
@@ -137,7 +142,7 @@ func (p *Pipeline) submitGroup() bool {
 			return false // try again when the groups in flight have completed
 		}
 		// The journal has lost its room since the group was filled, or the log dir is offline. End the group as not
-		// durable. Its logs still have their bytes, and push themselves again.
+		// durable. Its logs still have their bytes, and queue their commits again.
 		const durable = false
 		p.finishGroup(g, durable)
 		return true
@@ -149,11 +154,11 @@ func (p *Pipeline) submitGroup() bool {
 	g.op.Fd, g.op.Off = g.place.Fd, g.place.Offset
 	g.op.Iov, g.op.Bytes = g.iov[:], len(g.place.Bytes)
 	g.op.Durable = true
-	g.begun = time.Now()
+	g.startedAt = time.Now()
 
 	// Record the group's size for the pacer and for yieldsToWriteback, either of which may delay the next group. Then hand
 	// the write to the engine.
-	p.pacer.charge(g.begun, g.content.Size(), j.Remaining(p.opts.Dir.JournalMayGrow()))
+	p.pacer.charge(g.startedAt, g.content.Size(), j.Remaining(p.opts.Dir.JournalMayGrow()))
 	p.writes.owedBytes = g.content.Size()
 	p.groups.inFlight++
 	p.groups.startNext()
@@ -186,7 +191,7 @@ func (p *Pipeline) finishGroup(g *group, durable bool) {
 	g.closed = false
 	for _, l := range g.members {
 		if needsWriteback := l.FinishGroup(p.pass, g.place.Generation, durable); needsWriteback {
-			p.writes.writebacks.Push(l)
+			p.writes.writebackQueue.Push(l)
 		}
 	}
 	clear(g.members)

@@ -9,6 +9,9 @@ import (
 // Log is what the pipeline knows of a log. The pipeline decides when a write runs. The log says which bytes the write
 // covers, and applies its result.
 //
+// A commit makes a log's new bytes durable, in one of two ways. A direct commit writes them to the log's own file. A commit
+// group writes the bytes of many logs to the journal, and a write-back later writes them to each log's file.
+//
 // A log must have at most one commit and one write-back queued or in flight. It queues a commit with Pipeline.Push. It
 // queues a write-back by returning needsWriteback as true from one of the methods, and the pipeline then calls
 // StartWriteback once.
@@ -16,9 +19,10 @@ type Log interface {
 	// Dispatch chooses how to make the queued commit durable. If group is not nil, the log may add its entry to it.
 	// The entry's bytes must not change until FinishGroup.
 	Dispatch(pass Pass, group *journal.Group) (choice Choice, needsWriteback bool)
-	// StartCommit fills in w as a direct commit. If it returns false, the log has cancelled its commit or has pushed itself again.
+	// StartCommit fills in w as a direct commit. If it returns false, the log has canceled its commit, or has
+	// queued it again with Pipeline.Push.
 	StartCommit(pass Pass, w *Write) bool
-	// StartWriteback fills in w as a write-back. If it returns false, the log has cancelled its write-back.
+	// StartWriteback fills in w as a write-back. If it returns false, the log has canceled its write-back.
 	StartWriteback(pass Pass, w *Write) bool
 	// FinishWrite ends a direct commit or a write-back. err is the result of the write.
 	FinishWrite(pass Pass, err error) (needsWriteback bool)
@@ -32,7 +36,7 @@ type Log interface {
 type Choice int8
 
 const (
-	// Cancelled means that the log has nothing to commit now. It pushes itself again when it has.
+	// Cancelled means that the log has nothing to commit now. It calls Pipeline.Push again when it has.
 	Cancelled Choice = iota
 	// JoinedGroup means that the log has added its entry to the group. The pipeline will call FinishGroup.
 	JoinedGroup
@@ -42,7 +46,8 @@ const (
 	NeedsWrite
 )
 
-// Pass is what the writer reads once in a pass of its loop, so that it need not lock the journal and the memory pool for each log.
+// Pass holds the values that the writer, the pipeline's goroutine, reads once in each pass of its loop. The writer thus need
+// not lock the journal and the memory pool for each log.
 type Pass struct {
 	// JournalRoom is the size in bytes of the largest group that the journal can take. A checkpoint can take that room away before the
 	// group is submitted. The group then ends as not durable.

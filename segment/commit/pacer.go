@@ -6,19 +6,19 @@ import (
 )
 
 const (
-	// minPace is the shortest delay that is worth a timer. Small commit groups therefore do not wait.
-	minPace = time.Millisecond
-	// maxPace is the longest that one commit group delays the next.
-	maxPace = 100 * time.Millisecond
+	// minPaceDelay is the shortest delay that is worth a timer. Small commit groups therefore do not wait.
+	minPaceDelay = time.Millisecond
+	// maxPaceDelay is the longest that one commit group delays the next.
+	maxPaceDelay = 100 * time.Millisecond
 )
 
-// pacer spaces commit groups so that the journal's room lasts until the checkpoint in progress frees more. With thousands
-// of logs, a checkpoint takes seconds. Producers would otherwise use up the room at full speed, and then all wait. A load
-// that fits in the room is not delayed. Each checkpoint is expected to take as long as the previous one.
+// pacer delays commit groups so that the journal's free space lasts until the checkpoint in progress frees more. With
+// thousands of logs, a checkpoint takes seconds. Producers would otherwise use up the free space at full speed, and then all
+// wait. A workload that fits in the free space is not delayed. Each checkpoint is expected to take as long as the previous one.
 type pacer struct {
-	running      atomic.Pointer[checkpointTiming] // nil between checkpoints
-	lastDuration time.Duration                    // of the previous checkpoint; used by the goroutine that takes checkpoints
-	next         time.Time                        // the earliest time for the next group; used by the writer only
+	runningCheckpoint atomic.Pointer[checkpointTiming] // nil between checkpoints
+	lastDuration      time.Duration                    // of the previous checkpoint; used by the goroutine that takes checkpoints
+	nextGroupAt       time.Time                        // the earliest time for the next group; used by the writer only
 }
 
 // checkpointTiming is when a checkpoint began, and how long it should take.
@@ -28,32 +28,35 @@ type checkpointTiming struct {
 }
 
 func (p *pacer) checkpointStarted(now time.Time) {
-	p.running.Store(&checkpointTiming{begun: now, expected: p.lastDuration})
+	p.runningCheckpoint.Store(&checkpointTiming{begun: now, expected: p.lastDuration})
 }
 
-func (p *pacer) checkpointEnded(now time.Time) { p.lastDuration = now.Sub(p.running.Swap(nil).begun) }
+func (p *pacer) checkpointEnded(now time.Time) {
+	ended := p.runningCheckpoint.Swap(nil)
+	p.lastDuration = now.Sub(ended.begun)
+}
 
-// charge is called for each submitted group, and delays the next one. bytes is the size of the group, and room is the
-// space that is left in the journal after it. For example, a group that takes a hundredth of the room delays the next by a
-// hundredth of the checkpoint's remaining time.
-func (p *pacer) charge(now time.Time, bytes int, room int64) {
-	c := p.running.Load()
+// charge is called for each submitted group, and delays the next one. groupBytes is the size of the group, and freeBytes is
+// the space that is left in the journal after it. For example, a group that takes a hundredth of the free space delays the next
+// by a hundredth of the checkpoint's remaining time.
+func (p *pacer) charge(now time.Time, groupBytes int, freeBytes int64) {
+	c := p.runningCheckpoint.Load()
 	if c == nil {
 		return
 	}
-	if p.next.Before(now) {
-		p.next = now
+	if p.nextGroupAt.Before(now) {
+		p.nextGroupAt = now
 	}
 	elapsed := now.Sub(c.begun)
 	// The checkpoint may take longer than expected, so assume that at least half of the elapsed time is still to come.
 	remaining := max(c.expected-elapsed, elapsed/2)
-	share := float64(bytes) / float64(room+int64(bytes))
-	p.next = p.next.Add(min(time.Duration(share*float64(remaining)), maxPace))
+	share := float64(groupBytes) / float64(freeBytes+int64(groupBytes))
+	p.nextGroupAt = p.nextGroupAt.Add(min(time.Duration(share*float64(remaining)), maxPaceDelay))
 }
 
 // delay returns how long the next group must wait, or 0.
 func (p *pacer) delay(now time.Time) time.Duration {
-	if wait := p.next.Sub(now); p.running.Load() != nil && wait >= minPace {
+	if wait := p.nextGroupAt.Sub(now); p.runningCheckpoint.Load() != nil && wait >= minPaceDelay {
 		return wait
 	}
 	return 0

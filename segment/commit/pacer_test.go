@@ -34,7 +34,7 @@ func TestOnlyLargeGroupsDuringACheckpointAreDelayed(t *testing.T) {
 	p.checkpointStarted(now)
 	expect(4<<10, 128<<20, 0)
 	now = now.Add(time.Minute)
-	expect(4<<20, 128<<20, maxPace)
+	expect(4<<20, 128<<20, maxPaceDelay)
 	p.checkpointEnded(now)
 	expect(4<<20, 0, 0)
 }

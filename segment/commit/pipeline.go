@@ -26,29 +26,30 @@ type Options struct {
 	CopierBytes int
 }
 
-// Pipeline writes the logs and the journal of one log dir.
+// Pipeline writes the logs and the journal of one log dir. One goroutine, the writer, does that in a loop (see run). One
+// iteration of the loop is a pass. The writer hands its writes to the engine, which performs them asynchronously.
 type Pipeline struct {
 	opts  Options
 	pacer pacer
 
 	mu      sync.Mutex // guards pending and closing
-	pending []Log      // pushed and not yet taken
+	pending []Log      // the logs that were pushed, and that the writer has not taken yet
 	closing bool       // Close was called
 	// sleeping is set while the writer is blocked in the engine or about to be. New work must then wake it.
-	sleeping   atomic.Bool
-	stopped    chan struct{} // closed when the writer has ended
-	dead       atomic.Bool   // the engine failed, so the operations in flight never complete
-	pinged     atomic.Bool   // Ping awaits an answer
-	awaitsDisk atomic.Bool   // the writer is in the engine, with operations in flight
+	sleeping    atomic.Bool
+	stopped     chan struct{} // closed when the writer has ended
+	dead        atomic.Bool   // the engine failed, so the operations in flight never complete
+	pingPending atomic.Bool   // Ping awaits an answer
+	awaitsDisk  atomic.Bool   // the writer is in the engine, with operations in flight
 
 	// Used by the writer only.
-	taken    []Log  // the previous pending list, reused
-	pass     Pass   // the journal's room and the memory pressure, as read for the current pass of the loop
-	writes   writes // the direct commits and write-backs, which go to the logs' own files
-	groups   groups // the commit groups, which go to the journal
-	copier   copier
-	inFlight int         // operations in the engine
-	done     []*uring.Op // operations that the engine has just completed
+	taken        []Log       // the logs that this pass has taken from pending; the two slices swap their memory
+	pass         Pass        // the journal's room and the memory pressure, as read for the current pass of the loop
+	writes       writes      // the direct commits and write-backs, which go to the logs' own files
+	groups       groups      // the commit groups, which go to the journal
+	copier       copier      // the second goroutine, which copies the bytes of large commit groups
+	opsInFlight  int         // operations in the engine
+	completedOps []*uring.Op // operations that the engine has just completed
 }
 
 // Start starts the writer of a new Pipeline.
@@ -111,7 +112,7 @@ func (p *Pipeline) WakeSoon() {
 // as having answered.
 func (p *Pipeline) Ping() (answered bool) {
 	awaitsDisk := p.awaitsDisk.Load()
-	wasUnanswered := p.pinged.Swap(true)
+	wasUnanswered := p.pingPending.Swap(true)
 	p.Wake()
 	return !wasUnanswered || awaitsDisk
 }
@@ -119,8 +120,9 @@ func (p *Pipeline) Ping() (answered bool) {
 // Dead reports whether the engine has failed. The writes in flight then never finish, and their memory must not be reused.
 func (p *Pipeline) Dead() bool { return p.dead.Load() }
 
-// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Commit groups are
-// paced until then. Calls of CheckpointStarted and CheckpointEnded must alternate, and come from one goroutine.
+// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Until then, commit
+// groups are paced: spaced out so that the remaining room lasts. Calls of CheckpointStarted and CheckpointEnded must
+// alternate, and come from one goroutine.
 func (p *Pipeline) CheckpointStarted() { p.pacer.checkpointStarted(time.Now()) }
 
 // CheckpointEnded ends the pacing that CheckpointStarted has begun.
@@ -148,14 +150,15 @@ func (p *Pipeline) run(started chan<- error) {
 		return
 	}
 	p.copier.start(engine)
-	for woken := time.Now(); ; {
-		if p.pinged.Load() { // answer a Ping
-			p.pinged.Store(false)
+	wokenAt := time.Now()
+	for {
+		if p.pingPending.Load() { // answer a Ping
+			p.pingPending.Store(false)
 		}
 		// Steps 1 and 2: dispatch the pushed logs, and start the writes that may start.
 		closing := p.takePending()
 		p.startReady()
-		if p.inFlight == 0 && closing && p.groups.empty() && p.writes.empty() {
+		if p.opsInFlight == 0 && closing && p.groups.empty() && p.writes.empty() {
 			break
 		}
 
@@ -168,18 +171,18 @@ func (p *Pipeline) run(started chan<- error) {
 			}
 			// Wake has cleared the flag and wakes the engine, so the Wait below returns at once.
 		}
-		p.awaitsDisk.Store(p.inFlight > 0)
-		// Wait would also submit the queued operations. Doing that here makes its CPU time count in BusyNs.
+		p.awaitsDisk.Store(p.opsInFlight > 0)
+		// Wait would also submit the queued operations. Submitting them here makes that CPU time count in BusyNs.
 		engine.Submit()
-		p.opts.Stats.BusyNs.Add(int64(time.Since(woken)))
-		p.done, err = engine.Wait(p.done[:0])
-		woken = time.Now()
+		p.opts.Stats.BusyNs.Add(int64(time.Since(wokenAt)))
+		p.completedOps, err = engine.Wait(p.completedOps[:0])
+		wokenAt = time.Now()
 		p.awaitsDisk.Store(false)
 		p.sleeping.Store(false)
 
 		// Step 4: tell the logs of the completed writes.
-		if len(p.done) > 0 {
-			p.finishDone()
+		if len(p.completedOps) > 0 {
+			p.finishCompletedOps()
 		}
 		if err != nil { // Wait failed. Unlike a normal exit, this one leaves the memory mapped; see die.
 			p.copier.stop()
@@ -208,9 +211,9 @@ func (p *Pipeline) takePending() (closing bool) {
 	p.mu.Unlock()
 	p.pass = Pass{JournalRoom: p.opts.Journal.Room(), Pressure: p.opts.Memory.Pressure()}
 	for _, l := range p.taken {
-		isNext := p.groups.waiting.Len() == 0 // no other log waits for a place in a group
-		if done := p.dispatch(l, isNext); !done {
-			p.groups.waiting.Push(l) // fillGroup dispatches it again
+		firstInLine := p.groups.waitingLogs.Len() == 0 // no other log waits for a place in a group
+		if dispatched := p.dispatch(l, firstInLine); !dispatched {
+			p.groups.waitingLogs.Push(l) // fillGroup dispatches it again
 		}
 	}
 	clear(p.taken)
@@ -222,27 +225,27 @@ func (p *Pipeline) takePending() (closing bool) {
 func (p *Pipeline) mustNotSleep(closing bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.pending) > 0 || p.closing != closing || p.pinged.Load()
+	return len(p.pending) > 0 || p.closing != closing || p.pingPending.Load()
 }
 
-// dispatch asks a log how it wants to commit, and adds it to the group being filled or to the queue of direct commits. isNext
-// says that no other log has waited longer for a place in a group. dispatch returns false if the log must wait for such a
-// place, because the group is full or closed, or isNext is false.
-func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
+// dispatch asks a log how it wants to commit, and adds it to the group being filled or to the queue of direct commits.
+// firstInLine says that no other log has waited longer for a place in a group. dispatch returns false if the log must wait for
+// such a place, because the group is full or closed, or firstInLine is false.
+func (p *Pipeline) dispatch(l Log, firstInLine bool) (dispatched bool) {
 	var content *journal.Group // nil if the log may not join the group now
-	if isNext && !p.groups.filling.closed {
+	if firstInLine && !p.groups.filling.closed {
 		content = p.groups.filling.content
 	}
 	choice, needsWriteback := l.Dispatch(p.pass, content)
 	switch choice {
 	case JoinedGroup:
 		p.groups.filling.members = append(p.groups.filling.members, l)
-		p.copier.added(content)
+		p.copier.logAdded(content)
 	case NeedsWrite:
-		p.writes.commits.Push(l)
+		p.writes.commitQueue.Push(l)
 	}
 	if needsWriteback {
-		p.writes.writebacks.Push(l)
+		p.writes.writebackQueue.Push(l)
 	}
 	return choice != NeedsGroup
 }
@@ -252,7 +255,7 @@ func (p *Pipeline) dispatch(l Log, isNext bool) (done bool) {
 func (p *Pipeline) startReady() {
 	for {
 		for p.writes.canStartCommit() {
-			p.startWrite(p.writes.commits.Pop(), directCommit)
+			p.startWrite(p.writes.commitQueue.Pop(), directCommit)
 		}
 		p.fillGroup() // may queue direct commits
 		if submitted := p.submitGroup(); submitted {
@@ -272,7 +275,7 @@ func (p *Pipeline) startReady() {
 // startWritebacks starts the queued write-backs that may be in flight, and reports whether there were any.
 func (p *Pipeline) startWritebacks() (started bool) {
 	for p.writes.canStartWriteback(p.opts.Memory) {
-		p.startWrite(p.writes.writebacks.Pop(), writeback)
+		p.startWrite(p.writes.writebackQueue.Pop(), writeback)
 		started = true
 	}
 	return started
@@ -280,34 +283,34 @@ func (p *Pipeline) startWritebacks() (started bool) {
 
 // launch gives an operation to the engine.
 func (p *Pipeline) launch(op *uring.Op) {
-	p.inFlight++
+	p.opsInFlight++
 	p.opts.Stats.InFlight.Add(1)
 	p.opts.Engine.Queue(op)
 }
 
-// finishDone handles the completed operations.
-func (p *Pipeline) finishDone() {
+// finishCompletedOps handles the completed operations.
+func (p *Pipeline) finishCompletedOps() {
 	// The logs acknowledge their records below, which wakes other goroutines. The scope collects those wake-ups, and
 	// scope.Wake delivers them together.
 	scope := handoff.Begin()
-	for i, op := range p.done {
-		p.inFlight--
+	for i, op := range p.completedOps {
+		p.opsInFlight--
 		switch owner := op.Owner.(type) {
 		case *Write:
-			p.account(op, owner.begun)
+			p.recordStats(op, owner.startedAt)
 			p.finishWrite(owner)
 		case *group:
-			p.account(op, owner.begun)
+			p.recordStats(op, owner.startedAt)
 			p.completeGroup(owner)
 		}
-		p.done[i] = nil
+		p.completedOps[i] = nil
 	}
 	p.opts.Dir.MemoryFreed()
 	scope.Wake()
 }
 
-// account updates the statistics for a finished operation.
-func (p *Pipeline) account(op *uring.Op, begun time.Time) {
+// recordStats updates the statistics for a finished operation.
+func (p *Pipeline) recordStats(op *uring.Op, begun time.Time) {
 	s, now := p.opts.Stats, time.Now()
 	s.InFlight.Add(-1)
 	if op.Durable {

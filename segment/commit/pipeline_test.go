@@ -153,7 +153,7 @@ func TestAPacedGroupIsWrittenAfterItsDelayOrWhenTheCheckpointEnds(t *testing.T) 
 		l := f.newLog()
 		f.pipeline.pacer.lastDuration = 1000 * time.Hour
 		f.pipeline.CheckpointStarted()
-		for _, endDelay := range []func(){func() { time.Sleep(maxPace) }, f.pipeline.CheckpointEnded} {
+		for _, endDelay := range []func(){func() { time.Sleep(maxPaceDelay) }, f.pipeline.CheckpointEnded} {
 			for l.uncommitted() == 0 {
 				l.append(100)
 				f.completeAll()

@@ -17,9 +17,9 @@ type Stats struct {
 	Flushes       atomic.Int64 // durable writes
 	InFlight      atomic.Int64 // writes in flight
 	JournalWrites atomic.Int64 // commit groups written to the journal
-	JournalLogs   atomic.Int64 // logs in those groups, summed
+	JournalLogs   atomic.Int64 // sum of the numbers of logs in those groups
 	JournalBytes  atomic.Int64 // size of those groups with padding, without the zeros that may be written after a group
-	BusyNs        atomic.Int64 // time in which the writer was not asleep
+	BusyNs        atomic.Int64 // time in which the pipeline's goroutine was not asleep
 
 	latency wait.HistogramCounters
 }

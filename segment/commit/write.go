@@ -11,6 +11,14 @@ import (
 	"millrace/segment/uring"
 )
 
+// This file schedules the writes to the logs' own segment files. There are two kinds:
+//
+//   - A direct commit makes a log's new bytes durable by writing them to its file, without the journal.
+//   - A write-back copies bytes to the file that are already durable in the journal, the log dir's write-ahead log. A journal
+//     file can be recycled only after its bytes have been written back.
+//
+// "The writer" is the log dir's goroutine that submits all of these writes.
+
 const (
 	// WriteDepth is how many of the logs' files are written at once. The kernel merges their flushes: with 16 partitions,
 	// a depth of 16 was a sixth to a third faster than 4.
@@ -36,12 +44,13 @@ const (
 type Write struct {
 	op    uring.Op
 	iov   []unix.Iovec
-	block []byte // mapped, and so aligned for direct I/O
-	// newBytes is how much of the write the file did not have before. With direct I/O, a write also repeats and pads partial blocks.
-	newBytes int
-	kind     writeKind
-	log      Log
-	begun    time.Time
+	block []byte // see Block; it comes from mmap, and so is aligned for direct I/O
+	// newBytes is how much of the write the file did not have before. With direct I/O the write can be longer, because it
+	// repeats the start of its first block and pads its last one.
+	newBytes  int
+	kind      writeKind
+	log       Log
+	startedAt time.Time
 }
 
 // Begin starts to describe a write to fd at the byte position off. Calls of Add then supply the data. newBytes is how much
@@ -64,11 +73,11 @@ func (w *Write) Block() []byte { return w.block }
 
 // writes shares a fixed set of Writes between direct commits and write-backs. Only the writer uses it.
 type writes struct {
-	commits            wait.Queue[Log] // logs that wait for a direct commit
-	writebacks         wait.Queue[Log] // logs that wait for a write-back
+	commitQueue        wait.Queue[Log] // logs that wait for a direct commit
+	writebackQueue     wait.Queue[Log] // logs that wait for a write-back
 	free               []*Write
 	writebacksInFlight int
-	// owedBytes is how far write-back is behind the journal: the size of the last commit group, minus what has been written to
+	// owedBytes is how far write-back is behind the journal: the size of the last group commit, minus the bytes written to
 	// the logs' files since. When memory is short, the next group waits until owedBytes is 0 (see yieldsToWriteback).
 	owedBytes int
 }
@@ -87,6 +96,7 @@ func (s *writes) init(depth int) error {
 	return nil
 }
 
+// unmap releases the blocks of the free Writes.
 func (s *writes) unmap() {
 	for _, w := range s.free {
 		_ = unix.Munmap(w.block)
@@ -94,13 +104,14 @@ func (s *writes) unmap() {
 	s.free = nil
 }
 
-func (s *writes) empty() bool { return s.commits.Len()+s.writebacks.Len() == 0 }
+// empty reports whether no log waits for a write.
+func (s *writes) empty() bool { return s.commitQueue.Len()+s.writebackQueue.Len() == 0 }
 
 // canStartCommit reports whether a commit is queued and a Write is free that is not reserved for write-back.
 func (s *writes) canStartCommit() bool {
-	unused := max(reservedWritebacks-s.writebacksInFlight, 0) // the part of their reserve that write-backs are not using
-	reserved := min(s.writebacks.Len(), unused)               // only queued write-backs need it
-	return s.commits.Len() > 0 && len(s.free) > reserved
+	unusedReserve := max(reservedWritebacks-s.writebacksInFlight, 0) // the part of their reserve that write-backs are not using
+	reserved := min(s.writebackQueue.Len(), unusedReserve)           // only queued write-backs need it
+	return s.commitQueue.Len() > 0 && len(s.free) > reserved
 }
 
 // canStartWriteback reports whether a write-back is queued and may start. A write-back may take the last free Write only
@@ -108,7 +119,7 @@ func (s *writes) canStartCommit() bool {
 func (s *writes) canStartWriteback(memory Memory) bool {
 	mayTakeLast := len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
 	hasFreeWrite := len(s.free) > 1 || mayTakeLast
-	if s.writebacks.Len() == 0 || !hasFreeWrite {
+	if s.writebackQueue.Len() == 0 || !hasFreeWrite {
 		return false
 	}
 	return s.writebacksInFlight < writebackDepth || memory.HighUsage()
@@ -135,7 +146,7 @@ func (p *Pipeline) startWrite(l Log, kind writeKind) {
 	w.log, w.kind = l, kind
 	w.op.Iov = w.iov
 	w.op.Durable = kind == directCommit
-	w.begun = time.Now()
+	w.startedAt = time.Now()
 	p.launch(&w.op)
 }
 
@@ -143,7 +154,7 @@ func (p *Pipeline) startWrite(l Log, kind writeKind) {
 func (p *Pipeline) finishWrite(w *Write) {
 	s := &p.writes
 	if needsWriteback := w.log.FinishWrite(p.pass, w.op.Err); needsWriteback {
-		s.writebacks.Push(w.log)
+		s.writebackQueue.Push(w.log)
 	}
 	if w.kind == writeback {
 		s.writebacksInFlight--

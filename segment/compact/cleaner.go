@@ -13,7 +13,8 @@ import (
 )
 
 // This file is the scheduler of compaction: it starts passes and remembers how they ended. A pass compacts one log on one
-// thread. The threads form two lanes (lane.go):
+// thread. As in Kafka, it first reads the keys of the dirty (not yet compacted) segments into an offset map, which has each
+// key's latest offset. The threads form two pools, called lanes (lane.go):
 //
 //   - usualLane has the configured number of threads. It gets more while compaction is behind the producers. The number of
 //     bytes by which compaction is behind is called the debt (debt.go).
@@ -33,16 +34,15 @@ type Config struct {
 type Options struct {
 	// Logs returns the logs to consider. It must be safe to call from any goroutine.
 	Logs func() []*segment.Log
-	// Bound returns the offset below which a log may be compacted: its last stable offset. The default is the durable
-	// offset.
-	Bound func(*segment.Log) int64
-	// KeepsTombstones reports whether another replica may still lack records below Bound. While that is so, no delete
-	// horizon of the log expires. It is called after Bound. The default is false.
+	// LastStableOffset returns the offset below which a log may be compacted. The default is the log's durable offset.
+	LastStableOffset func(*segment.Log) int64
+	// KeepsTombstones reports whether another replica may still lack records below the last stable offset. While that is so,
+	// no delete horizon of the log expires, so its tombstones stay. It is called after LastStableOffset. The default is false.
 	KeepsTombstones func(*segment.Log) bool
 	// AppendedBytes returns the total bytes that were appended to compacted logs. The default is 0.
 	AppendedBytes func() int64
 
-	Config func() Config
+	Config func() Config // returns the current settings
 	Now    func() time.Time
 	// ExpiryMs returns the time, in ms, against which delete horizons and compaction lags are checked. The default is
 	// Now.
@@ -59,27 +59,27 @@ type Cleaner struct {
 	stop     context.CancelFunc
 	wake     chan struct{} // capacity 1; triggers a search for work
 	done     chan struct{} // closed when all passes have ended
-	throttle wait.Throttle
+	throttle wait.Throttle // enforces Config.MaxBytesPerSecond
 
-	read, written atomic.Int64 // bytes
-	mapped        atomic.Int64 // dirty bytes whose keys were read into offset maps; a part of read
-	mapBytes      atomic.Int64 // memory of the running passes' offset maps
+	readBytes, writtenBytes atomic.Int64 // totals of all passes
+	mappedDirtyBytes        atomic.Int64 // dirty bytes whose keys were read into offset maps; a part of readBytes
+	offsetMapBytes          atomic.Int64 // memory of the running passes' offset maps
 
-	busyLogs int // logs that were due or being compacted at the last call of choose; used by run only
+	busyLogCount int // logs that were due or being compacted at the last call of choose; used only by the goroutine of run
 
 	mu        sync.Mutex
-	running   map[*segment.Log]lane
+	running   map[*segment.Log]lane // the logs that are being compacted, and the lanes of their passes
 	histories map[*segment.Log]*history
 	stats     Stats // incomplete: the method Stats adds the values that are kept elsewhere
 }
 
 // history is what the cleaner remembers about the earlier passes over a log.
 type history struct {
-	more    bool      // the last pass ended because its offset map was full
-	failed  error     // error of the last pass, if it made the log uncleanable
-	fails   int       // consecutive failed passes
-	retryAt time.Time // no pass starts before this time
-	lane    lane      // the lane of the next pass
+	needsAnotherPass bool      // the last pass ended because its offset map was full
+	lastFailure      error     // error of the last pass, if it made the log uncleanable
+	failureCount     int       // consecutive failed passes
+	retryAt          time.Time // no pass starts before this time
+	lane             lane      // the lane of the next pass
 }
 
 // Start starts a Cleaner. The caller must close it before closing the log dirs.
@@ -88,8 +88,8 @@ func Start(o Options) *Cleaner {
 		opts: o, wake: make(chan struct{}, 1), done: make(chan struct{}),
 		running: map[*segment.Log]lane{}, histories: map[*segment.Log]*history{},
 	}
-	if c.opts.Bound == nil {
-		c.opts.Bound = (*segment.Log).DurableOffset
+	if c.opts.LastStableOffset == nil {
+		c.opts.LastStableOffset = (*segment.Log).DurableOffset
 	}
 	if c.opts.AppendedBytes == nil {
 		c.opts.AppendedBytes = func() int64 { return 0 }
@@ -119,17 +119,17 @@ func (c *Cleaner) run() {
 	defer close(c.done)
 	var passes sync.WaitGroup
 	defer passes.Wait()
-	var behind debt
-	idle := true // compaction was paused, or a configured thread had no work, when the last sleep began
+	var behind debt // how far compaction is behind the producers
+	idle := true    // compaction was paused, or a configured thread had no work, when the last sleep began
 	for c.ctx.Err() == nil {
 		cfg := c.opts.Config()
-		behind.update(cfg, c.opts.AppendedBytes(), c.mapped.Load(), idle) // an idle cleaner has no debt
+		behind.update(cfg, c.opts.AppendedBytes(), c.mappedDirtyBytes.Load(), idle) // an idle cleaner has no debt
 		for c.ctx.Err() == nil {
 			if started := c.startPass(&passes, cfg, &behind); !started {
 				break
 			}
 		}
-		idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane]
+		idle = cfg.Threads == 0 || c.freeLanes(cfg)[usualLane] // a thread that is still free has found no work
 
 		// Sleep until a pass ends, Wake is called or the pause is over.
 		pause := max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff)
@@ -149,11 +149,11 @@ func (c *Cleaner) run() {
 // startPass starts a pass if a log is due and a thread is free, and reports whether it did. configured is the operator's
 // configuration, without the threads that the debt adds.
 func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *debt) bool {
-	cfg := behind.withThreads(configured, c.busyLogs)
+	cfg := behind.withThreads(configured, c.busyLogCount)
 	free := c.freeLanes(cfg)
 	// A thread that the debt adds must wait until its offset map fits into the total memory. The running passes
 	// may still use all of that memory, because they divided it among fewer threads.
-	if cfg.Threads > configured.Threads && c.mapBytes.Load()+mapShare(cfg, usualLane) > cfg.DedupeBufferBytes {
+	if cfg.Threads > configured.Threads && c.offsetMapBytes.Load()+maxOffsetMapBytes(cfg, usualLane) > cfg.DedupeBufferBytes {
 		free[usualLane] = false
 	}
 	if !free[usualLane] && !free[slowLane] {
@@ -164,16 +164,16 @@ func (c *Cleaner) startPass(passes *sync.WaitGroup, configured Config, behind *d
 		return false
 	}
 	// Count the memory of the pass's offset map before the pass allocates it, so that the next call sees it.
-	mapBytes := entryBytes * mapSlots(mapShare(cfg, job.lane), cfg.LoadFactor, dirtyRecords(job.state))
-	isBehind := behind.bytes >= debtPerThread // the debt calls for at least one more thread
-	c.mapBytes.Add(mapBytes)
+	mapBytes := entryBytes * mapSlots(maxOffsetMapBytes(cfg, job.lane), cfg.LoadFactor, maxDirtyRecords(job.state))
+	isBehind := behind.bytes >= debtBytesPerThread // the debt calls for at least one more thread
+	c.offsetMapBytes.Add(mapBytes)
 	passes.Go(func() {
-		// Only a pass that helps to catch up keeps the normal priority.
+		// Compaction normally runs at a low priority. Only a pass that helps to catch up keeps the normal priority.
 		if catchesUp := isBehind && job.lane != slowLane; !catchesUp {
 			lowerThreadPriority()
 		}
 		c.clean(job, cfg)
-		c.mapBytes.Add(-mapBytes)
+		c.offsetMapBytes.Add(-mapBytes)
 		c.Wake()
 	})
 	return true
@@ -194,21 +194,21 @@ func (c *Cleaner) clean(job candidate, cfg Config) {
 		log: job.log, state: job.state, lane: job.lane,
 		nowMs: began.UnixMilli(), expiryMs: job.expiryMs,
 	}
-	more, err := p.run() // more: the offset map filled up, so the log needs another pass
+	needsAnotherPass, err := p.run() // another pass is needed if the offset map has filled up
 	c.mu.Lock()
 	delete(c.running, job.log)
 	h := c.historyOf(job.log)
-	h.more = more && err == nil
-	previousFailure := h.failed
+	h.needsAnotherPass = needsAnotherPass && err == nil
+	previousFailure := h.lastFailure
 	c.recordResult(h, err)
-	isFirstFailure := h.failed != nil && previousFailure == nil
+	isFirstFailure := h.lastFailure != nil && previousFailure == nil
 	c.mu.Unlock()
 
 	// Report the result. There is no message for a pass that was merely interrupted, as by Close.
 	log := c.opts.Logger.With("topic", job.log.Topic(), "partition", job.log.Partition())
 	switch {
 	case err == nil:
-		log.Debug("compacted log", "from", job.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
+		log.Debug("compacted log", "from", job.state.FirstDirty, "to", p.offsets.lastOffset+1, "more", needsAnotherPass)
 	case errors.Is(err, errExpands):
 		log.Info("log is very highly compressed; compacting it on a separate thread")
 	case isFirstFailure: // only the first failure in a row is logged
@@ -228,7 +228,7 @@ func (c *Cleaner) recordResult(h *history, err error) {
 	case err == nil:
 		c.stats.Runs++
 		c.stats.LastRun = now
-		h.failed, h.fails = nil, 0
+		h.lastFailure, h.failureCount = nil, 0
 	case errors.Is(err, errExpands):
 		h.lane = slowLane // the log is very highly compressed; it is retried without a pause
 	case errors.Is(err, segment.ErrSegmentGone), errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrDirOffline),
@@ -241,9 +241,9 @@ func (c *Cleaner) recordResult(h *history, err error) {
 		h.retryAt = now.Add(retryBackoff.First)
 	default:
 		c.stats.Failures++
-		h.failed = err
-		h.retryAt = now.Add(retryBackoff.Delay(h.fails))
-		h.fails++
+		h.lastFailure = err
+		h.retryAt = now.Add(retryBackoff.Delay(h.failureCount))
+		h.failureCount++
 	}
 }
 

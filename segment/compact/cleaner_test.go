@@ -233,7 +233,7 @@ func TestTombstonesExpireByTheExpiryClock(t *testing.T) {
 	h.compact()
 	expiry := h.nowMs()
 	h.advance(3650 * day) // the wall clock leaps
-	c := &Cleaner{opts: Options{Bound: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: func() int64 { return expiry }}}
+	c := &Cleaner{opts: Options{LastStableOffset: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: func() int64 { return expiry }}}
 	if x, err := c.evaluate(h.log); x.due || err != nil {
 		t.Errorf("due before the horizon: %v", err)
 	}
@@ -251,8 +251,8 @@ func TestTransientErrorsDoNotMarkALogUncleanable(t *testing.T) {
 		for range 3 {
 			c.recordResult(m, err)
 		}
-		if m.failed != nil || m.retryAt.Sub(now) > retryBackoff.First {
-			t.Errorf("%v: failed %v, tried again in %v", err, m.failed, m.retryAt.Sub(now))
+		if m.lastFailure != nil || m.retryAt.Sub(now) > retryBackoff.First {
+			t.Errorf("%v: failed %v, tried again in %v", err, m.lastFailure, m.retryAt.Sub(now))
 		}
 	}
 }

@@ -3,8 +3,8 @@ package compact
 import "math"
 
 const (
-	// debtPerThread is the number of bytes by which compaction falls behind before it gets one more thread.
-	debtPerThread = 256 << 20
+	// debtBytesPerThread is the number of bytes by which compaction falls behind before it gets one more thread.
+	debtBytesPerThread = 256 << 20
 	// maxCatchUpThreads is the most threads that compaction uses to catch up. That many threads take enough of a
 	// saturated disk to slow the producers down to the speed of compaction.
 	maxCatchUpThreads = 12
@@ -16,17 +16,19 @@ const (
 // A large backlog alone, such as the one after compaction was turned on, is no debt. Such a backlog shrinks without more
 // threads, and more threads would only raise the latency of commits.
 type debt struct {
-	bytes            int64
-	appended, mapped int64 // the totals at the last update
+	bytes int64 // the debt: how much more was appended than compaction has read
+
+	lastAppendedBytes, lastMappedBytes int64 // the arguments of the last call of update
 }
 
-// update recomputes the debt from two totals: the bytes that were appended to compacted logs, and the dirty bytes that passes have
-// read into their offset maps. wasIdle says that one of the configured threads has had no work since the last update.
+// update recomputes the debt from two running totals. appended is the bytes that were appended to compacted logs. mapped is the
+// dirty bytes that compaction has read to build its offset maps.
+// wasIdle says that one of the configured threads has had no work since the last update.
 func (d *debt) update(configured Config, appended, mapped int64, wasIdle bool) {
-	d.bytes += (appended - d.appended) - (mapped - d.mapped)
-	d.bytes = min(max(d.bytes, 0), maxCatchUpThreads*debtPerThread)
-	d.appended, d.mapped = appended, mapped
-	// The default rate is the largest float64, which stands for no limit.
+	d.bytes += (appended - d.lastAppendedBytes) - (mapped - d.lastMappedBytes)
+	d.bytes = min(max(d.bytes, 0), maxCatchUpThreads*debtBytesPerThread)
+	d.lastAppendedBytes, d.lastMappedBytes = appended, mapped
+	// The default of MaxBytesPerSecond is the largest float64. Any rate at or above math.MaxInt64 counts as no limit.
 	isLimited := configured.MaxBytesPerSecond > 0 && configured.MaxBytesPerSecond < math.MaxInt64
 	// With an idle thread, compaction is not behind. And an operator who limits or pauses compaction wants it slow.
 	if wasIdle || isLimited || configured.Threads == 0 {
@@ -39,7 +41,9 @@ func (d *debt) update(configured Config, appended, mapped int64, wasIdle bool) {
 // the memory for offset maps does not.
 func (d *debt) withThreads(configured Config, busyLogs int) Config {
 	cfg := configured
-	if threads := min(cfg.Threads+int(d.bytes/debtPerThread), maxCatchUpThreads, busyLogs); threads > cfg.Threads {
+	extraThreads := int(d.bytes / debtBytesPerThread)
+	threads := min(cfg.Threads+extraThreads, maxCatchUpThreads, busyLogs)
+	if threads > cfg.Threads {
 		cfg.IOBufferBytes = cfg.IOBufferBytes / cfg.Threads * threads // smaller writes would make each thread slower
 		cfg.Threads = threads
 	}

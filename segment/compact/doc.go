@@ -15,6 +15,8 @@
 //	[ seg | seg | seg | seg ]  [ seg | seg | seg | seg | seg ]  [ seg | active )
 //	                           ^ FirstDirty        ^ end
 //
+// Clean segments have been compacted before, and dirty ones have not.
+//
 // A pass first reads the dirty segments into an offset map from the hash of each key to its last offset. If the map
 // fills up, the pass ends at that record, even inside a batch, and the next pass continues from there. Every pass
 // advances by at least one record. The pass then rewrites all segments below its end, in groups of at most
@@ -31,9 +33,9 @@
 //     delete.retention.ms later (KIP-534). Unlike in Kafka, no horizon expires while a replica is out of sync: that
 //     replica would miss the tombstone and keep the deleted record.
 //   - a transaction marker while any batch of the transaction remains, and then until a delete horizon of its own.
-//   - the last record that consumers can read, even if it is an expired tombstone or marker. Kafka keeps that record because
-//     it does not roll a log without a write, and programs that load a table wait for it.
-//   - every batch.ResetMarker.
+//   - the last record that consumers can read, even if it is an expired tombstone or marker. Programs that load a topic
+//     into a table wait for that record. In Kafka it stays in the active segment, because a log rolls only on a write.
+//   - every batch.ResetMarker, the marker at which a log forgets all its producers.
 //   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
 //     log. Outside transactions a producer may retry any of its last five batches, so, unlike Kafka, a pass keeps all five
 //     headers.
@@ -41,9 +43,9 @@
 // Offsets never change, and a rewritten batch keeps its base and last offset, so a consumer's position reaches the end
 // of the log.
 //
-// Unlike Kafka, a pass also keeps at least the header of the last batch of each group. There are then gaps between
-// batches but never between segments, so recovery detects a lost segment in a compacted log too. Consumers are not sent
-// these empty batches; see segment.ForConsumer.
+// Unlike Kafka, a pass also keeps at least the header of the last batch in each group of segments. There are then offset
+// gaps between batches but never between segments, so recovery detects a lost segment in a compacted log too. Consumers
+// are not sent these empty batches; see segment.ForConsumer.
 //
 // # Highly compressed logs
 //

@@ -6,22 +6,24 @@ import (
 	"millrace/segment"
 )
 
-// lane says on which threads a log is compacted. A segment of highly compressed batches can take hours, during which no
-// other log would get the thread. So such logs are compacted one at a time, on a thread of their own.
+// lane says on which threads a log is compacted. Compacting a segment of highly compressed batches can take hours, during
+// which no other log would get the thread. So such logs are compacted one at a time, on a thread of their own.
 type lane uint8
 
 const (
-	usualLane lane = iota // the Config.Threads threads
-	slowLane
+	usualLane lane = iota // the regular compaction threads; Config.Threads is their number
+	slowLane              // one extra thread, for highly compressed logs
 )
 
 const (
-	// A log moves to the slow lane when the records that a pass has processed take more than
-	// usualRatio*storedBytes + maxExpansionBytes bytes, where storedBytes is what the pass has read from disk.
-	usualRatio        = 100
-	maxExpansionBytes = 256 << 20
-	// recordCost is added to the size of each record. The fixed work for one record takes about as long as processing that many bytes.
-	recordCost = 64
+	// A log moves to the slow lane when, during one compaction pass over it,
+	//
+	//	decompressed bytes of the records > usualCompressionRatio * bytes read from disk + maxExpansionBytes
+	usualCompressionRatio = 100
+	maxExpansionBytes     = 256 << 20
+	// recordCostBytes is added to the decompressed size of each record. The fixed work for one record takes about as long as
+	// processing that many bytes.
+	recordCostBytes = 64
 	// slowDedupeBytes bounds the offset map of the slow lane, which is in addition to Config.DedupeBufferBytes.
 	slowDedupeBytes = 16 << 20
 )
@@ -34,13 +36,13 @@ var errExpands = errors.New("the log expands too much for the usual threads")
 func (c *Cleaner) freeLanes(cfg Config) [slowLane + 1]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var running [slowLane + 1]int
-	for _, in := range c.running {
-		running[in]++
+	var running [slowLane + 1]int // the number of passes in each lane
+	for _, passLane := range c.running {
+		running[passLane]++
 	}
 	anySlow := false
-	for _, m := range c.histories {
-		anySlow = anySlow || m.lane == slowLane
+	for _, logHistory := range c.histories {
+		anySlow = anySlow || logHistory.lane == slowLane
 	}
 	return [...]bool{
 		usualLane: running[usualLane] < cfg.Threads,
@@ -52,8 +54,8 @@ func (c *Cleaner) freeLanes(cfg Config) [slowLane + 1]bool {
 func (c *Cleaner) laneOf(l *segment.Log) lane {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m := c.histories[l]; m != nil {
-		return m.lane
+	if logHistory := c.histories[l]; logHistory != nil {
+		return logHistory.lane
 	}
 	return usualLane
 }

@@ -16,19 +16,19 @@ const entryBytes = 24
 // Go heap. Each map has its own hash seeds, so an attacker cannot construct colliding keys. The probability of a chance
 // collision among 50 million keys is 2^-77. An offsetMap is not safe for concurrent use.
 type offsetMap struct {
-	mem   []byte
-	table []entry
-	used  int
-	limit int // maximum of used
-	seeds [2]maphash.Seed
-	// latest is the last offset that the map covers. Later records are not compacted. The code that fills the map sets it
-	// (pass.go).
-	latest int64
+	mem      []byte  // the mapped memory
+	table    []entry // the same memory, as entries
+	keyCount int
+	maxKeys  int // the map is full when keyCount reaches it
+	seeds    [2]maphash.Seed
+	// lastOffset is the last offset of the log that the map covers. Later records are not compacted. The code that fills the
+	// map sets it (pass.go).
+	lastOffset int64
 }
 
 type entry struct {
-	a, b        uint64 // the two halves of the key's hash
-	offsetPlus1 uint64 // 0 in a free entry, so that newly mapped memory is an empty table
+	hashA, hashB uint64 // the two halves of the key's hash
+	offsetPlus1  uint64 // 0 in a free entry, so that newly mapped memory is an empty table
 }
 
 // newOffsetMap creates a map that uses at most maxBytes of memory, or less if that is enough for the given number of
@@ -42,10 +42,10 @@ func newOffsetMap(maxBytes int64, loadFactor float64, records int64) (*offsetMap
 	// Lookups are random accesses, so with small pages nearly every one would miss the TLB.
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
 	return &offsetMap{
-		mem:   mem,
-		table: unsafe.Slice((*entry)(unsafe.Pointer(&mem[0])), slots),
-		limit: int(min(max(int64(float64(slots)*loadFactor), 1), slots-1)), // always leaves a free entry; see find
-		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		mem:     mem,
+		table:   unsafe.Slice((*entry)(unsafe.Pointer(&mem[0])), slots),
+		maxKeys: int(min(max(int64(float64(slots)*loadFactor), 1), slots-1)), // always leaves a free entry; see find
+		seeds:   [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
 	}, nil
 }
 
@@ -68,15 +68,15 @@ func (m *offsetMap) close() {
 
 // find returns the entry of key, or the free entry where it belongs, and the key's hash. It probes linearly, and
 // terminates because at least one entry is always free.
-func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
-	a, b = maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)
-	at, _ := bits.Mul64(a, uint64(len(m.table))) // scales the hash to [0, len(m.table)) without a division
+func (m *offsetMap) find(key []byte) (e *entry, hashA, hashB uint64) {
+	hashA, hashB = maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)
+	at, _ := bits.Mul64(hashA, uint64(len(m.table))) // scales the hash to [0, len(m.table)) without a division
 	for {
 		e = &m.table[at]
 		isFree := e.offsetPlus1 == 0
-		matches := e.a == a && e.b == b
+		matches := e.hashA == hashA && e.hashB == hashB
 		if isFree || matches {
-			return e, a, b
+			return e, hashA, hashB
 		}
 		if at++; at == uint64(len(m.table)) {
 			at = 0
@@ -87,14 +87,14 @@ func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 // put records the offset of key. Offsets must increase from call to call. put returns false if the key is new and the map
 // is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
-	e, a, b := m.find(key)
+	e, hashA, hashB := m.find(key)
 	if e.offsetPlus1 == 0 {
-		if m.used >= m.limit {
+		if m.keyCount >= m.maxKeys {
 			return false
 		}
-		m.used++
+		m.keyCount++
 	}
-	*e = entry{a, b, uint64(offset) + 1}
+	*e = entry{hashA, hashB, uint64(offset) + 1}
 	return true
 }
 

@@ -16,7 +16,7 @@ func TestOffsetMapKeepsTheLastOffsetUntilItIsFull(t *testing.T) {
 	for round := range int64(3) {
 		for i := range keys * 9 / 10 {
 			if !m.put(key(i), round*keys+int64(i)) {
-				t.Fatalf("full with %d keys", m.used)
+				t.Fatalf("full with %d keys", m.keyCount)
 			}
 		}
 	}
@@ -53,8 +53,8 @@ func TestOffsetMapIsNoLargerThanItHasToBe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.limit < c.atLeast || m.limit >= len(m.table) || len(m.mem) > c.atMost {
-			t.Errorf("%+v: %d keys in %d bytes", c, m.limit, len(m.mem))
+		if m.maxKeys < c.atLeast || m.maxKeys >= len(m.table) || len(m.mem) > c.atMost {
+			t.Errorf("%+v: %d keys in %d bytes", c, m.maxKeys, len(m.mem))
 		}
 		m.close()
 	}
@@ -69,7 +69,7 @@ func BenchmarkOffsetMap(b *testing.B) {
 	key := make([]byte, 0, 32)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		key = fmt.Appendf(key[:0], "key-%d", i%m.limit)
+		key = fmt.Appendf(key[:0], "key-%d", i%m.maxKeys)
 		m.put(key, int64(i))
 	}
 }

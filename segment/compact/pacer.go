@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A pass keeps a core busy, and must not delay produce requests. A low thread priority is not enough: a virtual CPU
+// A compaction pass keeps a core busy, and must not delay produce requests. A low thread priority is not enough: a virtual CPU
 // that computes without pause may handle interrupts only at its next timer tick. When that CPU served the disk, commits
 // of other partitions took 8 ms instead of 0.5 ms. So a pass also sleeps briefly at short intervals.
 const (

@@ -14,6 +14,9 @@ import (
 // map. That map has the latest offset of each key. The pass then rewrites the segments without the superseded records.
 //
 // A delete horizon is the time after which the tombstones and transaction markers of a batch may be removed.
+//
+// A pass runs in one of two lanes. The usual lane is the normal cleaner threads. The slow lane is an extra thread for logs
+// that are very highly compressed, and thus take long to decompress.
 type pass struct {
 	cleaner  *Cleaner
 	ctx      context.Context
@@ -23,26 +26,27 @@ type pass struct {
 	nowMs    int64             // the time from which new delete horizons are counted
 	expiryMs int64             // delete horizons up to this time have expired
 
-	offsets   *offsetMap                   // offsets.latest is the last offset of the log that the map covers
+	offsets   *offsetMap                   // offsets.lastOffset is the last offset of the log that the map covers
 	producers map[int64]segment.LastRecord // the last batches of the active producers, by producer ID
 	horizonMs int64                        // earliest delete horizon of a kept batch
 	buf       []byte                       // reused for each rewritten batch
-	pacer     pacer                        // makes the pass sleep briefly at short intervals
-	slot      batch.Slot                   // bounds the memory for decompression, and may wait for it
-	lane      lane                         // usualLane, or slowLane, which is an extra thread for highly compressed logs
-	// expansion is the decompressed size of the records so far, minus usualRatio times their size on disk. Above
-	// maxExpansionBytes, the log belongs in the slow lane.
-	expansion int64
+	pacer     pacer                        // inserts short sleeps, so that the pass does not delay produce requests
+	slot      batch.Slot                   // the pass's access to the limited memory for decompression
+	lane      lane                         // usualLane or slowLane
+	// expansionBytes is by how much the records so far expand more than is usual: their decompressed size, minus
+	// usualCompressionRatio times their size on disk. Above maxExpansionBytes, the log belongs in the slow lane.
+	expansionBytes int64
 }
 
-// run performs the pass. more reports that the offset map filled up before the end of the dirty segments.
-func (p *pass) run() (more bool, err error) {
+// run performs the pass. mapFull reports that the offset map filled up before the end of the dirty segments, so that the log
+// needs another pass.
+func (p *pass) run() (mapFull bool, err error) {
 	p.slot = p.log.Dir().NewSlot()
 	// Record durably that the log may have gaps in its offsets from now on, and then fill the offset map.
 	if err := p.log.Compaction().Begin(p.state.FirstDirty); err != nil {
 		return false, err
 	}
-	more, err = p.readKeys()
+	mapFull, err = p.readKeys()
 	defer p.offsets.close()
 	if err != nil {
 		return false, err
@@ -54,49 +58,49 @@ func (p *pass) run() (more bool, err error) {
 	for _, r := range p.log.LastRecords(nil) {
 		p.producers[r.ProducerID] = r
 	}
-	end := p.offsets.latest + 1
+	end := p.offsets.lastOffset + 1
 	// Each group of segments becomes one segment. All groups share txns, because a transaction may span groups.
 	txns := newTransactions()
-	for _, group := range p.groups(end) {
+	for _, group := range p.groupSegments(end) {
 		if err := p.compact(group, txns); err != nil {
 			return false, err
 		}
 	}
 	// Record durably where the next pass begins, and when the next tombstone or marker expires.
-	return more, p.log.Compaction().End(end, p.horizonMs)
+	return mapFull, p.log.Compaction().End(end, p.horizonMs)
 }
 
-// readKeys creates the offset map and fills it from the dirty segments. more reports that the map filled up.
-func (p *pass) readKeys() (more bool, err error) {
+// readKeys creates the offset map and fills it from the dirty segments. mapFull reports that the map filled up.
+func (p *pass) readKeys() (mapFull bool, err error) {
 	from := p.state.FirstDirty
-	p.offsets, err = newOffsetMap(mapShare(p.cfg, p.lane), p.cfg.LoadFactor, dirtyRecords(p.state))
+	p.offsets, err = newOffsetMap(maxOffsetMapBytes(p.cfg, p.lane), p.cfg.LoadFactor, maxDirtyRecords(p.state))
 	if err != nil {
 		p.offsets = &offsetMap{} // run closes the map even after an error
 		return false, err
 	}
-	p.offsets.latest = from - 1 // nothing is covered yet
+	p.offsets.lastOffset = from - 1 // nothing is covered yet
 	txns := newTransactions()
 	for _, s := range p.state.Segments {
 		if s.NextOffset <= from {
 			continue
 		}
-		if err := p.expect(txns, s); err != nil {
+		if err := p.loadAborted(txns, s); err != nil {
 			return false, err
 		}
 		err := s.Scan(from, func(b batch.Batch) error { return p.mapKeys(b, txns) })
-		if errors.Is(err, errFull) {
+		if errors.Is(err, errMapFull) {
 			return true, nil
 		}
 		if err != nil {
 			return false, err
 		}
-		p.offsets.latest = s.NextOffset - 1
+		p.offsets.lastOffset = s.NextOffset - 1
 	}
 	return false, nil
 }
 
-// mapShare returns the most memory, in bytes, that one pass may use for its offset map.
-func mapShare(cfg Config, passLane lane) int64 {
+// maxOffsetMapBytes returns the most memory that one pass may use for its offset map.
+func maxOffsetMapBytes(cfg Config, passLane lane) int64 {
 	share := cfg.DedupeBufferBytes / int64(max(cfg.Threads, 1))
 	if passLane == slowLane {
 		return min(share, slowDedupeBytes)
@@ -104,33 +108,33 @@ func mapShare(cfg Config, passLane lane) int64 {
 	return share
 }
 
-// dirtyRecords returns how many records the dirty segments have at most.
-func dirtyRecords(state segment.Cleanable) int64 {
+// maxDirtyRecords returns how many records the dirty segments have at most.
+func maxDirtyRecords(state segment.Cleanable) int64 {
 	if n := len(state.Segments); n > 0 {
 		return max(state.Segments[n-1].NextOffset-state.FirstDirty, 0)
 	}
 	return 0
 }
 
-// errFull ends a scan because the offset map is full.
-var errFull = errors.New("offset map is full")
+// errMapFull ends a scan because the offset map is full.
+var errMapFull = errors.New("offset map is full")
 
-// mapKeys adds the keys of b to the offset map and advances offsets.latest. It returns errFull if a key did not fit.
-// offsets.latest is then the offset just before that record.
+// mapKeys adds the keys of b to the offset map and advances offsets.lastOffset. It returns errMapFull if a key did not fit.
+// offsets.lastOffset is then the offset just before that record.
 func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
-	if err := p.account(len(b), 0 /* written */); err != nil {
+	if err := p.countAndThrottle(len(b), 0 /* written */); err != nil {
 		return err
 	}
-	p.cleaner.mapped.Add(int64(len(b)))
-	v, err := txns.read(b)
+	p.cleaner.mappedDirtyBytes.Add(int64(len(b)))
+	txnVerdict, err := txns.read(b)
 	if err != nil {
 		return err
 	}
 	m := p.offsets
-	// Skip a marker, which has no user keys. Any other batch that is discardable is aborted. Skip that too, because an aborted
-	// record must not supersede an earlier record of its key.
-	if b.IsControl() || v == discardable {
-		m.latest = max(m.latest, b.LastOffset())
+	// Skip a marker, which has no user keys. Skip an aborted batch too, because an aborted record must not supersede an earlier
+	// record of its key. For a batch that is not a marker, the verdict discardable means that it is aborted.
+	if b.IsControl() || txnVerdict == discardable {
+		m.lastOffset = max(m.lastOffset, b.LastOffset())
 		return nil
 	}
 	full := false
@@ -143,7 +147,7 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 		}
 		if fits := m.put(r.Key, offset); !fits {
 			full = true
-			m.latest = offset - 1
+			m.lastOffset = offset - 1
 		}
 		return nil
 	})
@@ -151,9 +155,9 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) error {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	if full {
-		return errFull
+		return errMapFull
 	}
-	m.latest = max(m.latest, b.LastOffset())
+	m.lastOffset = max(m.lastOffset, b.LastOffset())
 	return nil
 }
 
@@ -162,14 +166,14 @@ func (p *pass) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	return p.slot.Do(b, func(limit int) error { return batch.ForEach(b, limit, f) })
 }
 
-// countRecord adds the size of r, plus a fixed recordCost, to p.expansion. It sleeps briefly if the pacer says so.
+// countRecord adds the size of r, plus a fixed recordCostBytes, to p.expansionBytes. It sleeps briefly if the pacer says so.
 func (p *pass) countRecord(r *batch.Record) {
-	p.expansion += int64(recordCost + len(r.Key) + len(r.Value) + len(r.RawHeaders))
+	p.expansionBytes += int64(recordCostBytes + len(r.Key) + len(r.Value) + len(r.RawHeaders))
 	p.pacer.countRecord()
 }
 
-// expect tells txns which transactions of s will abort. It must be called before s is scanned.
-func (p *pass) expect(txns *transactions, s segment.Sealed) error {
+// loadAborted tells txns which transactions of s will abort. It must be called before s is scanned.
+func (p *pass) loadAborted(txns *transactions, s segment.Sealed) error {
 	list, err := s.Aborted(nil)
 	if err != nil {
 		return err
@@ -178,13 +182,13 @@ func (p *pass) expect(txns *transactions, s segment.Sealed) error {
 	return nil
 }
 
-// groups divides the segments below end into groups that each become one segment. A group fits in segment.bytes and in
+// groupSegments divides the segments below end into groups that each become one segment. A group fits in segment.bytes and in
 // segment.index.bytes, and its relative offsets fit in 32 bits.
-func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
+func (p *pass) groupSegments(end int64) (groups [][]segment.Sealed) {
 	c := &p.state.Config
-	// maxIndexed is about how many log bytes a full offset index covers. An entry takes 8 bytes, and two entries are at
+	// maxIndexedBytes is about how many log bytes a full offset index covers. An entry takes 8 bytes, and two entries are at
 	// least IndexStride log bytes apart.
-	maxIndexed := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
+	maxIndexedBytes := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
 	var size int64 // of the last group
 	for _, s := range p.state.Segments {
 		if s.BaseOffset >= end {
@@ -193,7 +197,7 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 		n := len(groups)
 		if n > 0 {
 			size += s.Size
-			sizeFits := size <= int64(c.SegmentBytes) && size <= maxIndexed
+			sizeFits := size <= int64(c.SegmentBytes) && size <= maxIndexedBytes
 			offsetsFit := s.NextOffset-1-groups[n-1][0].BaseOffset <= math.MaxInt32
 			if sizeFits && offsetsFit {
 				groups[n-1] = append(groups[n-1], s)
@@ -206,13 +210,13 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	return groups
 }
 
-// account counts bytes read and written, and waits as long as the pacer and the throttle require. It returns errExpands if
-// the pass must end because the log belongs in the slow lane.
-func (p *pass) account(read, written int) error {
-	p.cleaner.read.Add(int64(read))
-	p.cleaner.written.Add(int64(written))
-	p.expansion -= usualRatio * int64(read)
-	if p.expansion > maxExpansionBytes && p.lane == usualLane {
+// countAndThrottle counts bytes read and written, and waits as long as the pacer and the throttle require. It returns
+// errExpands if the pass must end because the log belongs in the slow lane.
+func (p *pass) countAndThrottle(read, written int) error {
+	p.cleaner.readBytes.Add(int64(read))
+	p.cleaner.writtenBytes.Add(int64(written))
+	p.expansionBytes -= usualCompressionRatio * int64(read)
+	if p.expansionBytes > maxExpansionBytes && p.lane == usualLane {
 		return errExpands
 	}
 	p.pacer.yield()

@@ -8,9 +8,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// This file is the second half of a pass. With the offset map complete, it copies the batches of each group of segments
-// to a new segment and applies the rules under "What is kept" in doc.go. In a batch that has a delete horizon, the base
-// timestamp is that horizon (KIP-534).
+// This file is the second half of a pass, which is one compaction of a log. The first half has built the offset map, which
+// has the latest offset of each key. The second half copies the batches of each group of segments to a new segment, and
+// applies the rules under "What is kept" in doc.go.
+//
+// A delete horizon is the time after which the tombstones or the transaction marker of a batch may be removed. In a batch that
+// has a delete horizon, the base timestamp is that horizon (KIP-534).
 
 // compact rewrites a group of segments as one segment and swaps it in.
 func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
@@ -18,19 +21,19 @@ func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 	if err != nil {
 		return err
 	}
-	defer out.Discard()           // does nothing after a successful Replace
-	txns.keep = out.AppendAborted // aborted transactions whose markers stay go into the new transaction index
-	g := groupPass{pass: p, out: out, txns: txns, end: group[len(group)-1].NextOffset}
+	defer out.Discard()                    // does nothing after a successful Replace
+	txns.appendToIndex = out.AppendAborted // aborted transactions whose markers stay go into the new transaction index
+	g := groupPass{pass: p, out: out, txns: txns, endOffset: group[len(group)-1].NextOffset}
 	for _, s := range group {
-		if err := p.expect(txns, s); err != nil { // tells txns which transactions of s will abort
+		if err := p.loadAborted(txns, s); err != nil { // tells txns which transactions of s will abort
 			return err
 		}
-		if err := s.Scan(s.BaseOffset, g.batch); err != nil {
+		if err := s.Scan(s.BaseOffset, g.rewriteBatch); err != nil {
 			return err
 		}
 	}
 	// Keep the old segment if the rewrite is identical to it.
-	needsPadding := g.next != g.end // the batches end before g.end, and Replace would add an empty batch up to there
+	needsPadding := g.nextOffset != g.endOffset // the batches end before the group does, so Replace would add an empty batch to fill the gap
 	if len(group) == 1 && !g.changed && !needsPadding {
 		return nil
 	}
@@ -40,49 +43,49 @@ func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 // groupPass is the state of rewriting one group.
 type groupPass struct {
 	*pass
-	out     *segment.Cleaned
-	txns    *transactions
-	end     int64 // one past the last offset of the group
-	next    int64 // one past the last offset read
-	changed bool  // a batch was removed or rewritten
+	out        *segment.Cleaned
+	txns       *transactions
+	endOffset  int64 // one past the last offset of the group
+	nextOffset int64 // one past the last offset read
+	changed    bool  // a batch was removed or rewritten
 }
 
-// batch is called with each batch b of the group, and writes the part of b that is kept.
-func (g *groupPass) batch(b batch.Batch) error {
-	g.next = b.NextOffset()
-	g.out.Passed(b.LeaderEpoch()) // if Replace pads the segment with an empty batch, that batch gets the last epoch
+// rewriteBatch is called with each batch b of the group, and writes the part of b that is kept.
+func (g *groupPass) rewriteBatch(b batch.Batch) error {
+	g.nextOffset = b.NextOffset()
+	g.out.NoteEpoch(b.LeaderEpoch()) // if Replace pads the segment with an empty batch, that batch gets the last epoch
 	v, err := g.txns.read(b)
 	if err != nil {
 		return err
 	}
-	left, err := g.filter(b, v)
+	kept, err := g.filter(b, v)
 	if err != nil {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	// filter returns b itself, not a copy, if it keeps b unchanged.
-	isUnchanged := len(left) == len(b) && &left[0] == &b[0]
+	isUnchanged := len(kept) == len(b) && &kept[0] == &b[0]
 	if !isUnchanged {
 		g.changed = true
 	}
-	if left == nil { // b is removed; account counts the bytes that were read, and applies the throttle
+	if kept == nil { // b is removed, but the bytes that were read still count against the throttle
 		const written = 0
-		return g.account(len(b), written)
+		return g.countAndThrottle(len(b), written)
 	}
-	g.txns.markKept(left)
+	g.txns.markKept(kept)
 	// Track the earliest delete horizon, because its expiry makes the cleaner schedule another pass. A horizon that this
 	// pass has set always counts, even if it has already expired (delete.retention.ms=0). An older horizon that has
 	// expired does not count: this pass has removed what it could, and further passes would change nothing.
 	horizonIsNew := !b.HasDeleteHorizon()
-	if left.HasDeleteHorizon() && (horizonIsNew || left.BaseTimestamp() > g.expiryMs) {
-		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
+	if kept.HasDeleteHorizon() && (horizonIsNew || kept.BaseTimestamp() > g.expiryMs) {
+		g.horizonMs = min(g.horizonMs, kept.BaseTimestamp())
 	}
-	if err := g.out.Append(left); err != nil {
+	if err := g.out.Append(kept); err != nil {
 		return err
 	}
-	return g.account(len(b), len(left))
+	return g.countAndThrottle(len(b), len(kept))
 }
 
-// filter returns the part of b that is kept, or nil. The result is valid until the next call. v is one of:
+// filter returns the part of b that is kept, or nil. The result is valid until the next call. v is the verdict on b's transaction:
 //
 //	needed       the transaction of b, if it has one, gives no reason to remove b
 //	orphaned     b is a marker whose transaction loses its last batch in this pass
@@ -94,43 +97,43 @@ func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	isLastReadable := b.NextOffset() == g.state.End // state.End is the offset up to which consumers can read
 	keepsMarker := b.IsControl() && (!expired || isLastReadable)
 	if v == discardable && !keepsMarker {
-		return g.header(b), nil // nil, unless the header is still needed
+		return g.headerIfNeeded(b), nil
 	}
-	if b.BaseOffset() > g.offsets.latest { // the offset map does not cover b, so a later pass compacts it
+	if b.BaseOffset() > g.offsets.lastOffset { // the offset map does not cover b, so a later pass compacts it
 		return b, nil
 	}
 	// Filter the records. Retain gives the batch a delete horizon if it has none yet, and if it keeps a tombstone or
-	// o.Expires is set.
+	// o.ForceHorizon is set.
 	o := batch.RetainOptions{
 		HorizonMs: g.nowMs + min(g.state.Config.DeleteRetentionMs, math.MaxInt64-g.nowMs), // min prevents an overflow
-		Level:     g.level(b.Codec()),
+		Level:     g.compressionLevel(b.Codec()),
 	}
 	if b.IsControl() {
 		o.Keep = func(*batch.Record) bool { return true }
-		o.Expires = v != needed // no batch of the marker's transaction remains
+		o.ForceHorizon = v != needed // no batch of the marker's transaction remains
 	} else {
-		o.Keep = func(r *batch.Record) bool { return g.keeps(b, r, expired) }
+		o.Keep = func(r *batch.Record) bool { return g.keepsRecord(b, r, expired) }
 	}
-	var left batch.Batch
-	var kept int32
-	// The slot grants memory for decompression, and limit is how much.
+	var kept batch.Batch
+	var keptRecords int32
+	// g.slot bounds the memory for decompression, and may wait for it. limit is how much Retain may use.
 	err := g.slot.Do(b, func(limit int) (err error) {
 		o.Limit = limit
-		left, kept, err = batch.Retain(g.buf[:0], b, o)
+		kept, keptRecords, err = batch.Retain(g.buf[:0], b, o)
 		return err
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case kept == 0:
-		return g.header(b), nil
+	case keptRecords == 0:
+		return g.headerIfNeeded(b), nil
 	}
-	g.keepBuffer(left, b)
-	return left, nil
+	g.reuseBuffer(kept, b)
+	return kept, nil
 }
 
-// level returns the topic's compression level for a codec, or the default level if the topic sets none.
-func (g *groupPass) level(c batch.Codec) int {
+// compressionLevel returns the topic's compression level for a codec, or the default level if the topic sets none.
+func (g *groupPass) compressionLevel(c batch.Codec) int {
 	levels := g.state.Config.CompressionLevels
 	if int(c) >= len(levels) || levels[c] == 0 {
 		return batch.DefaultLevel
@@ -138,12 +141,12 @@ func (g *groupPass) level(c batch.Codec) int {
 	return levels[c]
 }
 
-// keeps reports whether r is kept. expired is set if the delete horizon of b has passed.
-func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
+// keepsRecord reports whether the record r of the batch b is kept. expired is set if the delete horizon of b has passed.
+func (g *groupPass) keepsRecord(b batch.Batch, r *batch.Record, expired bool) bool {
 	g.countRecord(r)
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
-	case offset > g.offsets.latest: // the offset map does not cover r
+	case offset > g.offsets.lastOffset: // the offset map does not cover r
 		return true
 	case offset == g.state.End-1: // the last record that consumers can read
 		return true
@@ -156,19 +159,19 @@ func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
 	return offset >= g.offsets.get(r.Key)
 }
 
-// header returns b without its records if its header must be kept, and nil otherwise. The header of the group's last batch
-// is kept so that no gap opens between segments. A header that holds producer state is kept so that the state can be
+// headerIfNeeded returns b without its records if its header must be kept, and nil otherwise. The header of the group's last
+// batch is kept so that no gap opens between segments. A header that holds producer state is kept so that the state can be
 // rebuilt from the log.
-func (g *groupPass) header(b batch.Batch) batch.Batch {
-	if b.NextOffset() != g.end && !g.holdsProducerState(b) {
+func (g *groupPass) headerIfNeeded(b batch.Batch) batch.Batch {
+	if b.NextOffset() != g.endOffset && !g.holdsProducerState(b) {
 		return nil
 	}
 	if b.Count() == 0 {
 		return b
 	}
-	left := batch.Empty(g.buf[:0], b)
-	g.keepBuffer(left, b)
-	return left
+	kept := batch.Empty(g.buf[:0], b)
+	g.reuseBuffer(kept, b)
+	return kept
 }
 
 // holdsProducerState reports whether the state of an active producer comes from b.
@@ -187,9 +190,9 @@ func (g *groupPass) holdsProducerState(b batch.Batch) bool {
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 
-// keepBuffer reuses the memory of left for the next batch, unless left is b itself.
-func (g *groupPass) keepBuffer(left, b batch.Batch) {
-	if &left[0] != &b[0] {
-		g.buf = left[:0]
+// reuseBuffer reuses the memory of kept for the next batch, unless kept is b itself.
+func (g *groupPass) reuseBuffer(kept, b batch.Batch) {
+	if &kept[0] != &b[0] {
+		g.buf = kept[:0]
 	}
 }

@@ -508,7 +508,7 @@ func TestExpiredTombstonesAreRemovedFromAnIdleLog(t *testing.T) {
 	h.open()
 	h.say("a=1", "a- b=1", "c-")
 	h.roll(h.parse("z=1"))
-	c := &Cleaner{opts: Options{Bound: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: h.nowMs}}
+	c := &Cleaner{opts: Options{LastStableOffset: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: h.nowMs}}
 	passes := 0
 	for ; passes < 10; passes++ {
 		x, err := c.evaluate(h.log)

@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// Stats is a snapshot of the cleaner's counters since it started.
+// Stats is a snapshot of the cleaner's counters since it started. A pass is one compaction of one log.
 type Stats struct {
 	Runs          int64 // successful passes
 	Failures      int64 // passes that failed and made their log uncleanable
@@ -22,10 +22,10 @@ func (c *Cleaner) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.stats
-	s.ReadBytes, s.WrittenBytes = c.read.Load(), c.written.Load()
+	s.ReadBytes, s.WrittenBytes = c.readBytes.Load(), c.writtenBytes.Load()
 	s.Active = len(c.running)
-	for _, m := range c.histories {
-		if m.failed != nil {
+	for _, h := range c.histories {
+		if h.lastFailure != nil {
 			s.Uncleanable++
 		}
 	}

@@ -10,52 +10,53 @@ import (
 	"millrace/segment/batch"
 )
 
-// transactions tracks the transactions of a log while its batches are read in order, and classifies each batch. A pass
-// needs that to remove aborted records, and to keep a marker for as long as any batch of its transaction remains.
+// transactions tracks the transactions of a log while its batches are read in order, and classifies each batch. A
+// compaction pass needs that to remove aborted records, and to keep a marker for as long as any batch of its transaction remains.
 //
 // The transaction index says in advance which transactions abort. The caller passes the index's entries to expect before
 // each segment, calls read for each batch, and calls markKept for each batch that it writes to the new segment.
 type transactions struct {
-	upcoming   []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
-	aborted    map[int64]*transaction         // open transactions that will abort, by producer ID
-	committing map[int64]*transaction         // open transactions that are in no transaction index, and so should commit
-	keep       func(segment.AbortedTxn) error // adds an aborted transaction to the new index; may be nil
+	upcomingAborts []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
+	aborting       map[int64]*transaction         // open transactions that will abort, by producer ID
+	committing     map[int64]*transaction         // open transactions that are in no transaction index, and so should commit
+	appendToIndex  func(segment.AbortedTxn) error // adds an entry to the new segment's transaction index; may be nil
 }
 
 // transaction is a transaction whose marker has not been read yet. AbortedTxn is set only if the transaction will abort.
 type transaction struct {
 	segment.AbortedTxn
-	seen       bool // one of its batches was read
-	hasRecords bool // one of those batches had records
-	kept       bool // one of those batches is kept
+	hasBatches   bool // one of its batches was read
+	hasRecords   bool // one of those batches had records
+	hasKeptBatch bool // one of those batches is kept
 }
 
 func newTransactions() *transactions {
-	return &transactions{aborted: map[int64]*transaction{}, committing: map[int64]*transaction{}}
+	return &transactions{aborting: map[int64]*transaction{}, committing: map[int64]*transaction{}}
 }
 
 // expect adds the aborted transactions of the next segment. A transaction may be added once for each segment that it
 // spans.
 func (t *transactions) expect(list []segment.AbortedTxn) {
-	t.upcoming = append(t.upcoming, list...)
-	slices.SortFunc(t.upcoming, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	t.upcomingAborts = append(t.upcomingAborts, list...)
+	slices.SortFunc(t.upcomingAborts, func(a, b segment.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 }
 
-// begin moves the aborted transactions to which b may belong from t.upcoming to t.aborted.
+// advanceTo moves the aborted transactions to which the batch b may belong from t.upcomingAborts to t.aborting.
 //
 // Reading may start inside a segment, after the marker of an aborted transaction. That marker is then never read, so the
-// producer's later batches would count as aborted too. begin therefore drops the transactions that have ended before b.
-func (t *transactions) begin(b batch.Batch) {
-	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() { // it has ended before b
-		delete(t.aborted, b.ProducerID())
+// producer's later batches would count as aborted too. advanceTo therefore drops the transactions that have ended
+// before b.
+func (t *transactions) advanceTo(b batch.Batch) {
+	if a := t.aborting[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() { // it has ended before b
+		delete(t.aborting, b.ProducerID())
 	}
-	for len(t.upcoming) > 0 && t.upcoming[0].FirstOffset <= b.LastOffset() {
-		next := t.upcoming[0]
-		t.upcoming = t.upcoming[1:]
-		// Skip a transaction that has ended before b. Also skip one that is in t.aborted already: it spans segments, and
+	for len(t.upcomingAborts) > 0 && t.upcomingAborts[0].FirstOffset <= b.LastOffset() {
+		next := t.upcomingAborts[0]
+		t.upcomingAborts = t.upcomingAborts[1:]
+		// Skip a transaction that has ended before b. Also skip one that is in t.aborting already: it spans segments, and
 		// must keep its state.
-		if next.LastOffset >= b.BaseOffset() && t.aborted[next.ProducerID] == nil {
-			t.aborted[next.ProducerID] = &transaction{AbortedTxn: next}
+		if next.LastOffset >= b.BaseOffset() && t.aborting[next.ProducerID] == nil {
+			t.aborting[next.ProducerID] = &transaction{AbortedTxn: next}
 		}
 	}
 }
@@ -71,35 +72,35 @@ const (
 
 // read updates the state with b and returns the verdict on it.
 func (t *transactions) read(b batch.Batch) (verdict, error) {
-	t.begin(b)
+	t.advanceTo(b)
 	switch {
 	case b.IsControl():
-		return t.marker(b)
+		return t.readMarker(b)
 	case !b.IsTransactional():
 		return needed, nil
 	}
 	id := b.ProducerID()
-	if a := t.aborted[id]; a != nil {
-		a.seen = true
+	if a := t.aborting[id]; a != nil {
+		a.hasBatches = true
 		return discardable, nil
 	}
 	if t.committing[id] == nil {
 		t.committing[id] = &transaction{}
 	}
-	x := t.committing[id]
-	x.seen = true
-	x.hasRecords = x.hasRecords || b.Count() > 0
+	txn := t.committing[id]
+	txn.hasBatches = true
+	txn.hasRecords = txn.hasRecords || b.Count() > 0
 	return needed, nil
 }
 
-// markKept records that at least the header of b is kept.
+// markKept records that b, or at least its header, is written to the new segment. The marker of its transaction must then stay.
 func (t *transactions) markKept(b batch.Batch) {
 	if b.IsControl() || !b.IsTransactional() {
 		return
 	}
-	for _, x := range []*transaction{t.aborted[b.ProducerID()], t.committing[b.ProducerID()]} {
-		if x != nil {
-			x.kept = true
+	for _, txn := range []*transaction{t.aborting[b.ProducerID()], t.committing[b.ProducerID()]} {
+		if txn != nil {
+			txn.hasKeptBatch = true
 		}
 	}
 }
@@ -113,8 +114,8 @@ const (
 // maxMarkerBytes bounds the records of a control batch.
 const maxMarkerBytes = 1 << 20
 
-// marker returns the verdict on the control batch b, and ends the transaction that b commits or aborts.
-func (t *transactions) marker(b batch.Batch) (verdict, error) {
+// readMarker returns the verdict on the control batch b, and ends the transaction that b commits or aborts.
+func (t *transactions) readMarker(b batch.Batch) (verdict, error) {
 	if b.IsResetMarker() {
 		// A reset marker makes a log forget all earlier producers. Without the marker, a replica that copies the log
 		// would remember them.
@@ -138,14 +139,14 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 		return needed, nil // an unknown control record is kept
 	}
 	// End the producer's open transaction. txn is the transaction that b ends: from t.committing for a commit, and from
-	// t.aborted for an abort.
+	// t.aborting for an abort.
 	id := b.ProducerID()
 	txn := t.committing[id]
 	delete(t.committing, id)
 	if kind == abortMarker {
 		readAsCommitted := txn != nil && txn.hasRecords
-		txn = t.aborted[id]
-		delete(t.aborted, id)
+		txn = t.aborting[id]
+		delete(t.aborting, id)
 		if txn == nil && readAsCommitted {
 			// The index did not announce this abort, so the transaction's records were treated as committed. Going on
 			// would expose them to read_committed consumers.
@@ -153,13 +154,13 @@ func (t *transactions) marker(b batch.Batch) (verdict, error) {
 				segment.ErrCorrupt, id, b.BaseOffset())
 		}
 	}
-	if txn == nil || !txn.seen { // no batch of the transaction is left in what was read
+	if txn == nil || !txn.hasBatches { // no batch of the transaction is left in what was read
 		return discardable, nil
 	}
-	if kind == abortMarker && t.keep != nil {
-		err = t.keep(txn.AbortedTxn) // the marker stays for now, so its index entry stays too
+	if kind == abortMarker && t.appendToIndex != nil {
+		err = t.appendToIndex(txn.AbortedTxn) // the marker stays for now, so its index entry stays too
 	}
-	if txn.kept {
+	if txn.hasKeptBatch {
 		return needed, err
 	}
 	return orphaned, err

@@ -32,7 +32,8 @@ type Options struct {
 	FS     vfs.FS
 	Queue  *iosched.Queue // each truncation and removal waits here, so that it does not delay commits
 	Logger *slog.Logger
-	// AppendedBytes returns the number of bytes that were appended to the log dir so far. Deletion keeps pace with it.
+	// AppendedBytes returns the number of bytes that were appended to the log dir so far. The Deleter truncates in
+	// larger steps while that number grows quickly, so that deletion keeps up with appends.
 	AppendedBytes func() int64
 	// OwnsFile reports whether a file name is one of the caller's. When a scheduled path is a symbolic link to a
 	// directory, only such files are deleted from that directory, which may be the root of a disk or hold other data.
@@ -44,17 +45,17 @@ type Options struct {
 // Deleter deletes the files of one log dir.
 type Deleter struct {
 	opts Options
-	quit chan struct{}
-	wake chan struct{} // capacity 1
-	done chan struct{}
+	quit chan struct{} // closed by Close
+	wake chan struct{} // makes the goroutine look for due jobs; capacity 1
+	done chan struct{} // closed when the goroutine has ended
 
-	// appendedAtStep is Options.AppendedBytes at the last truncation, or when the goroutine woke up. The bytes appended
-	// since then set the size of the next truncation. Only the Deleter's goroutine uses it.
+	// appendedAtStep is Options.AppendedBytes at the last truncation, or when the goroutine woke up. The more bytes were
+	// appended since then, the more the next truncation frees. Only the Deleter's goroutine uses it.
 	appendedAtStep int64
 
 	mu        sync.Mutex
 	expedited atomic.Bool // Expedite is in effect: ignore delays and Options.Queue; written under mu
-	jobs      []*job      // including the one in progress
+	jobs      []*job      // all scheduled jobs, including the one in progress
 }
 
 // job is a set of paths that are due at the same time.
@@ -110,8 +111,8 @@ func (d *Deleter) PendingDirs() map[string]bool {
 	return dirs
 }
 
-// NextDue returns the time until the next deletion is due, but at most an hour.
-func (d *Deleter) NextDue() time.Duration {
+// UntilNextDue returns the time until the next deletion is due, but at most an hour.
+func (d *Deleter) UntilNextDue() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next := time.Hour
@@ -138,12 +139,12 @@ func (d *Deleter) run() {
 				return
 			}
 		}
-		timer.Reset(d.NextDue())
+		timer.Reset(d.UntilNextDue())
 	}
 }
 
-// dueJob returns a job that is due. After Expedite all jobs are due, and once none is left, dueJob ends that state and
-// calls OnExpedited. It returns nil if no job is due.
+// dueJob returns a job that is due, or nil if there is none. After Expedite all jobs are due. Once no job is left, dueJob
+// also clears d.expedited and calls OnExpedited.
 func (d *Deleter) dueJob() *job {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -194,14 +195,14 @@ func (d *Deleter) runJob(j *job) error {
 func (d *Deleter) removeOrRetry(path string) {
 	_, linked := vfs.LinkedDir(path)
 	if err := d.remove(path); vfs.IsOutOfFiles(err) && !linked {
-		// Schedule(retryDelay, path) would not do, because Expedite must not shorten this delay.
+		// Use a timer instead of Schedule(retryDelay, path). After Expedite, Schedule's delay is ignored, and the retry would spin.
 		time.AfterFunc(retryDelay, func() { d.Schedule(0, path) })
 	} else if err != nil {
 		d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
 	}
 }
 
-// reschedule keeps a job for the paths that are left, or ends it if there are none.
+// reschedule makes the job due again after retryDelay, with the paths that are left. If there are none, it removes the job.
 func (d *Deleter) reschedule(j *job, left []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,14 +14,16 @@ import (
 func (d *Deleter) remove(path string) error {
 	disk := d.opts.FS
 	if target, ok := vfs.LinkedDir(path); ok {
+		// Remove as many files as possible, and report the errors together.
 		files, err := d.ownFiles(target)
 		for _, file := range files {
 			err = errors.Join(err, disk.Remove(file))
 		}
-		if err = errors.Join(err, vfs.SyncDir(disk, target)); err != nil {
+		err = errors.Join(err, vfs.SyncDir(disk, target))
+		if err != nil {
 			return err
 		}
-		_ = disk.Remove(target) // fails if it holds other files or is a mount point
+		_ = disk.Remove(target) // the directory stays if it holds other files or is a mount point
 	}
 	return disk.RemoveAll(path)
 }

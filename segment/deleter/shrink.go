@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// StepBytes is how much is truncated at a time, and larger steps are multiples of it. It must be a multiple of the
+	// StepBytes is the unit of truncation: each step cuts a file to a multiple of it. It must be a multiple of the
 	// largest folio (a run of pages that the page cache manages as one), so that no truncation ends inside a folio. The
 	// kernel would zero the truncated part of that folio, even while a socket is still sending from it.
 	StepBytes = 2 << 20
 	// Deletion frees at least paceFactor bytes for each byte that is appended, so that a backlog of files shrinks.
 	paceFactor = 2
-	// maxPageBytes is the largest page size at which files are truncated. With larger pages a folio may exceed StepBytes.
+	// maxPageBytes is the largest memory page size with which truncation is safe. With larger pages a folio may exceed StepBytes.
 	maxPageBytes = 4096
 	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
 	minShrinkBytes = 4 * StepBytes
 )
 
-// shrink truncates the large files at or below path. It returns errInUse if it had to skip an open file, and errClosed
-// if it was interrupted. Other errors are ignored, because the removal that follows reports them.
+// shrink truncates the large files at or below path step by step, so that their removal does not free many blocks at once. It
+// returns errInUse if it had to skip an open file, and errClosed if it was interrupted. Other errors are ignored, because
+// the removal that follows reports them.
 func (d *Deleter) shrink(path string) error {
 	var inUse error
 	visit := func(path string, e fs.DirEntry, err error) error {
@@ -73,18 +74,18 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 	if err := unix.Fstat(fd, &st); err != nil || st.Nlink != 1 {
 		return nil // another hard link, such as a backup, needs the content
 	}
-	only, err := onlyDescriptor(fd)
+	exclusive, err := isOnlyDescriptor(fd)
 	if err != nil {
 		return nil
 	}
-	if !only {
+	if !exclusive {
 		return errInUse
 	}
 	var truncateErr error
 	for size > 0 && !d.expedited.Load() {
-		// The new size is the largest multiple of StepBytes that frees more than the owed bytes.
-		owed := d.takeOwedBytes()
-		size = max(size-owed-1, 0) &^ (StepBytes - 1)
+		// The new size is the largest multiple of StepBytes that frees more than minFreed bytes.
+		minFreed := d.takeBytesToFree()
+		size = max(size-minFreed-1, 0) &^ (StepBytes - 1)
 		if err := d.step(func() { truncateErr = d.opts.FS.Truncate(fd, size) }); err != nil {
 			return err // errClosed
 		}
@@ -95,18 +96,18 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 	return nil
 }
 
-// takeOwedBytes returns how much the next step must free at least, so that deletion outpaces the appends since the previous
-// call. A disk that writes a gigabyte in a second would otherwise fill faster than steps of StepBytes can free it. Under a
-// light load, the result is small.
-func (d *Deleter) takeOwedBytes() int64 {
+// takeBytesToFree returns how much the next step must free at least: paceFactor times the bytes that were appended to logs
+// since the previous call. Deletion thus outpaces the appends. A disk that writes a gigabyte in a second would otherwise fill
+// faster than steps of StepBytes can free it. Under a light load the result is small, and a step frees about StepBytes.
+func (d *Deleter) takeBytesToFree() int64 {
 	before := d.appendedAtStep
 	d.appendedAtStep = d.opts.AppendedBytes()
 	return paceFactor * (d.appendedAtStep - before)
 }
 
-// onlyDescriptor reports whether fd, which is open for writing, is the only open descriptor of its file. The kernel
+// isOnlyDescriptor reports whether fd, which is open for writing, is the only open descriptor of its file. The kernel
 // grants a write lease only in that case.
-func onlyDescriptor(fd int) (bool, error) {
+func isOnlyDescriptor(fd int) (bool, error) {
 	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK)
 	if errors.Is(err, unix.EAGAIN) {
 		return false, nil

@@ -32,7 +32,8 @@ var (
 )
 
 // lockTimeout is how long Lock waits for a lock that may still belong to a killed process. The kernel releases such a lock
-// only when the process's last asynchronous writes have completed, so that they cannot overwrite new data (see uring.New).
+// only when the process's last asynchronous writes have completed (see uring.New). Those writes thus cannot overwrite the
+// data of the next process.
 const lockTimeout = 3 * time.Second
 
 // Lock locks a log dir until the returned file is closed. It returns ErrLocked if the log dir is in use.
@@ -142,7 +143,7 @@ func ReadProperties(path string) (map[string]string, error) {
 }
 
 // EnsureTopicID checks that a partition directory has the given topic ID. If it has none, EnsureTopicID writes the
-// file without syncing it.
+// PartitionFile without syncing it.
 func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
 	path := filepath.Join(dir, PartitionFile)
 	id := base64.RawURLEncoding.EncodeToString(topicID[:])
@@ -160,7 +161,8 @@ func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
 		return vfs.Replace(disk, path, content, syncNow)
 	}
 	found := topicIDIn(b)
-	if raw, err := base64.RawURLEncoding.DecodeString(found); err != nil || !bytes.Equal(raw, topicID[:]) {
+	raw, err := base64.RawURLEncoding.DecodeString(found)
+	if err != nil || !bytes.Equal(raw, topicID[:]) {
 		return fmt.Errorf("%s: has topic ID %q, expected %q", path, found, id)
 	}
 	return nil

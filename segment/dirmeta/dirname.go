@@ -56,11 +56,11 @@ func ParseFuture(name string) (partition int32, ok bool) {
 	return int32(p), err == nil
 }
 
-// DeletedName returns a new, unique name that marks the directory name as deleted.
+// DeletedName returns NAME.RANDOM-delete, a new, unique name that marks a directory as deleted.
 func DeletedName(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
 
-// IsDeleted reports whether name has the form of a result of DeletedName. The suffix -delete is not enough, so that a
-// directory that an operator has named orders-0.do-not-delete is left alone.
+// IsDeleted reports whether name has the form of a result of DeletedName. It requires the random ID as well as the suffix
+// -delete, so that a directory that an operator has named orders-0.do-not-delete is left alone.
 func IsDeleted(name string) bool { return deletedNamePattern.MatchString(name) }
 
 // OrphanName returns NAME.orphan-NANOS, the name under which a partition directory is set aside. nanos is the Unix time in

@@ -6,8 +6,8 @@
 //	TOPIC-PARTITION.HEXID-delete    a partition that is being deleted
 //	TOPIC-PARTITION.orphan-NANOS    a partition that is not in the metadata, set aside for the operator
 //
-// The first three are Kafka's. A partition's name can be as long as the file system allows, so the others shorten it
-// where necessary.
+// The first three forms are Kafka's. TOPIC-PARTITION alone can be as long as the file system allows for a name, so the forms
+// with a suffix shorten it where necessary.
 //
 // The package has no state. Any goroutine may call it, but the functions for files wait for the disk.
 package dirmeta

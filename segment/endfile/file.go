@@ -18,7 +18,8 @@ import (
 // ErrFlush is wrapped by the error of a failed flush. The content on disk is unknown from then on.
 var ErrFlush = errors.New("failed to flush")
 
-// File is the file of end offsets. It exists from the first Update or Write that has something to store.
+// File stores the end offset of each partition of a log dir, as one record for each partition. The file on disk is created
+// by the first Update or Write that has something to store.
 //
 // File keeps an image of the whole file in memory. Set and Remove change the image and mark its page as dirty. Update
 // writes the dirty pages, and Write also flushes them.
@@ -26,25 +27,25 @@ type File struct {
 	fs   vfs.FS
 	path string
 
-	writeMu    sync.Mutex      // guards the fields up to mu; taken before mu
-	fd         int             // -1 while the file is not open
-	filePages  int             // pages that the file already has; overwriting them needs no disk space
-	unsynced   bool            // a page was written since the last successful flush
-	nameSynced bool            // the file's directory entry is durable
-	failure    error           // of a failed flush, or os.ErrClosed; every later Write returns it
-	page       [pageBytes]byte // a copy of the page being written, so that mu is not held meanwhile
+	writeMu        sync.Mutex      // guards the fields up to mu; taken before mu
+	fd             int             // -1 while the file is not open
+	filePages      int             // pages that the file already has; overwriting them needs no disk space
+	unsynced       bool            // a page was written since the last successful flush
+	dirEntrySynced bool            // the file's directory entry is durable
+	failure        error           // the error of a failed flush, or os.ErrClosed; every later Write returns it
+	page           [pageBytes]byte // a copy of the page being written, so that mu is not held meanwhile
 
-	mu      sync.Mutex                 // never held across a file system call
-	content []byte                     // the image of the file, in whole pages
-	dirty   []bool                     // by page
-	used    int                        // the position after the last record
-	records map[checkpointfile.Key]int // the position of each partition's record in content
-	free    map[int][]int              // positions of removed records, by their size
+	mu            sync.Mutex                 // never held across a file system call
+	content       []byte                     // the image of the file, in whole pages
+	dirtyPages    []bool                     // for each page, whether it has changes that are not written yet
+	recordsEnd    int                        // the position after the last record
+	positions     map[checkpointfile.Key]int // the position of each partition's record in content
+	freePositions map[int][]int              // positions of removed records, by their size
 	// removals counts the calls of Remove that found a record, and durableRemovals those that are on disk.
 	removals, durableRemovals int
 }
 
-// Load reads the file at path. A missing file has no entries.
+// Load reads the file at path. A missing file has no records.
 func Load(fs vfs.FS, path string) (*File, error) {
 	content, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -58,95 +59,96 @@ func Load(fs vfs.FS, path string) (*File, error) {
 // parse builds the image from the valid records in content. It leaves out corrupt records, and any record of a partition
 // after its first. It marks all pages as dirty, because the last process may have left them in the page cache only.
 func (f *File) parse(content []byte) {
-	f.records, f.free = map[checkpointfile.Key]int{}, map[int][]int{}
+	f.positions = map[checkpointfile.Key]int{}
+	f.freePositions = map[int][]int{}
 	f.filePages = (len(content) + pageBytes - 1) / pageBytes
 	f.content = make([]byte, f.filePages*pageBytes)
-	f.dirty = slices.Repeat([]bool{true}, f.filePages)
+	f.dirtyPages = slices.Repeat([]bool{true}, f.filePages)
 	padding := make([]byte, len(f.content)-len(content)) // up to a whole page
 	content = append(content, padding...)
 	for at := 0; at < len(content); {
 		sectorEnd := at + sectorBytes - at%sectorBytes // a record ends within its sector
 		key, ok := decode(content[at:sectorEnd])
-		if _, seen := f.records[key]; !ok || seen {
+		if _, seen := f.positions[key]; !ok || seen {
 			at += recordAlign // try the next position at which a record can begin
 			continue
 		}
 		encode(f.content[at:], key, offsetOf(content[at:]))
-		f.records[key] = at
+		f.positions[key] = at
 		at += recordBytes(len(key.Topic))
-		f.used = at
+		f.recordsEnd = at
 	}
 }
 
-// Get returns the offset of a partition, and whether it has an entry.
+// Get returns the offset of a partition, and whether it has a record.
 func (f *File) Get(topic string, partition int32) (int64, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at, ok := f.records[checkpointfile.Key{Topic: topic, Partition: partition}]
+	at, ok := f.positions[checkpointfile.Key{Topic: topic, Partition: partition}]
 	if !ok {
 		return 0, false
 	}
 	return offsetOf(f.content[at:]), true
 }
 
-// Set changes an entry in memory. The topic must not be longer than a file name.
+// Set sets the offset of a partition in memory. The topic must not be longer than a file name.
 func (f *File) Set(topic string, partition int32, offset int64) {
 	key := checkpointfile.Key{Topic: topic, Partition: partition}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at, ok := f.records[key]
+	at, ok := f.positions[key]
 	if !ok {
 		at = f.allocate(recordBytes(len(topic)))
-		f.records[key] = at
+		f.positions[key] = at
 	}
 	encode(f.content[at:], key, offset)
-	f.dirty[at/pageBytes] = true
+	f.dirtyPages[at/pageBytes] = true
 }
 
 // allocate returns the position for a new record: that of a removed record of the same size, or else one after the last
 // record. f.mu must be held.
 func (f *File) allocate(size int) (at int) {
-	if free := f.free[size]; len(free) > 0 {
-		f.free[size] = free[:len(free)-1]
+	if free := f.freePositions[size]; len(free) > 0 {
+		f.freePositions[size] = free[:len(free)-1]
 		return free[len(free)-1]
 	}
-	if rest := sectorBytes - f.used%sectorBytes; rest < size {
-		f.used += rest // a record must not cross a sector boundary
+	if rest := sectorBytes - f.recordsEnd%sectorBytes; rest < size {
+		f.recordsEnd += rest // a record must not cross a sector boundary
 	}
-	at = f.used
-	f.used += size
-	if f.used > len(f.content) {
+	at = f.recordsEnd
+	f.recordsEnd += size
+	if f.recordsEnd > len(f.content) {
 		f.content = append(f.content, make([]byte, pageBytes)...)
-		f.dirty = append(f.dirty, true)
+		f.dirtyPages = append(f.dirtyPages, true)
 	}
 	return at
 }
 
-// Remove removes an entry in memory.
+// Remove removes the record of a partition in memory.
 func (f *File) Remove(topic string, partition int32) {
 	key := checkpointfile.Key{Topic: topic, Partition: partition}
 	size := recordBytes(len(topic))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at, ok := f.records[key]
+	at, ok := f.positions[key]
 	if !ok {
 		return
 	}
-	delete(f.records, key)
+	delete(f.positions, key)
 	clear(f.content[at:][:size])
-	f.free[size] = append(f.free[size], at)
-	f.dirty[at/pageBytes] = true
+	f.freePositions[size] = append(f.freePositions[size], at)
+	f.dirtyPages[at/pageBytes] = true
 	f.removals++
 }
 
-// Keys returns the partitions that have an entry, in no particular order.
+// Keys returns the partitions that have a record, in no particular order.
 func (f *File) Keys() []checkpointfile.Key {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Collect(maps.Keys(f.records))
+	return slices.Collect(maps.Keys(f.positions))
 }
 
-// Forget removes an entry durably. It writes the file only if this or an earlier removal is not durable yet.
+// Forget removes the record of a partition durably. It writes the file only if this or an earlier removal is not durable yet.
 func (f *File) Forget(topic string, partition int32) error {
 	f.Remove(topic, partition)
 	f.mu.Lock()
@@ -174,10 +176,10 @@ func (f *File) update() error {
 			continue
 		}
 		f.mu.Lock()
-		f.dirty[i] = true // the next call tries this page again
+		f.dirtyPages[i] = true // the next call tries this page again
 		f.mu.Unlock()
-		// The file cannot grow, so this page and all later ones are skipped. That is safe: their logs merely have no entry
-		// on disk, and a log without an entry is not expected to reach any offset.
+		// The file cannot grow, so this page and all later ones are skipped. That is safe: their logs merely have no record
+		// on disk, and a log without a record is not checked for lost data after a crash.
 		if i >= f.filePages && vfs.IsNoSpace(err) {
 			return nil
 		}
@@ -191,11 +193,11 @@ func (f *File) update() error {
 func (f *File) takeDirty(firstPage int) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	i := slices.Index(f.dirty[firstPage:], true)
+	i := slices.Index(f.dirtyPages[firstPage:], true)
 	if i < 0 {
 		return -1
 	}
-	f.dirty[firstPage+i] = false
+	f.dirtyPages[firstPage+i] = false
 	copy(f.page[:], f.content[(firstPage+i)*pageBytes:])
 	return firstPage + i
 }
@@ -255,11 +257,11 @@ func (f *File) flush() error {
 		f.failure = fmt.Errorf("%w %s: %w", ErrFlush, f.path, err)
 		return f.failure
 	}
-	if !f.nameSynced {
+	if !f.dirEntrySynced {
 		if err := vfs.SyncDir(f.fs, filepath.Dir(f.path)); err != nil {
 			return err
 		}
-		f.nameSynced = true
+		f.dirEntrySynced = true
 	}
 	f.unsynced = false
 	return nil

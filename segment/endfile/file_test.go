@@ -49,8 +49,8 @@ func FuzzParse(f *testing.F) {
 		first.parse(content)
 		first.Set("new", 0, 1)
 		second.parse(first.content)
-		if len(second.records) != len(first.records) {
-			t.Errorf("%d records are read back as %d", len(first.records), len(second.records))
+		if len(second.positions) != len(first.positions) {
+			t.Errorf("%d records are read back as %d", len(first.positions), len(second.positions))
 		}
 	})
 }

@@ -7,15 +7,20 @@ import (
 	"millrace/segment/checkpointfile"
 )
 
+// A record holds the durable end offset of one log. Its numbers are little-endian:
+//
+//	crc32c[4] offset[8] partition[4] topicLength[2] topic
+//
+// The checksum covers the rest of the record, up to the end of the topic name.
+
 const (
-	headerBytes = 18
-	recordAlign = 32
-	sectorBytes = 512
-	pageBytes   = 4096
+	headerBytes = 18   // the fields before the topic name
+	recordAlign = 32   // a record is padded to a multiple of this size
+	sectorBytes = 512  // a record lies within one sector, so that a torn write leaves it old or new
+	pageBytes   = 4096 // the unit in which the file is written
 )
 
-// Positions of the fields in a record. The checksum is at 0 and covers everything from posOffset to the end of the topic,
-// which begins at headerBytes.
+// Positions of the fields in a record. The checksum is at 0, and the topic name begins at headerBytes.
 const (
 	posOffset      = 4
 	posPartition   = 12
@@ -38,14 +43,21 @@ func encode(b []byte, key checkpointfile.Key, offset int64) {
 	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[posOffset:end], castagnoli))
 }
 
-// decode returns the key of the record at the start of b, which is the rest of a sector. ok is false for unused space,
-// where the topic length is 0, and for a corrupt record.
+// decode returns the topic and partition of the record at the start of b. b must end where the record's sector ends. ok is
+// false for unused space, where the topic length is 0, and for a corrupt record.
 func decode(b []byte) (key checkpointfile.Key, ok bool) {
-	end := headerBytes + int(binary.LittleEndian.Uint16(b[posTopicLength:]))
-	if end == headerBytes || end > len(b) || binary.LittleEndian.Uint32(b) != crc32.Checksum(b[posOffset:end], castagnoli) {
+	topicLength := int(binary.LittleEndian.Uint16(b[posTopicLength:]))
+	end := headerBytes + topicLength
+	if topicLength == 0 || end > len(b) {
 		return key, false
 	}
-	return checkpointfile.Key{Topic: string(b[headerBytes:end]), Partition: int32(binary.LittleEndian.Uint32(b[posPartition:]))}, true
+	storedCRC := binary.LittleEndian.Uint32(b)
+	if storedCRC != crc32.Checksum(b[posOffset:end], castagnoli) {
+		return key, false
+	}
+	key.Topic = string(b[headerBytes:end])
+	key.Partition = int32(binary.LittleEndian.Uint32(b[posPartition:]))
+	return key, true
 }
 
 // offsetOf returns the offset in the record at the start of b.

@@ -47,11 +47,12 @@ func (c *Cache) Assign(epoch int32, start int64) {
 }
 
 // EndOffsetFor answers an OffsetForLeaderEpoch query. It returns the largest epoch at or below the given one, and its end
-// offset: the start of the next epoch. The caller passes the log end offset as end, because the newest epoch ends there.
+// offset: the start of the next epoch. The newest epoch ends at logEndOffset.
 //
 // If the given epoch is older than all entries, its records have been deleted from the start of the log. The result is then
 // that epoch itself, and the start offset of the first entry. The result is -1, -1 if the cache is empty or epoch is negative.
-func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
+func (c *Cache) EndOffsetFor(epoch int32, logEndOffset int64) (int32, int64) {
+	end := logEndOffset
 	for _, e := range slices.Backward(c.entries) {
 		if e.Epoch <= epoch {
 			return e.Epoch, end
@@ -102,7 +103,7 @@ func (c *Cache) TruncateFromStart(offset int64) {
 // Suppose that the segment ends with offset 99 in epoch 5, and the cache says that epoch 7 starts at offset 80. That entry is
 // wrong, and would cause every append to be refused. DropContradicted removes such entries from the end of the cache: those
 // with an epoch above lastEpoch that start before nextOffset. If there were any, it makes lastEpoch the newest epoch, beginning
-// at baseOffset at the latest, and returns true.
+// at or before baseOffset, and returns true.
 func (c *Cache) DropContradicted(lastEpoch int32, nextOffset, baseOffset int64) bool {
 	if lastEpoch < 0 {
 		return false

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Format returns the content of the leader-epoch-checkpoint file for the cache.
+// Format returns the content of the leader-epoch-checkpoint file for the cache. The first line is the version, 0,
+// and the second is the number of entries. Each further line has an epoch and its start offset.
 func (c *Cache) Format() []byte {
 	b := fmt.Appendf(nil, "0\n%d\n", len(c.entries))
 	for _, e := range c.entries {
@@ -18,7 +19,8 @@ func (c *Cache) Format() []byte {
 	return b
 }
 
-// ReadFile reads a leader-epoch-checkpoint file. It returns an empty cache if the file is missing, and with every error.
+// ReadFile reads a leader-epoch-checkpoint file. A missing file is not an error. The cache is empty in that case, and
+// whenever there is an error.
 func ReadFile(path string) (Cache, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,8 +39,8 @@ func ReadFile(path string) (Cache, error) {
 // Parse decodes the result of Format.
 func Parse(b []byte) (Cache, error) {
 	var c Cache
-	text, whole := strings.CutSuffix(string(b), "\n")
-	if !whole {
+	text, endsInNewline := strings.CutSuffix(string(b), "\n")
+	if !endsInNewline {
 		return c, errors.New("the last line is incomplete") // its offset may lack digits
 	}
 	lines := strings.Split(text, "\n")

@@ -27,7 +27,7 @@ var ErrAllInUse = fmt.Errorf("all segment files that may be open are being read:
 // Slot holds the read-only File of a segment, and one reference to it. The zero value is empty.
 type Slot struct {
 	file   atomic.Pointer[File]
-	listed bool // it is in Cache.ring; guarded by Cache.mu
+	inRing bool // the slot is in Cache.ring; guarded by Cache.mu
 }
 
 // Get returns the file with a reference for the caller, or nil if the slot is empty.
@@ -46,14 +46,15 @@ func (s *Slot) Close() {
 }
 
 // Cache tracks the open files of one log dir. It evicts them by the clock algorithm: a hand moves round a ring of slots,
-// clears the used bit of each file that has it set, and closes each file whose bit was already clear. TryRetain sets the bit.
+// clears the used bit of each file that has it set, and closes each file whose bit was already clear. A reader sets the bit
+// when it takes a reference (File.TryRetain).
 type Cache struct {
-	softLimit, hardLimit int
+	softLimit, hardLimit int // numbers of files; see New
 
-	reads, replicaReads *iosched.Queue
-	closer              closer
-	open                atomic.Int64 // files from Open that still have a reference
-	lastRefusal         wait.Moment  // when Fill last returned ErrAllInUse
+	reads, replicaReads *iosched.Queue // pace the loading of files into the page cache; see New
+	closer              closer         // closes descriptors in the background
+	numOpen             atomic.Int64   // files from Open that still have a reference
+	lastRefusal         wait.Moment    // when Fill last returned ErrAllInUse
 
 	mu   sync.Mutex
 	ring []*Slot // the slots that Put has filled; some may have been emptied since
@@ -82,8 +83,8 @@ func (c *Cache) Open(path string) (*File, error) {
 		return nil, err
 	}
 	f := c.Adopt(fd)
-	f.counted = true
-	c.open.Add(1)
+	f.countsAsOpen = true
+	c.numOpen.Add(1)
 	return f, nil
 }
 
@@ -107,11 +108,12 @@ func (c *Cache) Put(s *Slot, f *File) {
 	s.file.Store(f)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !s.listed {
-		s.listed = true
+	if !s.inRing {
+		s.inRing = true
 		c.ring = append(c.ring, s)
 	}
-	// Each step clears a used bit or closes a file, so two rounds of the ring are enough. s itself is not evicted.
+	// Two rounds of the ring reach every unused file: the first clears its used bit, and the second closes it. The slot that
+	// was just filled is not evicted.
 	for tries := min(2*len(c.ring), maxEvictionScan); len(c.ring) > c.softLimit && tries > 0; tries-- {
 		c.advanceHand(s)
 	}
@@ -120,17 +122,17 @@ func (c *Cache) Put(s *Slot, f *File) {
 // makeRoom closes unused files until another one may be opened, or returns ErrAllInUse. A descriptor that is still waiting
 // for the background closer counts towards the hard limit, so at the limit makeRoom also waits for the closer.
 func (c *Cache) makeRoom() error {
-	if c.open.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
+	if c.numOpen.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
 		return nil
 	}
 	defer c.closer.wait() // runs last, without c.mu, and so also waits for the files that are evicted below
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Two rounds reach every unused file: the first clears its used bit, and the second closes it.
-	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.hardLimit); tries-- {
+	// As in Put, two rounds of the ring reach every unused file.
+	for tries := 2 * len(c.ring); tries > 0 && c.numOpen.Load() >= int64(c.hardLimit); tries-- {
 		c.advanceHand(nil)
 	}
-	if c.open.Load() >= int64(c.hardLimit) {
+	if c.numOpen.Load() >= int64(c.hardLimit) {
 		c.lastRefusal.Mark()
 		return ErrAllInUse
 	}
@@ -140,7 +142,7 @@ func (c *Cache) makeRoom() error {
 // Contended reports whether Fill has recently refused a reader.
 func (c *Cache) Contended() bool { return c.lastRefusal.Age() < contentionWindow }
 
-// CloseUnused empties all slots whose files are not being read. As in makeRoom, that takes two rounds of the hand.
+// CloseUnused empties all slots whose files are not being read. As in Put, that takes two rounds of the hand.
 func (c *Cache) CloseUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,17 +171,17 @@ func (c *Cache) advanceHand(keep *Slot) {
 	}
 	f := victim.file.Load()
 	if f != nil {
-		wasUsed := f.used.Swap(false)
+		wasUsed := f.recentlyUsed.Swap(false)
 		if wasUsed || f.Shared() { // Shared means that a reader holds a reference, in addition to the slot's
 			c.hand++
 			return
 		}
 	}
-	// Slot.Close does not take c.mu, so it may empty the slot first. It then releases the reference itself.
+	// Empty the slot. Slot.Close does not take c.mu, so it may get there first, and then releases the reference itself.
 	if f != nil && victim.file.CompareAndSwap(f, nil) {
 		f.Release()
 	}
-	victim.listed = false
+	victim.inRing = false
 	// Remove the slot from the ring. The last slot takes its place, and is examined next.
 	last := len(c.ring) - 1
 	c.ring[c.hand], c.ring[last] = c.ring[last], nil

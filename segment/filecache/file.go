@@ -18,7 +18,7 @@ var ErrNotCached = errors.New("data is not in the page cache")
 
 const (
 	prefetchBytes = 4 << 20 // how much one Prefetch loads
-	maxPrefetches = 8       // at a time in one log dir
+	maxPrefetches = 8       // the most prefetches that run at a time in one log dir
 )
 
 // File is an open segment file with a reference count. It also holds what the readers of the file share: how much of it
@@ -26,13 +26,13 @@ const (
 type File struct {
 	Fd int // valid while the caller holds a reference; never 0, which callers use for "no file"
 
-	cache      *Cache
-	counted    bool // it was opened by Cache.Open, and counts towards the Cache's limits on open files
-	refs       atomic.Int32
-	used       atomic.Bool    // recently used: set by TryRetain, and cleared by the Cache's search for files to evict
-	stable     atomic.Int64   // the bytes below this position no longer change
-	unreadable atomic.Bool    // a read has failed; see Unreadable
-	verified   verifiedRanges // ranges whose batches were checked, and whose pages have stayed cached since
+	cache        *Cache
+	countsAsOpen bool // it was opened by Cache.Open, and counts towards the Cache's limits on open files
+	refs         atomic.Int32
+	recentlyUsed atomic.Bool    // set by TryRetain, and cleared by the Cache's search for files to evict
+	stableBytes  atomic.Int64   // the bytes below this position no longer change
+	unreadable   atomic.Bool    // a read has failed; see Unreadable
+	verified     verifiedRanges // ranges whose batches were checked, and whose pages have stayed cached since
 }
 
 // TryRetain adds a reference, unless the last one has been released. It also marks the file as recently used, which delays
@@ -44,8 +44,8 @@ func (f *File) TryRetain() bool {
 			return false
 		}
 		if f.refs.CompareAndSwap(n, n+1) {
-			if !f.used.Load() {
-				f.used.Store(true)
+			if !f.recentlyUsed.Load() {
+				f.recentlyUsed.Store(true)
 			}
 			return true
 		}
@@ -60,8 +60,8 @@ func (f *File) Release() {
 	switch n := f.refs.Add(-1); {
 	case n == 0:
 		f.cache.closer.close(f.Fd)
-		if f.counted {
-			f.cache.open.Add(-1)
+		if f.countsAsOpen {
+			f.cache.numOpen.Add(-1)
 		}
 	case n < 0:
 		panic("filecache: file released more often than retained")
@@ -94,18 +94,21 @@ func (f *File) TakeUnreadable() bool { return f.unreadable.Load() && f.unreadabl
 // The position never moves back.
 func (f *File) MarkStable(n int64) {
 	for {
-		old := f.stable.Load()
-		if n <= old || f.stable.CompareAndSwap(old, n) {
+		old := f.stableBytes.Load()
+		if n <= old || f.stableBytes.CompareAndSwap(old, n) {
 			return
 		}
 	}
 }
 
 // NoteRead must be called before n bytes at off are read through the page cache. Pages that have left the page cache are
-// then read from the disk again, and may be corrupt this time. So NoteRead forgets that they were verified. It does not block.
+// then read from the disk again, and may be corrupt this time. So NoteRead forgets that their batches were verified. It does
+// not block.
 func (f *File) NoteRead(off int64, n int) { f.verified.forgetEvicted(f.Fd, off, off+int64(n)) }
 
-// Load brings n bytes at off into the page cache. A large load waits in the consumers' queue of the disk's scheduler.
+// Load brings n bytes at off into the page cache. A large load waits its turn in the disk's I/O scheduler (package iosched),
+// in the queue for consumers.
+//
 // Load returns only I/O errors. If the file is shorter than it should be, Load reports that by calling Unreadable instead.
 func (f *File) Load(off int64, n int) error { return f.load(f.cache.reads, off, n) }
 
@@ -113,7 +116,7 @@ func (f *File) Load(off int64, n int) error { return f.load(f.cache.reads, off, 
 func (f *File) LoadForReplica(off int64, n int) error { return f.load(f.cache.replicaReads, off, n) }
 
 func (f *File) load(queue *iosched.Queue, off int64, n int) error {
-	stable := f.stable.Load()
+	stable := f.stableBytes.Load()
 	f.WithFd(func(fd int) {
 		f.verified.forgetEvicted(fd, off, off+int64(n)) // see NoteRead
 		// The file is too short if it lacks requested bytes that were marked as stable.
@@ -128,7 +131,7 @@ func (f *File) load(queue *iosched.Queue, off int64, n int) error {
 // Prefetch starts a background load of up to prefetchBytes at off, unless they are cached or the disk is busy with other
 // prefetches. It does not block.
 func (f *File) Prefetch(off int64) {
-	end := min(off+prefetchBytes, f.stable.Load())
+	end := min(off+prefetchBytes, f.stableBytes.Load())
 	if end <= off || pagecache.Resident(f.Fd, off, end) {
 		return
 	}

@@ -17,11 +17,11 @@ import (
 // drops the verified ranges that have any.
 
 const (
-	// A read may also load up to loadedBefore bytes before its range, for the rest of its first block, and up to loadedAfter
-	// bytes after it, by the kernel's read-ahead.
-	loadedBefore = 2 << 20
-	loadedAfter  = 16 << 20
-	// verifiedTimeout bounds how long a range is trusted, because another program may read its pages again unnoticed.
+	// maxLoadBeforeBytes bounds what a read may load before its range: the rest of its first block.
+	maxLoadBeforeBytes = 2 << 20
+	// maxLoadAfterBytes bounds what a read may load after its range, through the kernel's read-ahead.
+	maxLoadAfterBytes = 16 << 20
+	// verifiedTimeout bounds how long a range is trusted, because another program may reload its evicted pages unnoticed.
 	verifiedTimeout = 10 * time.Minute
 	// maxVerifiedRanges is how many separate ranges are remembered for one file.
 	maxVerifiedRanges = 8
@@ -32,9 +32,9 @@ type Boundary struct{ Pos, NextOffset int64 }
 
 // verifiedRange is the batches between the file positions from and to.Pos.
 type verifiedRange struct {
-	from  int64
-	to    Boundary
-	since time.Time // when its oldest part was verified
+	from       int64
+	to         Boundary
+	verifiedAt time.Time // when its oldest part was verified
 }
 
 // verifiedRanges are the parts of a file whose batches have been checked in the page cache.
@@ -49,7 +49,7 @@ func (f *File) MarkVerified(from int64, to Boundary) {
 	v := &f.verified
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	merged := verifiedRange{from: from, to: to, since: time.Now()}
+	merged := verifiedRange{from: from, to: to, verifiedAt: time.Now()}
 	v.ranges = slices.DeleteFunc(v.ranges, func(r verifiedRange) bool {
 		if r.to.Pos < from || r.from > to.Pos {
 			return false // r is apart from the new range, and stays
@@ -58,8 +58,8 @@ func (f *File) MarkVerified(from int64, to Boundary) {
 		if r.to.Pos > merged.to.Pos {
 			merged.to = r.to
 		}
-		if r.since.Before(merged.since) {
-			merged.since = r.since
+		if r.verifiedAt.Before(merged.verifiedAt) {
+			merged.verifiedAt = r.verifiedAt
 		}
 		return true // merged replaces r
 	})
@@ -89,10 +89,10 @@ func (v *verifiedRanges) forgetEvicted(fd int, off, end int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.ranges = slices.DeleteFunc(v.ranges, func(r verifiedRange) bool {
-		if time.Since(r.since) > verifiedTimeout {
+		if time.Since(r.verifiedAt) > verifiedTimeout {
 			return true
 		}
-		from, to := max(r.from, off-loadedBefore), min(r.to.Pos, end+loadedAfter) // the part of r that the read could load
+		from, to := max(r.from, off-maxLoadBeforeBytes), min(r.to.Pos, end+maxLoadAfterBytes) // the part of r that the read could load
 		if from >= to {
 			return false
 		}

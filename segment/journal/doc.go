@@ -15,25 +15,36 @@
 //	group  magic[8] crc32c[4] length[4] generation[8] sequence[8] entries[4] sum[4] salt[8], the entries, trailer[4]
 //	entry  length[4] nameLength[2] check[2] topicID[16] segment[8] position[8] end[8], name, then length bytes
 //
-// In a group, crc32c covers the rest of the header, sum is the CRC-32C of the entries and the trailer, and length
-// excludes the padding. The trailer is the CRC-32 (IEEE) of the entries.
-// All groups of a file have the same generation, which rises each time a file is put into use. They also have the same
-// random salt, so that a record crafted to look like a group is not mistaken for one. The sequence rises by one with
-// each group, across files.
+// The numbers in brackets are sizes in bytes. The fields of a group are:
 //
-// Two groups with disjoint logs may be in flight at once. The second then has the top bit of entries set, and after a
-// crash it may exist without the first.
+//	crc32c      the CRC-32C of the rest of the header
+//	length      the size of the group without its padding
+//	generation  the same for all groups of a file; it rises each time a file is put into use
+//	sequence    rises by one with each group, across files
+//	entries     the number of entries; for its top bit, see below
+//	sum         the CRC-32C of the entries and the trailer
+//	salt        random, and the same for all groups of a file, so that a record crafted to look like a group is not taken for one
+//	trailer     the CRC-32 (IEEE) of the entries
 //
-// An entry is physical: it holds bytes [position, position+length) of the segment with base offset segment, in the
-// partition directory name. It ends at a batch boundary, and end is the next offset. check is the CRC-32C of the
-// entry's header and name, folded to two bytes.
+// Two groups with disjoint logs may be in flight at once. The second then has the top bit of its field "entries" set, and after
+// a crash it may exist without the first.
+//
+// An entry holds a range of bytes of one segment file, which ends at a batch boundary. Its fields are:
+//
+//	name, topicID     the name of the partition directory, and the ID of its topic
+//	segment           the base offset of the segment
+//	position, length  where the bytes are in the segment file
+//	end               the offset that follows the last batch
+//	check             the CRC-32C of the entry's header and name, folded to two bytes
 //
 // # Invariants
 //
-//   - A group is trusted whole or not at all. The two checksums correct one wrong byte in it. If a group is
+//   - A group is trusted whole or not at all. Together, sum and trailer can correct one wrong byte in it. If a group is
 //     corrupt beyond that and cannot be a torn write, its entries with valid headers are returned as Suspect.
-//   - The first group of a file completes before another is placed. The last completes before the next file is used.
-//   - A group may be written together with zeros that follow it. No other group is placed until they are on disk.
+//   - The first group of a file is on disk before another is placed, that is, given its position in the file. The last group
+//     is on disk before the next file is used.
+//   - The write of a group may be extended with zeros, to fill blocks that were never written. No other group is placed until
+//     the zeros are on disk, because they could overwrite it.
 //   - A file is reused only after all its data is on disk in segment files, and its first header is zeroed on disk. Its
 //     old content can therefore never be replayed.
 //

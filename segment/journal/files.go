@@ -9,20 +9,23 @@ import (
 	"millrace/segment/vfs"
 )
 
-// File is one journal file. It is used many times. Each use, from its first group until it is recycled, is an
-// incarnation with its own generation and salt.
+// File is one file of the journal, a log dir's write-ahead log. It holds a sequence of commit groups, each of which is the
+// data of one write and flush.
+//
+// A file is recycled once its data is durable in the segments, and is then filled again from the start. Each such use is an
+// incarnation. The groups carry the incarnation's generation and random salt, which tell them from those of earlier uses.
 type File struct {
-	path    string
-	fd      int
-	size    int64 // fixed when the file is created
-	used    int64 // bytes of the groups in this incarnation; the next group is placed here
-	written int64 // blocks below this have been written, in this incarnation or an earlier one
+	path       string
+	fd         int
+	size       int64 // fixed when the file is created
+	usedBytes  int64 // the total size of this incarnation's groups, and so the position of the next group
+	writtenEnd int64 // the blocks below this position have been written, in this incarnation or an earlier one
 	incarnation
 }
 
 // create durably creates a journal file that reads as zeros.
 func (j *Journal) create(path string, size int64) (*File, error) {
-	fd, err := j.disk.Open(path, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|j.flags)
+	fd, err := j.disk.Open(path, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|j.openFlags)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +61,7 @@ func (j *Journal) invalidate(fd int) error {
 	if _, err := unix.Pread(fd, block, 0); err != nil {
 		clear(block) // the data is no longer needed, so an unreadable block is simply zeroed
 	}
-	clear(block[:groupHeader])
+	clear(block[:groupHeaderBytes])
 	if err := j.disk.WriteAt(fd, block, 0); err != nil {
 		return err
 	}

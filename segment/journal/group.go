@@ -9,23 +9,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file encodes and decodes commit groups; doc.go shows their format. The writer builds a Group with Add and Fill, and
-// Journal.Place seals it. Recovery reads it back as a parsedGroup.
+// This file encodes and decodes commit groups; doc.go shows their format. A commit group holds the new bytes of many logs,
+// one entry for each range of a segment file, and is made durable by one write. The log dir's writer builds a Group with Add
+// and Fill, and Journal.Place seals it. Recovery reads it back as a parsedGroup.
 
 const (
 	// Block is the alignment of groups in a file and in memory, in bytes.
 	Block = 4096
 
-	magic        = "MILLJRN4"
-	magicFamily  = "MILLJRN" // the magic without its last byte, which is the format version
-	groupHeader  = 48        // bytes
-	entryHeader  = 48        // bytes, without the name
-	trailerBytes = 4
+	magic            = "MILLJRN4"
+	magicFamily      = "MILLJRN" // the magic without its last byte, which is the format version
+	groupHeaderBytes = 48
+	entryHeaderBytes = 48 // without the name
+	trailerBytes     = 4
 	// concurrentFlag is set in a group's entry count if the write of the previous group was still in flight when this one
 	// was sealed.
 	concurrentFlag = 1 << 31
-	// maxName is the maximum length of a partition directory name, in bytes.
-	maxName = 255
+	// maxNameBytes is the maximum length of a partition directory name, in bytes.
+	maxNameBytes = 255
 )
 
 // Positions of the fields in a group header. The magic is at 0.
@@ -35,7 +36,7 @@ const (
 	posGeneration = 16
 	posSequence   = 24
 	posEntries    = 32
-	posBodyCRC    = 36 // "sum" in doc.go
+	posBodyCRC    = 36 // covers the entries and the trailer; "sum" in doc.go
 	posSalt       = 40
 )
 
@@ -51,14 +52,17 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Overhead returns the size of the headers and the trailer of a group with one entry for the partition directory name.
-func Overhead(name string) int64 { return int64(groupHeader + entryHeader + len(name) + trailerBytes) }
+// Overhead returns the size of the headers and the trailer of a group that has a single entry. name is the
+// entry's partition directory.
+func Overhead(name string) int64 {
+	return int64(groupHeaderBytes + entryHeaderBytes + len(name) + trailerBytes)
+}
 
 // Entry is a range of one segment file.
 type Entry struct {
 	Name     string // of the partition directory
 	TopicID  [16]byte
-	Segment  int64 // its base offset
+	Segment  int64 // the segment's base offset
 	Position int64 // in the segment file, bytes
 	End      int64 // offset after the last record
 	Data     []byte
@@ -68,20 +72,20 @@ type Entry struct {
 
 // Group is a commit group that is being filled. Its memory is suitable for direct I/O.
 type Group struct {
-	mem     []byte // mapped
-	n       int    // bytes of mem in use, including the header and data that Copy has yet to copy
-	entries uint32
-	missing int // bytes of the last entry that Fill has yet to add
+	mem          []byte // mapped
+	usedBytes    int    // bytes of mem in use, including the header and data that Copy has yet to copy
+	entryCount   uint32
+	missingBytes int // bytes of the last entry that Fill has yet to add
 
 	// Copy may run on another goroutine. It changes only mem and the following fields.
 	uncopied []piece   // data from Fill that is not in mem yet
-	copied   int       // the bytes of mem below this position are complete
-	sums     checksums // of the entries below copied
+	copiedTo int       // the bytes of mem below this position are complete
+	sums     checksums // of the entries below copiedTo
 }
 
 // piece is a part of an entry's data, with its position in the group.
 type piece struct {
-	at   int
+	pos  int
 	data []byte
 }
 
@@ -114,56 +118,57 @@ func (g *Group) Free() {
 }
 
 // Empty reports whether the group has no entries.
-func (g *Group) Empty() bool { return g.entries == 0 }
+func (g *Group) Empty() bool { return g.entryCount == 0 }
 
-// Fits reports whether an entry of n bytes can be added without the padded group exceeding limit bytes.
-func (g *Group) Fits(name string, n int, limit int64) bool {
-	end := g.n + entryHeader + len(name) + n + trailerBytes
-	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
+// Fits reports whether an entry with the given name and dataBytes of data can be added without the padded group exceeding
+// limit bytes.
+func (g *Group) Fits(name string, dataBytes int, limit int64) bool {
+	end := g.usedBytes + entryHeaderBytes + len(name) + dataBytes + trailerBytes
+	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxNameBytes
 }
 
-// Add begins an entry with n bytes of data, for which Fits must have returned true. The caller must then pass exactly n
-// bytes to Fill. e.Data is ignored.
-func (g *Group) Add(e *Entry, n int) {
+// Add begins an entry with dataBytes of data, for which Fits must have returned true. The caller must then pass exactly that
+// many bytes to Fill. e.Data is ignored.
+func (g *Group) Add(e *Entry, dataBytes int) {
 	g.checkFilled()
-	h := g.mem[g.n:][:entryHeader]
-	binary.LittleEndian.PutUint32(h, uint32(n))
+	h := g.mem[g.usedBytes:][:entryHeaderBytes]
+	binary.LittleEndian.PutUint32(h, uint32(dataBytes))
 	binary.LittleEndian.PutUint16(h[posNameLength:], uint16(len(e.Name)))
 	copy(h[posTopicID:], e.TopicID[:])
 	binary.LittleEndian.PutUint64(h[posSegment:], uint64(e.Segment))
 	binary.LittleEndian.PutUint64(h[posPosition:], uint64(e.Position))
 	binary.LittleEndian.PutUint64(h[posEnd:], uint64(e.End))
-	g.n += entryHeader
-	g.n += copy(g.mem[g.n:], e.Name)
-	headerAndName := h[:entryHeader+len(e.Name)] // extends h over the name, which follows it in mem
-	binary.LittleEndian.PutUint16(h[posCheck:], checkEntry(headerAndName))
-	g.missing = n
-	g.entries++
+	g.usedBytes += entryHeaderBytes
+	g.usedBytes += copy(g.mem[g.usedBytes:], e.Name)
+	headerAndName := h[:entryHeaderBytes+len(e.Name)] // extends h over the name, which follows it in mem
+	binary.LittleEndian.PutUint16(h[posCheck:], entryChecksum(headerAndName))
+	g.missingBytes = dataBytes
+	g.entryCount++
 }
 
 // Fill adds the next part of the last entry's data. It does not copy data, which must not change until Copy, Journal.Place or
 // Reset is called.
 func (g *Group) Fill(data []byte) {
-	g.uncopied = append(g.uncopied, piece{g.n, data})
-	g.n += len(data)
-	g.missing -= len(data)
+	g.uncopied = append(g.uncopied, piece{g.usedBytes, data})
+	g.usedBytes += len(data)
+	g.missingBytes -= len(data)
 }
 
 // Copy copies and checksums the data that Fill has added, which is most of the work of building a group. Another goroutine
 // may call it, while the group's owner calls only Empty and Size. Calling it is optional: Place copies what is left.
 func (g *Group) Copy() {
 	for _, p := range g.uncopied {
-		n := copy(g.mem[p.at:], p.data)
-		g.completeTo(p.at + n)
+		n := copy(g.mem[p.pos:], p.data)
+		g.completeTo(p.pos + n)
 	}
-	g.completeTo(g.n) // covers what Add has written after the last piece
+	g.completeTo(g.usedBytes) // covers what Add has written after the last piece
 	g.forgetPieces()
 }
 
-// completeTo adds the bytes of mem from g.copied up to end to the checksums. They must be in their final state.
+// completeTo adds the bytes of mem from g.copiedTo up to end to the checksums. They must be in their final state.
 func (g *Group) completeTo(end int) {
-	g.sums.add(g.mem[g.copied:end])
-	g.copied = end
+	g.sums.add(g.mem[g.copiedTo:end])
+	g.copiedTo = end
 }
 
 func (g *Group) forgetPieces() {
@@ -174,34 +179,34 @@ func (g *Group) forgetPieces() {
 // checkFilled panics unless Fill has added exactly the bytes that Add announced. The group would otherwise be written
 // with valid checksums and a wrong entry length.
 func (g *Group) checkFilled() {
-	if g.missing != 0 {
-		panic(fmt.Sprintf("journal: entry %d of a group lacks %d bytes", g.entries, g.missing))
+	if g.missingBytes != 0 {
+		panic(fmt.Sprintf("journal: entry %d of a group lacks %d bytes", g.entryCount, g.missingBytes))
 	}
 }
 
 // Size returns the size of the group in bytes, including padding.
-func (g *Group) Size() int { return int(padded(g.n + trailerBytes)) }
+func (g *Group) Size() int { return int(padded(g.usedBytes + trailerBytes)) }
 
-// seal fills in the header and the trailer, and returns the bytes to write. u holds the generation and salt of the file
-// that the group goes to. concurrent means that the previous group is in flight.
-func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
-	entries := g.entries
+// seal fills in the header and the trailer, and returns the bytes to write. file holds the generation and salt of the
+// journal file that the group goes to. concurrent means that the write of the previous group is still in flight.
+func (g *Group) seal(file incarnation, sequence uint64, concurrent bool) []byte {
+	entries := g.entryCount
 	if concurrent {
 		entries |= concurrentFlag
 	}
-	h := g.mem[:groupHeader]
-	end := g.n + trailerBytes
+	h := g.mem[:groupHeaderBytes]
+	end := g.usedBytes + trailerBytes
 	copy(h, magic)
 	binary.LittleEndian.PutUint32(h[posLength:], uint32(end))
-	binary.LittleEndian.PutUint64(h[posGeneration:], u.generation)
+	binary.LittleEndian.PutUint64(h[posGeneration:], file.generation)
 	binary.LittleEndian.PutUint64(h[posSequence:], sequence)
 	binary.LittleEndian.PutUint32(h[posEntries:], entries)
 	g.checkFilled()
 	g.Copy()
 	// The order matters: the CRC of the body covers the trailer, and the CRC of the header covers that of the body.
-	binary.LittleEndian.PutUint32(g.mem[g.n:], g.sums.ieee)
-	binary.LittleEndian.PutUint32(h[posBodyCRC:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.n:end]))
-	binary.LittleEndian.PutUint64(h[posSalt:], u.salt)
+	binary.LittleEndian.PutUint32(g.mem[g.usedBytes:], g.sums.ieee)
+	binary.LittleEndian.PutUint32(h[posBodyCRC:], crc32.Update(g.sums.castagnoli, castagnoli, g.mem[g.usedBytes:end]))
+	binary.LittleEndian.PutUint64(h[posSalt:], file.salt)
 	binary.LittleEndian.PutUint32(h[posHeaderCRC:], crc32.Checksum(h[posLength:], castagnoli))
 	out := g.mem[:padded(end)]
 	clear(out[end:])
@@ -217,21 +222,22 @@ func (g *Group) zeroFill(n int64) []byte {
 
 // Reset empties the group.
 func (g *Group) Reset() {
-	g.n, g.copied = groupHeader, groupHeader
-	g.entries = 0
-	g.missing = 0
+	g.usedBytes, g.copiedTo = groupHeaderBytes, groupHeaderBytes
+	g.entryCount = 0
+	g.missingBytes = 0
 	g.sums = checksums{}
 	g.forgetPieces()
 }
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 
-// incarnation identifies one use of a file, from its first group until it is recycled. Its salt is random. That tells its
-// groups from those of earlier uses, and from user records that look like groups.
+// incarnation identifies one use of a journal file, from its first group until it is recycled. The generation rises each time
+// a file is put into use. The salt is random, which tells the incarnation's groups from those of earlier uses, and from user
+// records that look like groups.
 type incarnation struct{ generation, salt uint64 }
 
-// resembles reports whether u and v are equal except for corruption: either the salts are equal, or the generations are
-// equal and the salts differ in at most 8 bits. Two random salts differ in about 32 bits.
+// resembles reports whether two incarnations are equal except for corruption: either the salts are equal, or the generations
+// are equal and the salts differ in at most 8 bits. Two random salts differ in about 32 bits, so a chance match is unlikely.
 func (u incarnation) resembles(v incarnation) bool {
 	fewSaltBitsFlipped := u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
 	return u.salt == v.salt || fewSaltBitsFlipped
@@ -240,19 +246,19 @@ func (u incarnation) resembles(v incarnation) bool {
 // parsedGroup is a group that was read from a file.
 type parsedGroup struct {
 	incarnation
-	sequence   uint64
-	size       int64  // in the file, padding included
-	body       []byte // the entries and the trailer
-	entries    int
-	concurrent bool   // concurrentFlag was set, so the previous group may not have been written
-	repaired   bool   // body is a corrected copy (repair.go)
-	before     []byte // the invalid bytes between the previous valid group and this one; usually empty
+	sequence      uint64
+	size          int64  // in the file, padding included
+	body          []byte // the entries and the trailer
+	entryCount    int
+	concurrent    bool   // concurrentFlag was set, so the previous group may not have been written
+	repaired      bool   // body is a corrected copy (repair.go)
+	invalidBefore []byte // the invalid bytes between the previous valid group and this one; usually empty
 }
 
 // incarnationOf returns the incarnation in the header at the start of b, without checking any CRC. ok is false if b is
 // too short or the magic is wrong.
 func incarnationOf(b []byte) (u incarnation, ok bool) {
-	if len(b) < groupHeader {
+	if len(b) < groupHeaderBytes {
 		return u, false
 	}
 	u = incarnation{generation: binary.LittleEndian.Uint64(b[posGeneration:]), salt: binary.LittleEndian.Uint64(b[posSalt:])}
@@ -262,7 +268,7 @@ func incarnationOf(b []byte) (u incarnation, ok bool) {
 // validHeader reports whether b begins with an intact group header. It does not check the entries.
 func validHeader(b []byte) bool {
 	_, ok := incarnationOf(b)
-	return ok && crc32.Checksum(b[posLength:groupHeader], castagnoli) == binary.LittleEndian.Uint32(b[posHeaderCRC:])
+	return ok && crc32.Checksum(b[posLength:groupHeaderBytes], castagnoli) == binary.LittleEndian.Uint32(b[posHeaderCRC:])
 }
 
 // sizeIn returns the group's size without padding from a valid header.
@@ -278,19 +284,19 @@ func parseGroup(b []byte) (g parsedGroup, ok bool) {
 	if !ok {
 		return g, false
 	}
-	n := int64(binary.LittleEndian.Uint32(b[posLength:]))
-	if n < groupHeader || n > int64(len(b)) {
+	length := int64(binary.LittleEndian.Uint32(b[posLength:]))
+	if length < groupHeaderBytes || length > int64(len(b)) {
 		return g, false
 	}
-	if !validHeader(b) || crc32.Checksum(b[groupHeader:n], castagnoli) != binary.LittleEndian.Uint32(b[posBodyCRC:]) {
+	if !validHeader(b) || crc32.Checksum(b[groupHeaderBytes:length], castagnoli) != binary.LittleEndian.Uint32(b[posBodyCRC:]) {
 		return g, false
 	}
 	g.sequence = sequenceIn(b)
 	entries := binary.LittleEndian.Uint32(b[posEntries:])
-	g.entries = int(entries &^ concurrentFlag)
+	g.entryCount = int(entries &^ concurrentFlag)
 	g.concurrent = entries&concurrentFlag != 0
-	g.size = padded(int(n))
-	g.body = b[groupHeader:n]
+	g.size = padded(int(length))
+	g.body = b[groupHeaderBytes:length]
 	return g, true
 }
 
@@ -298,7 +304,7 @@ func parseGroup(b []byte) (g parsedGroup, ok bool) {
 // is an error, because Millrace cannot have written it.
 func (g *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
 	b := g.body
-	for range g.entries {
+	for range g.entryCount {
 		e, size, ok := parseEntry(b)
 		if !ok {
 			return entries, errEntry
@@ -311,7 +317,7 @@ func (g *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
 
 // parseEntry parses the entry at the start of b and returns its size. ok is false if the entry is invalid.
 func parseEntry(b []byte) (e Entry, size int64, ok bool) {
-	if len(b) < entryHeader {
+	if len(b) < entryHeaderBytes {
 		return e, 0, false
 	}
 	dataBytes, nameBytes := int64(binary.LittleEndian.Uint32(b)), int64(binary.LittleEndian.Uint16(b[posNameLength:]))
@@ -321,13 +327,13 @@ func parseEntry(b []byte) (e Entry, size int64, ok bool) {
 		Position: int64(binary.LittleEndian.Uint64(b[posPosition:])),
 		End:      int64(binary.LittleEndian.Uint64(b[posEnd:])),
 	}
-	size = entryHeader + nameBytes + dataBytes
-	validName := nameBytes > 0 && nameBytes <= maxName
+	size = entryHeaderBytes + nameBytes + dataBytes
+	validName := nameBytes > 0 && nameBytes <= maxNameBytes
 	validRange := e.Segment >= 0 && e.Position >= 0 && e.End >= e.Segment
 	if int64(len(b)) < size || !validName || !validRange {
 		return e, 0, false
 	}
-	e.Name = string(b[entryHeader:][:nameBytes])
-	e.Data = b[entryHeader+nameBytes:][:dataBytes:dataBytes]
+	e.Name = string(b[entryHeaderBytes:][:nameBytes])
+	e.Data = b[entryHeaderBytes+nameBytes:][:dataBytes:dataBytes]
 	return e, size, true
 }

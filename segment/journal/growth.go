@@ -10,15 +10,17 @@ import (
 )
 
 // This file decides when the journal gets another file, and of what size. Files are created ahead of need and wait as
-// spares, empty and preallocated, so that a commit does not wait for the creation of one.
+// spares, empty and preallocated, so that a commit does not wait for the creation of one. A checkpoint recycles a full file,
+// which then becomes a spare again.
 
 const (
-	// firstBytes is the size of a journal's first file. It is small, so that a lightly loaded broker keeps a small journal.
-	firstBytes = 1 << 20
-	// growth is the factor by which the next file is larger if the files fill too quickly; see nextBytes.
-	growth = 8
-	// targetFillTime is how long half a file should last, and is roughly the time between checkpoints, which recycle files.
-	// Two files are then enough: one is recycled before the other is half full.
+	// firstFileBytes is the size of a journal's first file. It is small, so that a lightly loaded broker keeps a small journal.
+	firstFileBytes = 1 << 20
+	// growthFactor is how many times larger the next file is if the files fill too quickly; see nextFileBytes.
+	growthFactor = 8
+	// targetFillTime is the least time that it should take to fill half a file. It is roughly the time between checkpoints.
+	// At that rate two files are enough: the previous file is recycled before the current one is half full, which is when
+	// the journal asks for a spare.
 	targetFillTime = 5 * time.Second
 )
 
@@ -33,56 +35,59 @@ func (j *Journal) NeedsFile() bool {
 
 // needsFile implements NeedsFile. j.mu must be held.
 func (j *Journal) needsFile() bool {
-	belowHalfFull := j.current != nil && j.current.used < j.current.size/2
-	if j.files == j.maxFiles || belowHalfFull {
+	belowHalfFull := j.current != nil && j.current.usedBytes < j.current.size/2
+	if j.fileCount == j.maxFiles || belowHalfFull {
 		return false
 	}
 	wantedSpares := 1
 	if j.current != nil && j.current.size == j.maxFileBytes {
 		wantedSpares = 2
 	}
-	return len(j.spare) < wantedSpares
+	return len(j.spareFiles) < wantedSpares
 }
 
-// nextBytes returns the size of the next file. j.mu must be held.
-//   - The first file has firstBytes.
+// nextFileBytes returns the size of the next file. j.mu must be held.
+//   - The first file has firstFileBytes.
 //   - A second file is needed at any load. It is larger only if half of the first file does not last for targetFillTime.
 //   - If a third or later file is needed, the files are too small, so the next one is larger.
-func (j *Journal) nextBytes() int64 {
-	size := j.largest() // 0 if there is no file yet
-	if j.files == 1 {
-		// Compare how much of half the file has been filled with how much of targetFillTime has passed. The file was put
-		// into use at currentSince, and has taken j.placed bytes since.
-		filled := float64(j.placed) / float64(size/2)
-		elapsed := float64(time.Since(j.currentSince)) / float64(targetFillTime)
-		if filled <= elapsed { // at this load, half a file lasts for targetFillTime
+func (j *Journal) nextFileBytes() int64 {
+	size := j.largestFileBytes() // 0 if there is no file yet
+	if j.fileCount == 1 {
+		// Compare two fractions: how much of half the file has been filled, and how much of targetFillTime has passed. The
+		// file was put into use at currentSince, and has taken j.placedBytes bytes since.
+		filledFraction := float64(j.placedBytes) / float64(size/2)
+		elapsedFraction := float64(time.Since(j.currentSince)) / float64(targetFillTime)
+		if filledFraction <= elapsedFraction { // at this load, half a file lasts for targetFillTime
 			return size
 		}
 	}
-	return min(max(size*growth, firstBytes), j.maxFileBytes)
+	return min(max(size*growthFactor, firstFileBytes), j.maxFileBytes)
 }
 
 // ErrNoRoom means that the disk has too little free space for another journal file.
 var ErrNoRoom = errors.New("not enough disk space for a journal file")
 
-// Prepare creates a file if one is needed and hasRoom allows its size. It blocks until the file is durable.
+// Prepare creates a spare if one is needed, and blocks until the file is durable. It first asks hasRoom whether the disk has
+// room for a file of that size, and returns ErrNoRoom if not.
 func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 	j.mu.Lock()
 	if !j.needsFile() {
 		j.mu.Unlock()
 		return nil
 	}
-	size := j.nextBytes()
-	j.mu.Unlock() // hasRoom may block, and the writer takes j.mu while it holds a log's mutex
+	size := j.nextFileBytes()
+	// Call hasRoom without the lock, because it may block. The writer would otherwise wait for j.mu while it holds a log's
+	// mutex.
+	j.mu.Unlock()
 	if !hasRoom(size) {
 		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
 	}
 
 	// Name and count the file under the lock, and create it without the lock.
 	j.mu.Lock()
-	j.names++ // files are numbered in the order of their creation
-	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
-	j.files++
+	j.lastFileNumber++ // files are numbered in the order of their creation
+	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.lastFileNumber))
+	j.fileCount++
 	j.mu.Unlock()
 	f, err := j.create(path, size)
 	if err == nil && j.OnCreated != nil {
@@ -94,19 +99,19 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool) error {
 	// Add the file to the spares, or take it out of the count again.
 	j.mu.Lock()
 	if err != nil {
-		j.files--
+		j.fileCount--
 		j.mu.Unlock()
 		return fmt.Errorf("create journal file: %w", err)
 	}
-	// The new file replaces any smaller spares, which were recycled while it was being created. j.spare has the
+	// The new file replaces any smaller spares, which were recycled while it was being created. j.spareFiles has the
 	// smallest first.
 	var outgrown []*File
-	for len(j.spare) > 0 && j.spare[0].size < size {
-		outgrown = append(outgrown, j.spare[0])
-		j.spare = j.spare[1:]
+	for len(j.spareFiles) > 0 && j.spareFiles[0].size < size {
+		outgrown = append(outgrown, j.spareFiles[0])
+		j.spareFiles = j.spareFiles[1:]
 	}
-	j.files -= len(outgrown)
-	j.spare = append(j.spare, f)
+	j.fileCount -= len(outgrown)
+	j.spareFiles = append(j.spareFiles, f)
 	j.mu.Unlock()
 	for _, old := range outgrown {
 		j.drop(old)

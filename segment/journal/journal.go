@@ -25,8 +25,9 @@ const (
 	smallGroupBytes = zeroFillBytes / 8
 )
 
-// Journal is the set of files that commit groups are written to. A file goes round three states: it waits as a spare,
-// takes groups as the current file, and is then full until Recycle makes it a spare again.
+// Journal is the write-ahead log of a log dir: the set of files that commit groups are written to. A commit group holds the
+// new bytes of many logs, and takes one write. A file cycles through three states: it waits as a spare, takes groups as the
+// current file, and is then full until Recycle makes it a spare again.
 //
 // Journal does not write the groups itself. For each group, the log dir's writer calls Claim, fills the group, calls Place,
 // writes the bytes and calls Done. A group is in flight from Place until Done.
@@ -35,29 +36,36 @@ type Journal struct {
 	dir             string
 	maxFileBytes    int64
 	maxFiles        int
-	flags           int // O_DIRECT or 0
+	openFlags       int // O_DIRECT or 0
 	scheduleRemoval func(path string)
 
 	// OnCreated, if not nil, is called when a new file is durable. If it returns an error, the file is removed unused.
 	OnCreated func(path string, size int64) error
 
-	mu             sync.Mutex
-	changed        sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
-	current        *File     // nil before the first group, and after Rotate has ended the file
-	currentSince   time.Time // when the latest file was put into use
-	placed         int64     // bytes of the groups since then; nextBytes sizes a new file by this rate
-	full           []*File   // oldest generation first; to be recycled
-	spare          []*File   // the largest comes last
-	files          int       // current, full and spare files, and one that Prepare is creating
-	names          int       // files are named by number, and this is the newest file's
-	generation     uint64    // of the file that was put into use last
-	sequence       uint64    // of the last group placed
-	first          uint64    // sequence of the first group in the current file
-	lastZeroFill   uint64    // sequence of the last group that was followed by zeros
-	done           uint64    // all groups up to this sequence are on disk
-	doneOutOfOrder bool      // group done+2 is on disk too
-	claimed        bool      // between Claim and Place or Unclaim
-	aborted        bool      // see Abort
+	mu      sync.Mutex // guards the fields below
+	changed sync.Cond  // broadcast when a claim ends, a group completes, or Abort is called
+
+	// The files.
+	current        *File   // nil before the first group, and after Rotate has ended the file
+	fullFiles      []*File // waiting to be recycled, oldest generation first
+	spareFiles     []*File // the largest comes last
+	fileCount      int     // counts the current, full and spare files, and one that Prepare is creating
+	lastFileNumber int     // the number that is the name of the newest file
+
+	// The file that was put into use last. nextBytes chooses the size of a new file by the rate at which this one fills.
+	lastGeneration uint64    // its generation, which is one more than that of the file before it
+	currentSince   time.Time // when it was put into use
+	placedBytes    int64     // the size of the groups that were placed in it
+
+	// The groups. Each has a sequence number, which is one more than that of the group before it.
+	placedSequence   uint64 // the last group that was placed
+	firstSequence    uint64 // the first group in the current file
+	zeroFillSequence uint64 // the last group whose write was extended with zeros
+	doneSequence     uint64 // this group and all earlier ones are on disk
+	doneOutOfOrder   bool   // group doneSequence+2 is on disk, although group doneSequence+1 is still in flight
+
+	claimed bool // the writer has called Claim, and not yet Place or Unclaim
+	aborted bool // see Abort
 }
 
 // Place says where to write a group. It is the result of Journal.Place.
@@ -76,7 +84,7 @@ func New(disk vfs.FS, dir string, maxFileBytes int64, maxFiles int, direct bool,
 	j := &Journal{disk: disk, dir: dir, maxFileBytes: maxFileBytes, maxFiles: maxFiles, scheduleRemoval: remove}
 	j.changed.L = &j.mu
 	if direct {
-		j.flags = unix.O_DIRECT
+		j.openFlags = unix.O_DIRECT
 	}
 	return j
 }
@@ -105,18 +113,18 @@ func (j *Journal) Claim() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = true
-	inFlight := j.sequence - j.done
+	inFlight := j.placedSequence - j.doneSequence
 	if inFlight == 0 {
 		return j.room()
 	}
-	buffered := j.flags == 0
+	buffered := j.openFlags == 0
 	rotated := j.current == nil
-	firstInFlight := j.first > j.done
-	zerosInFlight := j.lastZeroFill > j.done
+	firstInFlight := j.firstSequence > j.doneSequence
+	zerosInFlight := j.zeroFillSequence > j.doneSequence
 	if inFlight == Depth || buffered || rotated || firstInFlight || zerosInFlight {
 		return 0
 	}
-	return j.current.size - j.current.used
+	return j.current.size - j.current.usedBytes
 }
 
 // Unclaim ends a Claim without placing a group.
@@ -131,10 +139,10 @@ func (j *Journal) Unclaim() {
 func (j *Journal) room() int64 {
 	room := int64(0)
 	if j.current != nil {
-		room = j.current.size - j.current.used
+		room = j.current.size - j.current.usedBytes
 	}
-	if n := len(j.spare); n > 0 {
-		room = max(room, j.spare[n-1].size)
+	if n := len(j.spareFiles); n > 0 {
+		room = max(room, j.spareFiles[n-1].size)
 	}
 	return room
 }
@@ -146,50 +154,50 @@ func (j *Journal) Place(g *Group) Place {
 	defer j.mu.Unlock()
 	j.claimed = false
 	n := int64(g.Size())
-	// If the group does not fit, begin a new generation in the largest spare. Neither panic can happen to a group that
-	// fits the Claim.
-	if j.current == nil || j.current.size-j.current.used < n {
-		if j.done != j.sequence {
+	// If the group does not fit in the current file, begin a new generation in the largest spare. Neither panic can happen
+	// to a group that fits the Claim.
+	if j.current == nil || j.current.size-j.current.usedBytes < n {
+		if j.doneSequence != j.placedSequence {
 			panic("journal: a new file while a group is in flight")
 		}
-		last := len(j.spare) - 1
-		if last < 0 || j.spare[last].size < n {
+		last := len(j.spareFiles) - 1
+		if last < 0 || j.spareFiles[last].size < n {
 			panic(fmt.Sprintf("journal: no room for a group of %d bytes", n))
 		}
-		j.retire()
-		j.current, j.spare = j.spare[last], j.spare[:last]
+		j.retireCurrent()
+		j.current, j.spareFiles = j.spareFiles[last], j.spareFiles[:last]
 		j.currentSince = time.Now()
-		j.placed = 0
-		j.generation++
-		j.current.incarnation = incarnation{generation: j.generation, salt: rand.Uint64()}
-		j.first = j.sequence + 1
+		j.placedBytes = 0
+		j.lastGeneration++
+		j.current.incarnation = incarnation{generation: j.lastGeneration, salt: rand.Uint64()}
+		j.firstSequence = j.placedSequence + 1
 	}
 	f := j.current
-	// Number the group, seal it, and give it the next n bytes of the file.
-	j.sequence++
-	concurrent := j.done != j.sequence-1 // the previous group is still in flight
-	sealed := g.seal(f.incarnation, j.sequence, concurrent)
-	p := Place{Fd: f.fd, Offset: f.used, Bytes: sealed, Generation: f.generation, sequence: j.sequence}
-	f.used += n
+	// Number the group, seal it (write its header and checksums), and give it the next n bytes of the file.
+	j.placedSequence++
+	concurrent := j.doneSequence != j.placedSequence-1 // the previous group is still in flight
+	sealed := g.seal(f.incarnation, j.placedSequence, concurrent)
+	p := Place{Fd: f.fd, Offset: f.usedBytes, Bytes: sealed, Generation: f.generation, sequence: j.placedSequence}
+	f.usedBytes += n
 	// If a small group reaches blocks that were never written, extend its write with zeros; see zeroFillBytes.
-	if f.used > f.written {
-		f.written = f.used
+	if f.usedBytes > f.writtenEnd {
+		f.writtenEnd = f.usedBytes
 		if n <= smallGroupBytes {
-			zerosEnd := min((f.used/zeroFillBytes+1)*zeroFillBytes, f.size)
+			zerosEnd := min((f.usedBytes/zeroFillBytes+1)*zeroFillBytes, f.size)
 			p.Bytes = g.zeroFill(zerosEnd - p.Offset)
-			f.written = p.Offset + int64(len(p.Bytes))
-			j.lastZeroFill = j.sequence
+			f.writtenEnd = p.Offset + int64(len(p.Bytes))
+			j.zeroFillSequence = j.placedSequence
 		}
 	}
-	j.placed += n
+	j.placedBytes += n
 	j.changed.Broadcast() // the claim has ended
 	return p
 }
 
-// retire moves the current file to the full ones. j.mu must be held.
-func (j *Journal) retire() {
+// retireCurrent moves the current file to the full ones. j.mu must be held.
+func (j *Journal) retireCurrent() {
 	if j.current != nil {
-		j.full = append(j.full, j.current)
+		j.fullFiles = append(j.fullFiles, j.current)
 		j.current = nil
 	}
 }
@@ -197,15 +205,15 @@ func (j *Journal) retire() {
 // Done records that a group is on disk.
 func (j *Journal) Done(p Place) {
 	j.mu.Lock()
-	// At most two groups are in flight, so p is either group done+1 or group done+2.
+	// At most two groups are in flight, so p is either group doneSequence+1 or group doneSequence+2.
 	switch {
-	case p.sequence != j.done+1: // p is the later group, and the earlier one is still in flight
+	case p.sequence != j.doneSequence+1: // p is the later group, and the earlier one is still in flight
 		j.doneOutOfOrder = true
 	case j.doneOutOfOrder: // p is the earlier group, and the later one has completed already
-		j.done += 2
+		j.doneSequence += 2
 		j.doneOutOfOrder = false
 	default:
-		j.done++
+		j.doneSequence++
 	}
 	j.mu.Unlock()
 	j.changed.Broadcast()
@@ -219,35 +227,35 @@ func (j *Journal) Abort() {
 	j.changed.Broadcast()
 }
 
-// Live returns the lowest generation that may hold data that is not in segment files. If there is none, it returns the
-// next generation.
-func (j *Journal) Live() uint64 {
+// OldestLiveGeneration returns the generation of the oldest file that is not recycled yet, and so may hold data that is not
+// in segment files. If there is no such file, it returns the next generation.
+func (j *Journal) OldestLiveGeneration() uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
-	case len(j.full) > 0:
-		return j.full[0].generation
+	case len(j.fullFiles) > 0:
+		return j.fullFiles[0].generation
 	case j.current != nil:
 		return j.current.generation
 	}
-	return j.generation + 1
+	return j.lastGeneration + 1
 }
 
-// Full reports whether files should be recycled, because at most a quarter of the permitted files is unused. Recycling
-// needs a checkpoint, whose cost depends on the number of logs and not of files, so it is cheaper to recycle many files at
-// once. mayGrow says whether files that do not exist yet count as unused.
-func (j *Journal) Full(mayGrow bool) bool {
+// NeedsRecycling reports whether there are full files, and the unused files are down to a quarter of maxFiles. It waits that
+// long because recycling many files at once is cheaper: recycling needs a checkpoint, whose cost depends on the number of
+// logs and not of files. mayGrow says whether files that could still be created count as unused.
+func (j *Journal) NeedsRecycling(mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return len(j.full) > 0 && j.unused(mayGrow) <= j.maxFiles/4
+	return len(j.fullFiles) > 0 && j.unusedFileCount(mayGrow) <= j.maxFiles/4
 }
 
-// unused returns the number of spare files, plus those that can be created if mayGrow is set. j.mu must be held.
-func (j *Journal) unused(mayGrow bool) int {
+// unusedFileCount returns the number of spare files, plus those that can be created if mayGrow is set. j.mu must be held.
+func (j *Journal) unusedFileCount(mayGrow bool) int {
 	if mayGrow {
-		return len(j.spare) + j.maxFiles - j.files
+		return len(j.spareFiles) + j.maxFiles - j.fileCount
 	}
-	return len(j.spare)
+	return len(j.spareFiles)
 }
 
 // Remaining returns how many bytes the journal can take before a file must be recycled. If mayGrow is set, this
@@ -256,20 +264,20 @@ func (j *Journal) Remaining(mayGrow bool) (left int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.current != nil {
-		left = j.current.size - j.current.used
+		left = j.current.size - j.current.usedBytes
 	}
-	for _, f := range j.spare {
+	for _, f := range j.spareFiles {
 		left += f.size
 	}
 	if mayGrow {
-		left += int64(j.maxFiles-j.files) * j.maxFileBytes
+		left += int64(j.maxFiles-j.fileCount) * j.maxFileBytes
 	}
 	return left
 }
 
 // Rotate ends the current file if it is three quarters full or force is set, and waits for the groups in flight. It
-// returns the highest generation that takes no more groups, or 0. That generation may be recycled once everything
-// committed so far is on disk in segment files.
+// returns the generation of the newest full file, or 0 if no file is full. The files up to that generation may be recycled
+// once everything committed so far is on disk in segment files.
 func (j *Journal) Rotate(force bool) (generation uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -278,16 +286,16 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 		j.changed.Wait()
 	}
 	f := j.current
-	threeQuartersFull := f != nil && f.used >= f.size-f.size/4
+	threeQuartersFull := f != nil && f.usedBytes >= f.size-f.size/4
 	if force || threeQuartersFull {
-		j.retire()
+		j.retireCurrent()
 	}
-	if n := len(j.full); n > 0 {
-		generation = j.full[n-1].generation
+	if n := len(j.fullFiles); n > 0 {
+		generation = j.fullFiles[n-1].generation
 	}
 	// Wait only for the groups placed so far. The writer may place further ones meanwhile.
-	last := j.sequence
-	for j.done < last && !j.aborted {
+	lastPlaced := j.placedSequence
+	for j.doneSequence < lastPlaced && !j.aborted {
 		j.changed.Wait()
 	}
 	return generation
@@ -298,37 +306,37 @@ func (j *Journal) Rotate(force bool) (generation uint64) {
 func (j *Journal) Recycle(generation uint64) error {
 	for {
 		j.mu.Lock()
-		if len(j.full) == 0 || j.full[0].generation > generation {
+		if len(j.fullFiles) == 0 || j.fullFiles[0].generation > generation {
 			j.mu.Unlock()
 			return nil
 		}
-		f := j.full[0]
+		f := j.fullFiles[0]
 		j.mu.Unlock()
-		// Zero the first header on disk. Until then the file stays in j.full, so Live still counts its generation.
+		// Zero the first header on disk. Until then the file stays in j.fullFiles, so OldestLiveGeneration still counts it.
 		if err := j.invalidate(f.fd); err != nil {
 			return fmt.Errorf("recycle %s: %w", f.path, err)
 		}
 		j.mu.Lock()
-		j.full = j.full[1:]
-		f.used = 0
+		j.fullFiles = j.fullFiles[1:]
+		f.usedBytes = 0
 		f.incarnation = incarnation{}
-		if f.size < j.largest() { // the journal has grown to larger files, so close and remove this one
-			j.files--
+		if f.size < j.largestFileBytes() { // the journal has grown to larger files, so close and remove this one
+			j.fileCount--
 			j.mu.Unlock()
 			j.drop(f)
 			continue
 		}
-		j.spare = append(j.spare, f)
+		j.spareFiles = append(j.spareFiles, f)
 		j.mu.Unlock()
 	}
 }
 
-// largest returns the size of the largest file. j.mu must be held.
-func (j *Journal) largest() (size int64) {
+// largestFileBytes returns the size of the largest file. j.mu must be held.
+func (j *Journal) largestFileBytes() (size int64) {
 	if j.current != nil {
 		size = j.current.size
 	}
-	for _, f := range slices.Concat(j.full, j.spare) {
+	for _, f := range slices.Concat(j.fullFiles, j.spareFiles) {
 		size = max(size, f.size)
 	}
 	return size
@@ -339,11 +347,11 @@ func (j *Journal) largest() (size int64) {
 func (j *Journal) Close(keep bool) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.retire()
-	for _, f := range slices.Concat(j.full, j.spare) {
+	j.retireCurrent()
+	for _, f := range slices.Concat(j.fullFiles, j.spareFiles) {
 		unix.Close(f.fd)
 	}
-	j.full, j.spare = nil, nil
+	j.fullFiles, j.spareFiles = nil, nil
 	if keep {
 		return nil
 	}

@@ -141,8 +141,8 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 				for len(want) > 0 && want[0].generation <= g {
 					want = want[1:]
 				}
-				if x.j.Live() <= g {
-					rt.Fatalf("recycled up to %d, live from %d", g, x.j.Live())
+				if x.j.OldestLiveGeneration() <= g {
+					rt.Fatalf("recycled up to %d, live from %d", g, x.j.OldestLiveGeneration())
 				}
 			},
 			"": func(rt *rapid.T) {

@@ -8,6 +8,8 @@ import (
 	"millrace/segment/batch"
 )
 
+// A group is what one commit writes to the journal: a header and a body, which ends with a trailer.
+//
 // This file helps recovery with a group whose checksum is wrong. It corrects a single wrong byte, and tells corruption
 // from a write that a crash has torn. A torn group was never acknowledged, whereas a corrupt one may have been.
 
@@ -25,26 +27,26 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 	if !ok {
 		return parsedGroup{}, false
 	}
-	n := sizeIn(header)
-	if n < groupHeader+trailerBytes || n > int64(len(b)) {
+	groupSize := sizeIn(header)
+	if groupSize < groupHeaderBytes+trailerBytes || groupSize > int64(len(b)) {
 		return parsedGroup{}, false
 	}
-	group := append(header, b[groupHeader:n]...) // a copy; b may be mapped read-only
-	body := group[groupHeader:]
-	sum := binary.LittleEndian.Uint32(header[posBodyCRC:])
-	confirmed := func() bool {
+	group := append(header, b[groupHeaderBytes:groupSize]...) // a copy; b may be mapped read-only
+	body := group[groupHeaderBytes:]
+	storedCRC := binary.LittleEndian.Uint32(header[posBodyCRC:])
+	trailerMatches := func() bool {
 		end := len(body) - trailerBytes
 		return crc32.ChecksumIEEE(body[:end]) == binary.LittleEndian.Uint32(body[end:])
 	}
 	// Try each change of one byte that would make the CRC-32C match, and undo it unless the trailer agrees.
-	for pos, mask := range batch.CRCCorrections(len(body), crc32.Checksum(body, castagnoli), sum) {
+	for pos, mask := range batch.CRCCorrections(len(body), crc32.Checksum(body, castagnoli), storedCRC) {
 		body[pos] ^= mask
-		if confirmed() {
+		if trailerMatches() {
 			break
 		}
 		body[pos] ^= mask
 	}
-	if !confirmed() {
+	if !trailerMatches() {
 		return parsedGroup{}, false
 	}
 	return parseGroup(group)
@@ -53,10 +55,10 @@ func repairGroup(b []byte) (parsedGroup, bool) {
 // repairHeader returns a valid copy of the header at the start of b, if at most one of its bytes is wrong.
 func repairHeader(b []byte) ([]byte, bool) {
 	// The wrong byte may be in the magic.
-	if len(b) < groupHeader || differentBytes(b, []byte(magic)) > 1 {
+	if len(b) < groupHeaderBytes || differentBytes(b, []byte(magic)) > 1 {
 		return nil, false
 	}
-	h := bytes.Clone(b[:groupHeader])
+	h := bytes.Clone(b[:groupHeaderBytes])
 	copy(h, magic)
 	// It may be in the stored CRC.
 	computed := crc32.Checksum(h[posLength:], castagnoli)
@@ -66,7 +68,7 @@ func repairHeader(b []byte) ([]byte, bool) {
 	}
 	// It may be in the fields that the CRC covers. Take the first correction, if there is one.
 	stored := binary.LittleEndian.Uint32(h[posHeaderCRC:])
-	for pos, mask := range batch.CRCCorrections(groupHeader-posLength, computed, stored) {
+	for pos, mask := range batch.CRCCorrections(groupHeaderBytes-posLength, computed, stored) {
 		h[posLength+pos] ^= mask
 		return h, true
 	}
@@ -84,14 +86,14 @@ func differentBytes(b, want []byte) (n int) {
 }
 
 // cannotBeTorn reports whether the invalid group at the start of b is corrupt, and cannot be the result of a torn write.
-// expected is the generation and salt of the file's current use.
+// Journal files are reused, and expected identifies the current use: its generation and its random salt are in every header.
 //
 // A header that resembles expected proves that the group's first sector was written, and a sector is written whole. So an
 // error within that sector is corruption. The error must lie there if the header is invalid, or if the whole group fits
 // into the sector.
 func cannotBeTorn(b []byte, expected incarnation) bool {
-	u, _ := incarnationOf(b) // u is set even if the magic is wrong, which may be the corruption
-	firstSectorWritten := len(b) >= groupHeader && expected.resembles(u)
+	found, _ := incarnationOf(b) // found is set even if the magic is wrong, which may be the corruption
+	firstSectorWritten := len(b) >= groupHeaderBytes && expected.resembles(found)
 	if !firstSectorWritten {
 		return false
 	}

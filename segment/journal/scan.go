@@ -20,11 +20,14 @@ import (
 	"millrace/segment/vfs"
 )
 
-// This file reads the journal after a crash. It maps each file and finds its valid groups (parse), and then joins the files
-// in the order of their generations (join). A gap in the groups' sequence numbers shows that groups are missing.
+// This file reads the journal after a crash. A journal file is a sequence of commit groups. Each group is one write, and has
+// entries for several logs and a sequence number that rises by one from group to group, across files.
 //
-// Journal files are reused. An incarnation is one use of a file, identified by its generation and salt. A file may still
-// hold stale groups of earlier incarnations.
+// Journal files are reused. An incarnation is one use of a file. It is identified by a generation, which rises with each file
+// that is put into use, and by a random salt. A file may still hold stale groups of earlier incarnations.
+//
+// Read maps each file and finds its valid groups (parse). It then goes through the files in the order of their generations
+// (collectEntries). A gap in the sequence numbers shows that groups are missing.
 //
 // The main question is whether an invalid group was torn by the crash or became corrupt later:
 //
@@ -37,8 +40,8 @@ var errEntry = errors.New("invalid journal entry")
 type Scanned struct {
 	// Entries are in the order they were written.
 	Entries []Entry
-	Groups  int
-	Bytes   int64 // of entry data
+	Groups  int   // the number of valid groups
+	Bytes   int64 // the total size of the entries' data
 	// Missing counts the groups that were written and are now corrupt or absent. The last one or two groups may have been in
 	// flight at the crash. They count only if an incomplete write cannot explain their state.
 	Missing uint64
@@ -48,15 +51,15 @@ type Scanned struct {
 	// Repaired counts groups in which one wrong byte was corrected. Their entries are intact.
 	Repaired int
 
-	files [][]byte // mapped files, which hold the entries' data
+	mappings [][]byte // the memory mappings of the files, which hold the entries' data
 }
 
 // Close unmaps the files. The entries' data is invalid afterwards.
 func (s *Scanned) Close() {
-	for _, b := range s.files {
+	for _, b := range s.mappings {
 		_ = unix.Munmap(b)
 	}
-	s.files, s.Entries = nil, nil
+	s.mappings, s.Entries = nil, nil
 }
 
 var errVersion = errors.New("the journal file was written by another version of Millrace; start that version and " +
@@ -103,7 +106,7 @@ func Read(paths ...string) (s Scanned, err error) {
 	var invalidFiles []scannedFile // those whose only group has a valid header and an invalid body
 	for _, f := range read {
 		if f.content != nil {
-			s.files = append(s.files, f.content)
+			s.mappings = append(s.mappings, f.content)
 			switch {
 			case len(f.groups) > 0:
 				files = append(files, f)
@@ -127,7 +130,7 @@ func Read(paths ...string) (s Scanned, err error) {
 
 	// Collect the entries in the order in which they were written.
 	slices.SortFunc(files, func(a, b scannedFile) int { return cmp.Compare(a.groups[0].generation, b.groups[0].generation) })
-	if err = s.join(files); err != nil {
+	if err = s.collectEntries(files); err != nil {
 		return s, err
 	}
 	s.countInvalidFiles(files, invalidFiles)
@@ -157,9 +160,9 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 		newest = max(newest, generation(f))
 	}
 	for _, f := range invalidFiles {
-		lost := false
+		lost := false // groups are lost that nothing else has counted
 		if generation(f) == newest {
-			// The group may be torn, which salvageLast decides. But groups between it and the last valid one are lost.
+			// The group may be torn, which salvageLast decides. Any groups between it and the last valid one are lost.
 			inHeader, _ := incarnationOf(f.content)
 			s.salvageLast(f.content, inHeader)
 			lost = len(files) > 0 && sequenceIn(f.content) > lastSequence+1
@@ -175,10 +178,10 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 	}
 }
 
-// join collects the entries of files, which are sorted by generation, and counts the missing groups.
-func (s *Scanned) join(files []scannedFile) (err error) {
-	const noneTorn = 0 // tells salvage that all the groups were written completely
-	last := uint64(0)  // the sequence of the previous valid group; 0 before the first
+// collectEntries collects the entries of files, which are sorted by generation, and counts the missing groups.
+func (s *Scanned) collectEntries(files []scannedFile) (err error) {
+	const noneTorn = 0        // tells salvage that all the groups were written completely
+	prevSequence := uint64(0) // the sequence number of the previous valid group; 0 before the first
 	// Two groups can be in flight together, and a crash can then leave only the second. afterGap is such a second group,
 	// whose predecessor is absent. The predecessor is corrupt if another group follows, and may be torn otherwise. The
 	// decision therefore waits for the next iteration, or for the end of the loop.
@@ -187,10 +190,10 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 		for k := range files[i].groups {
 			g := &files[i].groups[k]
 			if afterGap != nil {
-				// At most two groups are in flight, so g was placed only after the absent group was on disk.
+				// At most two groups are in flight, so the write of g began only after the absent group was on disk.
 				// That group is therefore corrupt, not torn. Its remains are in the bytes before afterGap.
 				s.Missing++
-				salvaged, _ := s.salvage(afterGap.before, afterGap.incarnation, noneTorn)
+				salvaged, _ := s.salvage(afterGap.invalidBefore, afterGap.incarnation, noneTorn)
 				s.Unattributed = s.Unattributed || salvaged == 0
 				afterGap = nil
 			}
@@ -198,30 +201,31 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			// Count the groups that are missing between the previous valid group and g.
 			missing := uint64(0)
 			switch {
-			case last == 0: // g is the first valid group
-				if len(g.before) > 0 { // but it is not at the start of its file
+			case prevSequence == 0: // g is the first valid group
+				if len(g.invalidBefore) > 0 { // but it is not at the start of its file
 					missing = 1 // at least
 				}
-			case g.sequence == last+2 && g.concurrent: // only g's predecessor is absent, and was in flight with g
+			case g.sequence == prevSequence+2 && g.concurrent: // only g's predecessor is absent, and was in flight with g
 				afterGap = g
-			case g.sequence > last+1:
-				missing = g.sequence - (last + 1)
+			case g.sequence > prevSequence+1:
+				missing = g.sequence - (prevSequence + 1)
 			}
 			if missing > 0 {
 				s.Missing += missing
-				// Salvage them. If g is the first valid group of its file, they may begin at the end of the previous file.
+				// Salvage the missing groups. If g is the first valid group of its file, they may begin at the end of the
+				// previous file.
 				salvaged := uint64(0) // the number of groups whose entries were all found
 				if k == 0 && i > 0 {
-					salvaged, _ = s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, noneTorn)
+					salvaged, _ = s.salvage(files[i-1].afterLastGroup, files[i-1].groups[0].incarnation, noneTorn)
 				}
-				// If g's predecessor was still in flight when g was placed, the predecessor may be torn.
-				torn := uint64(noneTorn)
+				// If g's predecessor was still in flight when g got its position, the predecessor may be torn.
+				tornSequence := uint64(noneTorn)
 				if g.concurrent {
-					torn = g.sequence - 1
+					tornSequence = g.sequence - 1
 				}
-				salvagedHere, rest := s.salvage(g.before, g.incarnation, torn)
+				salvagedHere, rest := s.salvage(g.invalidBefore, g.incarnation, tornSequence)
 				// Before the first valid group, the number of missing groups is unknown, so any bytes left may be one.
-				mayMissMore := last == 0 && len(rest) > 0
+				mayMissMore := prevSequence == 0 && len(rest) > 0
 				foundTooFew := salvaged+salvagedHere < missing
 				s.Unattributed = s.Unattributed || foundTooFew || mayMissMore
 			}
@@ -230,7 +234,7 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			if g.repaired {
 				s.Repaired++
 			}
-			last = g.sequence
+			prevSequence = g.sequence
 			s.Groups++
 			if s.Entries, err = g.appendTo(s.Entries); err != nil {
 				return fmt.Errorf("journal group %d: %w", g.sequence, err)
@@ -239,40 +243,41 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 	}
 	if afterGap != nil {
 		// No group follows, so the absent group may have been in flight at the crash.
-		s.salvageLast(afterGap.before, afterGap.incarnation)
+		s.salvageLast(afterGap.invalidBefore, afterGap.incarnation)
 	}
 	if n := len(files); n > 0 {
 		// A group after the last valid one may have been in flight at the crash too.
-		s.salvageLast(files[n-1].rest, files[n-1].groups[0].incarnation)
+		s.salvageLast(files[n-1].afterLastGroup, files[n-1].groups[0].incarnation)
 	}
 	return nil
 }
 
-// recoverFault turns a fault on a mapped file into an error. Defer it with the result of debug.SetPanicOnFault(true).
-// what names the file or files in the error. An unreadable file is never skipped, because it may hold the only copy of
-// records.
-func recoverFault(what string, old bool, err *error) {
-	debug.SetPanicOnFault(old)
+// recoverFault turns a fault on a mapped file into an error. An unreadable file is never skipped, because it may hold the
+// only copy of records.
+//
+// Defer recoverFault with the result of debug.SetPanicOnFault(true) as oldSetting. The error refers to the file or files as name.
+func recoverFault(name string, oldSetting bool, err *error) {
+	debug.SetPanicOnFault(oldSetting)
 	if p := recover(); p != nil {
 		if _, fault := p.(interface{ Addr() uintptr }); !fault {
 			panic(p)
 		}
-		*err = fmt.Errorf("read journal %s: %w: %v", what, unix.EIO, p)
+		*err = fmt.Errorf("read journal %s: %w: %v", name, unix.EIO, p)
 	}
 }
 
 // scannedFile is a parsed journal file. It is the zero value for an unused file.
 type scannedFile struct {
-	content   []byte        // mapped; set even after an error
-	groups    []parsedGroup // their bodies point into content
-	rest      []byte        // the bytes after the last group
-	truncated bool          // the file ends within a group or a block
+	content        []byte        // mapped; set even after an error
+	groups         []parsedGroup // their bodies point into content
+	afterLastGroup []byte        // the bytes after the last group
+	truncated      bool          // the file ends within a group or a block
 }
 
 // readGroups maps and parses one file. A file that ends within its first header is reported as truncated, not as an error.
 func readGroups(path string) (f scannedFile, err error) {
 	defer recoverFault(path, debug.SetPanicOnFault(true), &err)
-	f.content, err = readUsed(path)
+	f.content, err = mapIfUsed(path)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return scannedFile{truncated: true}, nil
 	}
@@ -282,15 +287,15 @@ func readGroups(path string) (f scannedFile, err error) {
 	return f, err
 }
 
-// readUsed maps a file. It returns nil if the file is unused, which means that its first header is all zeros, apart from
+// mapIfUsed maps a file. It returns nil if the file is unused, which means that its first header is all zeros, apart from
 // at most one corrupt byte. It returns io.ErrUnexpectedEOF if a used file ends within that header.
-func readUsed(path string) ([]byte, error) {
+func mapIfUsed(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	var head, zeros [groupHeader]byte
+	var head, zeros [groupHeaderBytes]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
 		if !errors.Is(err, io.EOF) {
 			return nil, err
@@ -328,14 +333,16 @@ func readUsed(path string) ([]byte, error) {
 func isOfAnotherVersion(b []byte) bool {
 	// The magic of every version is the prefix magicFamily, followed by the version byte.
 	_, hasOurMagic := incarnationOf(b)
-	if hasOurMagic || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
+	if hasOurMagic || !strings.HasPrefix(string(b[:groupHeaderBytes]), magicFamily) {
 		return false
 	}
 	const posVersion = len(magicFamily)
-	if _, repairable := repairGroup(b); repairable && bits.OnesCount8(b[posVersion]^magic[posVersion]) == 1 {
+	_, repairable := repairGroup(b)
+	differsInOneBit := bits.OnesCount8(b[posVersion]^magic[posVersion]) == 1
+	if repairable && differsInOneBit {
 		return false
 	}
-	for ; len(b) >= groupHeader; b = b[min(Block, len(b)):] {
+	for ; len(b) >= groupHeaderBytes; b = b[min(Block, len(b)):] {
 		if validHeader(b) {
 			return false
 		}
@@ -353,8 +360,8 @@ func (f *scannedFile) parse() {
 	b := f.content
 	current, _ := incarnationOf(b) // read even from a corrupt header
 	confirmed := validHeader(b)    // current comes from a valid header
-	f.rest = b
-	last := uint64(0) // the sequence of the previous valid group
+	f.afterLastGroup = b
+	prevSequence := uint64(0) // the sequence of the previous valid group
 	for len(b) > 0 {
 		g, ok := parseGroup(b) // sets g.incarnation even if the group is invalid
 		// Repair an invalid group only if its header has the right salt or generation. One wrong byte cannot spoil both.
@@ -369,23 +376,23 @@ func (f *scannedFile) parse() {
 		if ok && !confirmed && current.resembles(g.incarnation) {
 			current, confirmed = g.incarnation, true
 		}
-		// An intact header announces more bytes than the file has.
+		// The file is truncated if an intact header announces more bytes than the file has.
 		if !ok && validHeader(b) && g.incarnation == current && sizeIn(b) > int64(len(b)) {
 			f.truncated = true
 		}
-		isNextGroup := ok && g.incarnation == current && g.sequence > last
+		isNextGroup := ok && g.incarnation == current && g.sequence > prevSequence
 		if !isNextGroup {
 			b = b[min(Block, len(b)):] // try the next block
 			continue
 		}
-		g.before = f.rest[:len(f.rest)-len(b)] // the blocks that were skipped since the previous valid group
+		g.invalidBefore = f.afterLastGroup[:len(f.afterLastGroup)-len(b)] // the blocks that were skipped since the previous valid group
 		f.groups = append(f.groups, g)
-		last = g.sequence
+		prevSequence = g.sequence
 		b = b[min(g.size, int64(len(b))):]
-		f.rest = b
+		f.afterLastGroup = b
 	}
 	// A file is created with whole blocks. If it ends in the last group's padding or in the next header, it was cut short.
-	if len(f.rest) < groupHeader && len(f.content)%Block != 0 {
+	if len(f.afterLastGroup) < groupHeaderBytes && len(f.content)%Block != 0 {
 		f.truncated = true
 	}
 }
@@ -430,7 +437,7 @@ func generationOf(path string) uint64 {
 		return 0
 	}
 	defer f.Close()
-	var head [groupHeader]byte
+	var head [groupHeaderBytes]byte
 	n, _ := f.ReadAt(head[:], 0) // a short read gives generation 0
 	inHeader, _ := incarnationOf(head[:n])
 	return inHeader.generation

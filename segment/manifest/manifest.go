@@ -31,7 +31,7 @@ import (
 const (
 	magic         = "MRSTOP"
 	version       = 3
-	oldestVersion = 2 // that is still read
+	oldestVersion = 2 // the oldest version that is still read
 
 	// The positions of the header's fields after the magic, and the header's size.
 	versionAt   = len(magic)
@@ -78,37 +78,37 @@ func Encode(id [16]byte, logs []*Entry) []byte {
 	be := binary.BigEndian
 	b := be.AppendUint16([]byte(magic), version)
 	b = be.AppendUint32(append(b, id[:]...), uint32(len(logs)))
-	for _, s := range logs {
+	for _, entry := range logs {
 		at := len(b)
-		b = s.append(append(b, 0, 0, 0, 0)) // the zeros are room for the length
+		b = entry.append(append(b, 0, 0, 0, 0)) // the zeros are room for the length
 		be.PutUint32(b[at:], uint32(len(b)-at-lengthBytes))
 	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// append appends the encoding of s to b. Numbers are signed varints. A string or a list follows its length.
-func (s *Entry) append(b []byte) []byte {
+// append appends the encoding of the entry to b. Numbers are signed varints. A string or a list follows its length.
+func (entry *Entry) append(b []byte) []byte {
 	put := func(values ...int64) {
 		for _, v := range values {
 			b = binary.AppendVarint(b, v)
 		}
 	}
-	put(int64(len(s.Topic)))
-	b = append(b, s.Topic...)
-	put(int64(s.Partition))
-	b = append(b, s.TopicID[:]...)
+	put(int64(len(entry.Topic)))
+	b = append(b, entry.Topic...)
+	put(int64(entry.Partition))
+	b = append(b, entry.TopicID[:]...)
 	const unusedField = -1
-	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, unusedField,
-		int64(len(s.Epochs)))
-	for _, e := range s.Epochs {
+	put(entry.DirMtimeNs, entry.MetadataMtimeNs, entry.NextOffset, entry.FirstTimestamp, entry.MaxTimestamp,
+		entry.MaxTimestampAt, unusedField, int64(len(entry.Epochs)))
+	for _, e := range entry.Epochs {
 		put(int64(e.Epoch), e.StartOffset)
 	}
-	put(int64(len(s.Segments)))
-	for _, seg := range s.Segments {
+	put(int64(len(entry.Segments)))
+	for _, seg := range entry.Segments {
 		put(seg.BaseOffset, seg.Size)
 	}
-	put(int64(len(s.Producers)))
-	return binary.AppendVarint(append(b, s.Producers...), s.PlainFrom)
+	put(int64(len(entry.Producers)))
+	return binary.AppendVarint(append(b, entry.Producers...), entry.PlainFrom)
 }
 
 // ReadFile reads a manifest. The error for an invalid file wraps ErrCorrupt. The error for an unknown version does not.
@@ -142,11 +142,11 @@ func decode(b []byte) (logs []*Entry, err error) {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
 		size := int(be.Uint32(b))
-		s, ok := decodeEntry(b[lengthBytes : lengthBytes+size])
+		entry, ok := decodeEntry(b[lengthBytes : lengthBytes+size])
 		if !ok {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
-		logs = append(logs, s)
+		logs = append(logs, entry)
 		b = b[lengthBytes+size:]
 	}
 	if len(logs) != int(n) {
@@ -158,33 +158,33 @@ func decode(b []byte) (logs []*Entry, err error) {
 // decodeEntry decodes the result of Entry.append, and reports whether the entry is valid.
 func decodeEntry(b []byte) (*Entry, bool) {
 	r := kbin.Reader{Src: b}
-	s := &Entry{}
-	s.Topic = string(r.Span(int(r.Varlong())))
-	s.Partition = int32(r.Varlong())
-	s.TopicID = r.Uuid()
-	s.DirMtimeNs = r.Varlong()
-	s.MetadataMtimeNs = r.Varlong()
-	s.NextOffset = r.Varlong()
-	s.FirstTimestamp = r.Varlong()
-	s.MaxTimestamp = r.Varlong()
-	s.MaxTimestampAt = r.Varlong()
+	entry := &Entry{}
+	entry.Topic = string(r.Span(int(r.Varlong())))
+	entry.Partition = int32(r.Varlong())
+	entry.TopicID = r.Uuid()
+	entry.DirMtimeNs = r.Varlong()
+	entry.MetadataMtimeNs = r.Varlong()
+	entry.NextOffset = r.Varlong()
+	entry.FirstTimestamp = r.Varlong()
+	entry.MaxTimestamp = r.Varlong()
+	entry.MaxTimestampAt = r.Varlong()
 	r.Varlong() // unused, and written as -1
 	for range r.VarintArrayLen() {
-		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
+		entry.Epochs = append(entry.Epochs, epoch.Entry{Epoch: int32(r.Varlong()), StartOffset: r.Varlong()})
 	}
 	for range r.VarintArrayLen() {
-		s.Segments = append(s.Segments, Segment{BaseOffset: r.Varlong(), Size: r.Varlong()})
+		entry.Segments = append(entry.Segments, Segment{BaseOffset: r.Varlong(), Size: r.Varlong()})
 	}
-	s.Producers = r.Span(int(r.Varlong()))
-	s.PlainFrom = s.NextOffset // version 2 lacks the field; the log end is always a safe value
+	entry.Producers = r.Span(int(r.Varlong()))
+	entry.PlainFrom = entry.NextOffset // version 2 lacks the field; the log end is always a safe value
 	if len(r.Src) > 0 {
-		s.PlainFrom = r.Varlong()
+		entry.PlainFrom = r.Varlong()
 	}
 	// A valid entry fills b exactly, and has at least one segment. The base offsets ascend, and none lies above NextOffset.
-	ok := r.Ok() && len(r.Src) == 0 && len(s.Segments) > 0
-	for i, seg := range s.Segments {
-		ascends := i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset
+	ok := r.Ok() && len(r.Src) == 0 && len(entry.Segments) > 0
+	for i, seg := range entry.Segments {
+		ascends := i == 0 || seg.BaseOffset > entry.Segments[i-1].BaseOffset
 		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && ascends
 	}
-	return s, ok && s.NextOffset >= s.Segments[len(s.Segments)-1].BaseOffset
+	return entry, ok && entry.NextOffset >= entry.Segments[len(entry.Segments)-1].BaseOffset
 }

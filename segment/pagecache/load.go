@@ -13,8 +13,9 @@ import (
 const (
 	// blockSize is the size and alignment of a large read in bytes: one huge page on the supported machines.
 	blockSize = 2 << 20
-	// smallRead is the size in bytes up to which a read is too small to delay a commit; see isCheap.
-	smallRead = 64 << 10
+	// smallReadBytes is the size up to which a read is too small to delay a commit, which is the write and flush for which
+	// a producer waits; see isCheap.
+	smallReadBytes = 64 << 10
 )
 
 // File is a file that may be closed at any time.
@@ -23,25 +24,26 @@ type File interface {
 	WithFd(use func(fd int))
 }
 
-// Load brings n bytes of f at off into the page cache, possibly with the rest of their blocks. stable is the file
-// position from which bytes may still change; Load reads nothing at or after it. Large reads first wait for their turn
-// in queue.
+// Load brings n bytes of f at off into the page cache, possibly with the rest of their blocks. The bytes at or after
+// the file position stableEnd may still change, and Load reads none of them. Large reads first wait for their turn in queue.
 //
-// Load returns only I/O errors, and a disk can take seconds to report one. A file that is closed or too short is no
+// Load returns only I/O errors, and a disk can take seconds to report one. A file that is closed or too short is not an
 // error.
-func Load(queue *iosched.Queue, f File, off int64, n int, stable int64) (err error) {
+func Load(queue *iosched.Queue, f File, off int64, n int, stableEnd int64) (err error) {
 	f.WithFd(func(fd int) {
-		for end := min(off+int64(n), stable); off < end && err == nil; {
-			off, err = loadSome(queue, fd, off, end, stable)
+		end := min(off+int64(n), stableEnd)
+		for off < end && err == nil {
+			off, err = loadSome(queue, fd, off, end, stableEnd)
 		}
 	})
 	return err
 }
 
-// loadSome loads bytes from off up to end or to the end of their block, and returns the position that it reached.
-func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64, err error) {
-	block := off &^ (blockSize - 1)
-	next = min(block+blockSize, end)
+// loadSome loads the bytes from off up to end or to the end of their block, whichever comes first. It returns the position
+// that it reached.
+func loadSome(queue *iosched.Queue, fd int, off, end, stableEnd int64) (next int64, err error) {
+	blockStart := off &^ (blockSize - 1)
+	next = min(blockStart+blockSize, end)
 	// While the disk is busy with commits, a cheap range is loaded without the rest of its block and without waiting in
 	// the queue.
 	if queue.ExpectsCommits() && isCheap(fd, off, next) {
@@ -50,8 +52,8 @@ func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64,
 	queue.Do(func() {
 		// Load the whole block. If a part of it may still change, or it cannot be loaded as a huge page, load only the
 		// range.
-		blockIsStable := block+blockSize <= stable
-		if blockIsStable && loadBlock(fd, block) {
+		blockIsStable := blockStart+blockSize <= stableEnd
+		if blockIsStable && loadBlock(fd, blockStart) {
 			return
 		}
 		err = loadPages(fd, off, next)
@@ -60,14 +62,14 @@ func loadSome(queue *iosched.Queue, fd int, off, end, stable int64) (next int64,
 }
 
 // isCheap reports whether loading bytes [off, end) would hardly delay a commit, because they are few or cached already.
-func isCheap(fd int, off, end int64) bool { return end-off <= smallRead || Resident(fd, off, end) }
+func isCheap(fd int, off, end int64) bool { return end-off <= smallReadBytes || Resident(fd, off, end) }
 
 // loadBlock loads the block at off as one huge page if the kernel can, and reports whether the block was loaded.
-func loadBlock(fd int, off int64) bool { return HugePages() && populateHuge(fd, off) }
+func loadBlock(fd int, off int64) bool { return SupportsHugePages() && populateHuge(fd, off) }
 
-// HugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux has
-// done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
-var HugePages = sync.OnceValue(func() bool {
+// SupportsHugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux
+// has done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
+var SupportsHugePages = sync.OnceValue(func() bool {
 	// The call always fails, but with ENOSYS or EPERM only if the system call is missing or forbidden.
 	const invalidFd = ^uint(0)
 	err := unix.Cachestat(invalidFd, &unix.CachestatRange{}, &unix.Cachestat_t{}, 0)
@@ -79,12 +81,12 @@ var HugePages = sync.OnceValue(func() bool {
 func populateHuge(fd int, off int64) bool {
 	// Open the file again, because the kernel tracks read-ahead per open file. With the shared descriptor, the kernel
 	// would treat the next read as a sequential continuation of this read, and would read ahead.
-	own, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	ownFd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
 	}
-	defer func() { _ = unix.Close(own) }()
-	return populate(own, off, off+blockSize, unix.MADV_HUGEPAGE)
+	defer func() { _ = unix.Close(ownFd) }()
+	return populate(ownFd, off, off+blockSize, unix.MADV_HUGEPAGE)
 }
 
 // populate maps bytes [off, end) of the file, applies the given madvise(2) advice, and waits until the pages are in the
@@ -153,9 +155,9 @@ func KnownResident(fd int, off, end int64) bool {
 
 // allResident reports whether cachestat(2) counts as many cached pages as bytes [off, end) span.
 func allResident(fd int, off, end int64) (all bool, err error) {
-	var have unix.Cachestat_t
-	err = unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
+	var stat unix.Cachestat_t
+	err = unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &stat, 0)
 	page := int64(os.Getpagesize())
 	spannedPages := (end-1)/page - off/page + 1
-	return int64(have.Cache) >= spannedPages, err
+	return int64(stat.Cache) >= spannedPages, err
 }

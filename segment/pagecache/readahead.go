@@ -10,15 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LongReadAhead is the smallest read-ahead of a device, in KiB, that is too long for this package. With such a setting,
-// sendfile from one huge page makes the kernel read the following huge pages by itself. The kernel's reads bypass the
-// disk's scheduler, which allows one large read at a time.
-const LongReadAhead = blockSize >> 10
+// LongReadAheadKiB is the smallest read-ahead setting of a device that is too long for this package. It is the size of one
+// huge page, which is also that of this package's large reads. With such a setting, sendfile from one huge page makes the
+// kernel read the following huge pages by itself. Those reads bypass Millrace's I/O scheduler (package iosched), and so defeat
+// its limit of one large read at a time.
+const LongReadAheadKiB = blockSize >> 10
 
 // ReadAhead is the read-ahead setting of a block device.
 type ReadAhead struct {
-	KiB     uint64 // 0 if unknown
-	Setting string // path of the sysfs file with the setting
+	KiB         uint64 // 0 if unknown
+	SettingPath string // path of the sysfs file with the setting
 }
 
 // ReadAheadOf returns the read-ahead of the device that holds dir, or the zero value if it cannot be determined.
@@ -35,7 +36,7 @@ func ReadAheadOf(dir string) (a ReadAhead) {
 		setting := filepath.Join("/sys/block", filepath.Base(d), "queue/read_ahead_kb")
 		if b, err := os.ReadFile(setting); err == nil {
 			a.KiB, _ = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
-			a.Setting = setting
+			a.SettingPath = setting
 			break
 		}
 	}

@@ -14,7 +14,7 @@ func TestASnapshotOfAnOlderVersionMayFollowAborts(t *testing.T) {
 	if err := s.DecodeSnapshot(b); err != nil || s.AbortsEnd() != 0 {
 		t.Fatalf("aborts end at %d: %v", s.AbortsEnd(), err)
 	}
-	b = b[:len(b)-sectionAbortsEnd]
+	b = b[:len(b)-sectionAbortsEndBytes]
 	fixCRC(b)
 	if err := s.DecodeSnapshot(b); err != nil || s.AbortsEnd() < 11 {
 		t.Fatalf("aborts end at %d: %v", s.AbortsEnd(), err)

@@ -12,8 +12,8 @@ import (
 var ErrTooManyProducers = errors.New("too many producers")
 
 const (
-	// producerBytes is the memory of one producer in one log.
-	producerBytes = 256
+	// bytesPerProducer is the memory of one producer in one log.
+	bytesPerProducer = 256
 	// minShare is the number of producers that every log may have, however many logs there are.
 	minShare = 16
 	// minIdleMs is the time without an append after which a producer counts as idle, and may be evicted to make room.
@@ -27,20 +27,19 @@ const (
 // users.) While the Budget is used up, a log that has reached its share is "full": it admits a new producer only in place
 // of an idle one. Any goroutine may use a Budget.
 type Budget struct {
-	size      int64        // the number of producers that fit
-	producers atomic.Int64 // the number of producers in all logs
-	logs      atomic.Int64 // the number of logs that have producers
-	expected  atomic.Int64 // the number of retries that all logs await from unknown producers; see State.Expect
+	capacity      int64        // the number of producers that fit
+	producerCount atomic.Int64 // the number of producers in all logs
+	logCount      atomic.Int64 // the number of logs that have producers
+	expectedCount atomic.Int64 // the number of batches that all logs expect unknown producers to retry; see State.Expect
 }
 
 // Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
-// The rules get stricter as the producers of all logs reach these multiples of Budget.size:
+// The rules get stricter as the producers of all logs reach these multiples of Budget.capacity:
 //
-//	multiple      a log that has      tested by     then
-//	usedUpFactor  its share           overShare     is full
-//	refuseFactor  minShare producers  overMinShare  is full
-//	evictFactor   its share           overShare     evicts active producers too
-//	hardFactor    minShare producers  overMinShare  evicts active producers too, also when it is loaded (SetBudget)
+//   - At usedUpFactor, a log that has its share is full.
+//   - At refuseFactor, a log that has minShare producers is full.
+//   - At evictFactor, a log that has its share evicts even an active producer for a new one.
+//   - At hardFactor, so does a log that has minShare producers. A log that is being loaded evicts at once (SetBudget).
 const (
 	usedUpFactor = 1
 	refuseFactor = 1.5
@@ -53,18 +52,18 @@ func NewBudget(bytes int64) *Budget {
 	if bytes == 0 {
 		return nil
 	}
-	return &Budget{size: bytes / producerBytes}
+	return &Budget{capacity: bytes / bytesPerProducer}
 }
 
-// SetBudget makes the producers count against b instead of the previous Budget. b may be nil.
-// If b is then exceeded by hardFactor, SetBudget evicts the log's least recently active producers.
+// SetBudget makes the log's producers count against b instead of the previous Budget. b may be nil. If all logs together
+// then have at least hardFactor times its capacity, SetBudget evicts this log's least recently active producers.
 func (s *State) SetBudget(b *Budget) {
 	// Withdraw the counts from the previous Budget, and add them to b.
-	s.count(0)
-	s.countExpected(0)
+	s.reportProducerCount(0)
+	s.reportExpectedCount(0)
 	s.budget = b
-	s.count(len(s.producers))
-	s.countExpected(len(s.expected))
+	s.reportProducerCount(len(s.producers))
+	s.reportExpectedCount(len(s.expectedRetries))
 	for s.overMinShare(hardFactor) {
 		if evicted := s.forgetOldest(); !evicted {
 			break // all remaining producers have an open transaction
@@ -72,49 +71,50 @@ func (s *State) SetBudget(b *Budget) {
 	}
 }
 
-// countExpected tells the Budget that the log has n entries in State.expected.
-func (s *State) countExpected(n int) {
+// reportExpectedCount tells the Budget that the log has n entries in State.expectedRetries.
+func (s *State) reportExpectedCount(n int) {
 	if s.budget != nil {
-		s.budget.expected.Add(int64(n - s.countedExpected))
+		s.budget.expectedCount.Add(int64(n - s.reportedRetries))
 	}
-	s.countedExpected = n
+	s.reportedRetries = n
 }
 
-// expectedFull reports whether State.expected, the retries that the log awaits, has no room for another entry. The limit is
-// usually maxExpected. It falls to minExpected while all logs together have at least Budget.size/2 entries.
+// expectedFull reports whether State.expectedRetries, the retries that the log awaits, has no room for another entry. The limit is
+// usually maxExpected. It falls to minExpected while all logs together have at least
+// Budget.capacity/2 entries.
 func (s *State) expectedFull() bool {
-	n := len(s.expected)
-	nodeHasMany := s.budget != nil && s.budget.expected.Load() >= s.budget.size/2
+	n := len(s.expectedRetries)
+	nodeHasMany := s.budget != nil && s.budget.expectedCount.Load() >= s.budget.capacity/2
 	if nodeHasMany {
 		return n >= minExpected
 	}
 	return n >= maxExpected
 }
 
-// count tells the Budget that the log has n producers.
-func (s *State) count(n int) {
+// reportProducerCount tells the Budget that the log has n producers.
+func (s *State) reportProducerCount(n int) {
 	if s.budget != nil {
-		s.budget.producers.Add(int64(n - s.counted))
-		// Budget.logs changes by one when the log gets its first producer or loses its last.
-		s.budget.logs.Add(int64(min(n, 1) - min(s.counted, 1)))
+		s.budget.producerCount.Add(int64(n - s.reportedProducers))
+		// Budget.logCount changes by one when the log gets its first producer or loses its last.
+		s.budget.logCount.Add(int64(min(n, 1) - min(s.reportedProducers, 1)))
 	}
-	s.counted = n
+	s.reportedProducers = n
 }
 
 // overShare reports whether the log has at least its share of producers, while all logs together have at least factor
-// times Budget.size.
+// times Budget.capacity.
 func (s *State) overShare(factor int64) bool {
 	b := s.budget
-	if b == nil || b.producers.Load() < factor*b.size {
+	if b == nil || b.producerCount.Load() < factor*b.capacity {
 		return false
 	}
-	share := max(b.size/max(b.logs.Load(), 1), minShare)
+	share := max(b.capacity/max(b.logCount.Load(), 1), minShare)
 	return int64(len(s.producers)) >= share
 }
 
 // overMinShare is overShare with minShare in place of the log's share.
 func (s *State) overMinShare(factor float64) bool {
-	return s.budget != nil && len(s.producers) >= minShare && float64(s.budget.producers.Load()) >= factor*float64(s.budget.size)
+	return s.budget != nil && len(s.producers) >= minShare && float64(s.budget.producerCount.Load()) >= factor*float64(s.budget.capacity)
 }
 
 // full reports whether a new producer has to replace an idle one.
@@ -132,8 +132,8 @@ func (s *State) oldestIdle(nowMs int64) *producer {
 	return nil
 }
 
-// CheckBudget returns ErrTooManyProducers if b comes from an unknown producer, the log is full, and it has no idle producer
-// to evict. CheckBudget calls nowMs only if the log is full and the producer is unknown.
+// CheckBudget returns ErrTooManyProducers if the batch comes from an unknown producer, the log is full, and the log has no
+// idle producer to evict. CheckBudget calls nowMs only if the log is full and the producer is unknown.
 func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
 	if b.ProducerID() < 0 || b.IsControl() {
 		return nil // batches without a producer ID and markers always pass
@@ -145,7 +145,7 @@ func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
 		return nil // Update will evict that producer
 	}
 	return fmt.Errorf("%w: the node's memory for %d producers is used up, and the partition has %d active ones",
-		ErrTooManyProducers, s.budget.size, len(s.producers))
+		ErrTooManyProducers, s.budget.capacity, len(s.producers))
 }
 
 // evictIdle evicts one idle producer if the log is full, and reports whether it did.

@@ -9,7 +9,7 @@ import (
 
 func TestInventedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
 	const size = 1000
-	budget, now := NewBudget(size*producerBytes), int64(0)
+	budget, now := NewBudget(size*bytesPerProducer), int64(0)
 	newLog := func() *State {
 		s := New(24 * 3600_000)
 		s.SetBudget(budget)
@@ -57,7 +57,7 @@ func TestInventedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
 	for _, s := range append(logs, replayed) {
 		s.SetBudget(nil)
 	}
-	if n := budget.producers.Load(); n != 1 {
+	if n := budget.producerCount.Load(); n != 1 {
 		t.Errorf("%d producers are counted after all logs but one were closed", n)
 	}
 }
@@ -73,11 +73,11 @@ func TestLogsThatAreFilledOneAfterAnotherStayWithinTheBudget_Long(t *testing.T) 
 
 func fillLogsInTurn(t *testing.T, size, logs int64) {
 	for _, follower := range []bool{false, true} {
-		budget := NewBudget(size * producerBytes)
+		budget := NewBudget(size * bytesPerProducer)
 		for range logs {
 			s := New(24 * 3600_000)
 			s.SetBudget(budget)
-			for id := range size/(budget.logs.Load()+1) + 1 {
+			for id := range size/(budget.logCount.Load()+1) + 1 {
 				b := data(t, id, 0, 0, 1)
 				if !follower && s.CheckBudget(b, func() int64 { return 0 }) != nil {
 					break
@@ -89,7 +89,7 @@ func fillLogsInTurn(t *testing.T, size, logs int64) {
 		if follower {
 			limit = hardFactor*size + logs*minShare
 		}
-		if n := budget.producers.Load(); n > limit {
+		if n := budget.producerCount.Load(); n > limit {
 			t.Errorf("follower %v: %d producers with a budget of %d", follower, n, size)
 		}
 	}
@@ -97,7 +97,7 @@ func fillLogsInTurn(t *testing.T, size, logs int64) {
 
 func TestRefusedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
 	const size, logs = 1000, 50
-	budget, total := NewBudget(size*producerBytes), 0
+	budget, total := NewBudget(size*bytesPerProducer), 0
 	for range logs {
 		s := New(24 * 3600_000)
 		s.SetBudget(budget)
@@ -106,7 +106,7 @@ func TestRefusedProducersOfManyLogsStayWithinTheBudget(t *testing.T) {
 			g, _, _ := s.BeginVerification(id, 0)
 			s.AbandonVerification(id, g)
 		}
-		total += len(s.expected) + len(s.guards)
+		total += len(s.expectedRetries) + len(s.guards)
 	}
 	if total > size/2+logs*minExpected {
 		t.Errorf("%d entries with a budget of %d", total, size)

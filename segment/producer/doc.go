@@ -24,19 +24,20 @@
 //
 // A snapshot is Kafka's version 1 file, big-endian, followed by a Millrace section that Kafka ignores. The CRC-32C
 // covers everything after itself, including that section, just as Kafka computes it. Kafka and kafka-dump-log can
-// therefore read Millrace's snapshots, and Millrace can read Kafka's.
+// therefore read Millrace's snapshots, and Millrace can read Kafka's. In the layout, "n x" means that the
+// indented fields repeat n times.
 //
 //	version int16 (1) | crc uint32 | count int32 | count x
 //	    producerID int64 | epoch int16 | lastSequence int32 | lastOffset int64 |
 //	    offsetDelta int32 | timestamp int64 | coordinatorEpoch int32 | txnFirstOffset int64
 //	"MRPS" | version int16 (1) | for each producer, in the same order
-//	    lastAppendMs int64 | older int8 (0 to 4) | older x, oldest first
+//	    lastAppendMs int64 | olderBatches int8 (0 to 4) | olderBatches x, oldest first
 //	        lastSequence int32 | lastOffset int64 | offsetDelta int32 | timestamp int64
-//	the transactions whose marker was not below the high watermark
+//	for each ended transaction whose marker was at or above the high watermark
 //	    firstOffset int64 | markerOffset int64
 //	abortsEnd int64, if the log has had transactions; see State.AbortsEnd
 //
 // Kafka keeps only the newest batch of each producer across a restart, and then refuses the retry of an older batch
 // with OUT_OF_ORDER_SEQUENCE_NUMBER. The Millrace section keeps all five. It also stores the broker's time of the last
-// append, which decides expiry. Record timestamps would not do: a producer that writes old data would expire at once.
+// append, which decides expiry. Expiry cannot use record timestamps: a producer that writes old data would expire at once.
 package producer

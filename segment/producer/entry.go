@@ -44,27 +44,27 @@ type producer struct {
 	id               int64
 	epoch            int16
 	coordinatorEpoch int32 // of the transaction coordinator that wrote the last marker; -1: no marker seen
-	lastTimestamp    int64 // the max timestamp of the last batch or marker
+	lastTimestampMs  int64 // the max timestamp of the last batch or marker
 	lastAppendMs     int64 // when that batch was appended or replayed, by the broker's clock; decides expiry
 	txnFirstOffset   int64 // the first offset of the open transaction; -1: none is open
-	// batches[:n] are the remembered batches of this epoch, oldest first.
-	batches [Window]Entry
-	n       int
-	// The neighbours in State.byAge, the list of producers in order of lastAppendMs.
+	// batches[:batchCount] are the remembered batches of this epoch, oldest first.
+	batches    [Window]Entry
+	batchCount int
+	// The neighbors in State.byAge, the list of producers in order of lastAppendMs.
 	wait.Links[producer]
 }
 
 // lastSequence returns the last sequence of the newest batch, or -1 if no batch of the current epoch is remembered.
 func (p *producer) lastSequence() int32 {
-	if p.n == 0 {
+	if p.batchCount == 0 {
 		return -1
 	}
-	return p.batches[p.n-1].LastSequence
+	return p.batches[p.batchCount-1].LastSequence
 }
 
 // find returns the remembered batch with exactly these sequences, or nil.
 func (p *producer) find(baseSequence, lastSequence int32) *Entry {
-	for i := p.n - 1; i >= 0; i-- {
+	for i := p.batchCount - 1; i >= 0; i-- {
 		if e := &p.batches[i]; e.BaseSequence == baseSequence && e.LastSequence == lastSequence {
 			return e
 		}
@@ -79,19 +79,20 @@ func (p *producer) add(e Entry) {
 	last := p.lastSequence()
 	wrapsAround := last == math.MaxInt32 // a lower sequence is then the normal continuation
 	if e.BaseSequence <= last && !wrapsAround {
-		p.n = 0
+		p.batchCount = 0
 	}
-	if p.n == Window {
+	if p.batchCount == Window {
 		copy(p.batches[:], p.batches[1:])
-		p.n--
+		p.batchCount--
 	}
-	p.batches[p.n] = e
-	p.n++
+	p.batches[p.batchCount] = e
+	p.batchCount++
 }
 
+// setEpoch sets the producer's epoch. A different epoch makes it forget the remembered batches.
 func (p *producer) setEpoch(epoch int16) {
 	if p.epoch != epoch {
 		p.epoch = epoch
-		p.n = 0 // sequences start again in each epoch
+		p.batchCount = 0 // sequences start again in each epoch
 	}
 }

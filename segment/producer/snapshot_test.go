@@ -147,7 +147,7 @@ func FuzzSnapshot(f *testing.F) {
 }
 
 func fixCRC(b []byte) {
-	if len(b) >= snapshotHeader {
+	if len(b) >= snapshotHeaderBytes {
 		binary.BigEndian.PutUint32(b[snapshotCRCPos:], crc32.Checksum(b[snapshotCountPos:], castagnoli))
 	}
 }

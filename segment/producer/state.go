@@ -31,35 +31,35 @@ const maxProducers = 100_000
 type State struct {
 	expirationMs int64
 	producers    map[int64]*producer
-	// byAge is the list of producers, ordered by the time of the last append.
+	// byAge is the list of producers, ordered by the time of the last append, oldest first.
 	byAge wait.List[producer, *producer]
-	// open holds the open transactions in order of their first offset.
-	open []openTxn
-	// ended holds transactions that have a marker, but hold back the last stable offset until the high watermark passes
+	// openTxns holds the open transactions in order of their first offset.
+	openTxns []openTxn
+	// endedTxns holds transactions that have a marker, but hold back the last stable offset until the high watermark passes
 	// that marker. They are in offset order. See FirstUnstable.
-	ended []endedTxn
+	endedTxns []endedTxn
 	// abortsEnd is the offset after the last abort marker, or 0 if there is none. It stays when producers are removed. If a
 	// snapshot lacks the value, it is abortsUnknown until the next Update. See AbortsEnd.
 	abortsEnd int64
 	// guards holds, by producer ID, the transactions that are being verified with their coordinator. See Guard.
 	guards map[int64]*Guard
-	// expected holds, by producer ID, the batch that an unknown producer must retry before any other. See Expect.
-	expected map[int64]expected
-	// budget bounds the producers of all logs of the node, and may be nil. counted and countedExpected are
-	// len(producers) and len(expected) as they were last reported to the budget.
-	budget                   *Budget
-	counted, countedExpected int
+	// expectedRetries holds, by producer ID, the batch that an unknown producer must retry before any other. See Expect.
+	expectedRetries map[int64]expectedRetry
+	// budget bounds the producers of all logs of the node, and may be nil.
+	budget *Budget
+	// len(producers) and len(expectedRetries), as they were last reported to the budget.
+	reportedProducers, reportedRetries int
 }
 
-// expected identifies a batch that was refused for a transient reason.
-type expected struct {
+// expectedRetry identifies a batch that was refused for a transient reason, and that its producer will therefore retry.
+type expectedRetry struct {
 	sequence int32 // the base sequence
 	epoch    int16
 	atMs     int64 // when the batch was refused
 }
 
-// State.expected holds at most maxExpected entries. The limit falls to minExpected while all logs of the node together have
-// many entries (see expectedFull). When the limit is reached, all entries are dropped.
+// State.expectedRetries holds at most maxExpected entries. The limit falls to minExpected while all logs of the node together
+// have many entries (see expectedFull). When the limit is reached, all entries are dropped.
 const (
 	maxExpected = 10_000
 	minExpected = 8
@@ -97,7 +97,7 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 	p := s.producers[id]
 	if p == nil {
 		// An unknown producer may start at any sequence, unless Expect has recorded a batch of this epoch to be retried.
-		e, ok := s.expected[id]
+		e, ok := s.expectedRetries[id]
 		awaitsRetry := ok && !b.IsControl() && e.epoch == b.ProducerEpoch()
 		if awaitsRetry && e.sequence != b.BaseSequence() {
 			return nil, fmt.Errorf("%w: producer %d: sequence %d, but sequence %d must be retried first",
@@ -150,18 +150,19 @@ func (s *State) Expect(b batch.Batch, nowMs int64) {
 
 // ExpectAfterReset is like Expect, but records b even if its producer ID is known.
 //
-// It is for the log of a mirrored topic, which refuses all local producers until a batch.ResetMarker is appended. That marker
-// makes the State forget all producers. An ID that is known until then belongs to a producer of the source cluster.
+// It is for a mirrored topic, which is a copy of a topic in another cluster. Its log refuses all local producers until a
+// batch.ResetMarker is appended, which makes the State forget all producers. An ID that is known until then belongs to a
+// producer of the source cluster, so the local producer with that ID will be unknown when it retries.
 func (s *State) ExpectAfterReset(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
 	if id < 0 || b.IsControl() {
 		return
 	}
-	if s.expected == nil || s.expectedFull() {
-		s.expected = map[int64]expected{} // at the limit, this drops all entries
+	if s.expectedRetries == nil || s.expectedFull() {
+		s.expectedRetries = map[int64]expectedRetry{} // at the limit, this drops all entries
 	}
-	s.expected[id] = expected{sequence: b.BaseSequence(), epoch: b.ProducerEpoch(), atMs: nowMs}
-	s.countExpected(len(s.expected))
+	s.expectedRetries[id] = expectedRetry{sequence: b.BaseSequence(), epoch: b.ProducerEpoch(), atMs: nowMs}
+	s.reportExpectedCount(len(s.expectedRetries))
 }
 
 // checkSequence returns an error unless a batch with this epoch and base sequence may be the producer's next.
@@ -223,20 +224,20 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 	p := s.touch(id, b.ProducerEpoch(), nowMs)
 	delta := b.LastOffsetDelta()
 	p.add(newEntry(b.LastSequence(), baseOffset+int64(delta), delta, b.MaxTimestamp()))
-	p.lastTimestamp = b.MaxTimestamp()
+	p.lastTimestampMs = b.MaxTimestamp()
 	if b.IsTransactional() && p.txnFirstOffset < 0 {
 		p.txnFirstOffset = baseOffset
-		s.open = append(s.open, openTxn{firstOffset: baseOffset, producerID: id})
+		s.openTxns = append(s.openTxns, openTxn{firstOffset: baseOffset, producerID: id})
 		delete(s.guards, id) // the batches of an open transaction need no verification
 	}
 	return CompletedTxn{}, false
 }
 
-// reset forgets all producers at a batch.ResetMarker. The writer of the marker has already aborted the open
-// transactions, or deleted their records, so any that are still listed as open simply end at the marker.
+// reset forgets all producers at a batch.ResetMarker (see ExpectAfterReset). The writer of the marker has already aborted the
+// open transactions, or deleted their records, so any that are still listed as open simply end at the marker.
 func (s *State) reset(markerOffset int64) {
-	for len(s.open) > 0 {
-		s.closeTxn(s.producers[s.open[0].producerID], markerOffset)
+	for len(s.openTxns) > 0 {
+		s.closeTxn(s.producers[s.openTxns[0].producerID], markerOffset)
 	}
 	for s.byAge.First != nil {
 		s.forget(s.byAge.First)
@@ -251,7 +252,7 @@ func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done Compl
 	}
 	p := s.touch(b.ProducerID(), b.ProducerEpoch(), nowMs)
 	p.coordinatorEpoch = m.CoordinatorEpoch
-	p.lastTimestamp = b.MaxTimestamp()
+	p.lastTimestampMs = b.MaxTimestamp()
 	if p.txnFirstOffset < 0 { // the producer has no open transaction in this log
 		return CompletedTxn{}, false
 	}
@@ -268,12 +269,12 @@ func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done Compl
 func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 	p := s.producers[id]
 	if p == nil {
-		delete(s.expected, id) // only an unknown producer has an expected retry
-		s.countExpected(len(s.expected))
+		delete(s.expectedRetries, id) // only an unknown producer has an expected retry
+		s.reportExpectedCount(len(s.expectedRetries))
 		s.makeRoom(nowMs) // may evict another producer
-		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirstOffset: -1}
+		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestampMs: -1, txnFirstOffset: -1}
 		s.producers[id] = p
-		s.count(len(s.producers))
+		s.reportProducerCount(len(s.producers))
 		s.byAge.Push(p)
 	} else if p != s.byAge.Last {
 		s.byAge.Remove(p)
@@ -287,7 +288,7 @@ func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 func (s *State) forget(p *producer) {
 	s.byAge.Remove(p)
 	delete(s.producers, p.id)
-	s.count(len(s.producers))
+	s.reportProducerCount(len(s.producers))
 }
 
 // forgetOldest evicts the least recently active producer that has no open transaction, and reports whether there
@@ -305,11 +306,11 @@ func (s *State) forgetOldest() bool {
 // Expire removes the producers that have been idle for the expiration time, except those with an open transaction. It
 // also drops expected retries of that age, and evicts producers that exceed the log's share of the Budget.
 func (s *State) Expire(nowMs int64) {
-	maps.DeleteFunc(s.expected, func(_ int64, e expected) bool { return nowMs-e.atMs >= s.expirationMs })
-	if len(s.expected) == 0 {
-		s.expected = nil // an emptied map would keep its memory
+	maps.DeleteFunc(s.expectedRetries, func(_ int64, e expectedRetry) bool { return nowMs-e.atMs >= s.expirationMs })
+	if len(s.expectedRetries) == 0 {
+		s.expectedRetries = nil // an emptied map would keep its memory
 	}
-	s.countExpected(len(s.expected))
+	s.reportExpectedCount(len(s.expectedRetries))
 	for p := s.byAge.First; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
 		next := p.Next
 		if p.txnFirstOffset < 0 {
@@ -318,11 +319,13 @@ func (s *State) Expire(nowMs int64) {
 		p = next
 	}
 	for s.evictTowardsShare(nowMs) {
+		// Each call evicts one producer.
 	}
 }
 
 // evictTowardsShare evicts one producer if the log has too many for its share of the Budget, and reports whether it did. Idle
-// producers go first. An active producer goes only while all logs together have evictFactor times the Budget.
+// producers go first. An active producer goes only while all logs together have at least evictFactor times as many
+// producers as the Budget allows.
 func (s *State) evictTowardsShare(nowMs int64) bool {
 	if s.evictIdle(nowMs) {
 		return true
@@ -341,7 +344,7 @@ func (s *State) Producers() []Info {
 			ProducerID:            p.id,
 			ProducerEpoch:         int32(p.epoch),
 			LastSequence:          p.lastSequence(),
-			LastTimestamp:         p.lastTimestamp,
+			LastTimestamp:         p.lastTimestampMs,
 			CoordinatorEpoch:      p.coordinatorEpoch,
 			CurrentTxnStartOffset: p.txnFirstOffset,
 		})
@@ -355,17 +358,17 @@ func (s *State) Producers() []Info {
 func (s *State) Below(offset int64) *State {
 	below := New(s.expirationMs)
 	for p := s.byAge.First; p != nil; p = p.Next {
-		q := *p // Push below overwrites the copied list links
-		q.txnFirstOffset = -1
-		// q.batches[:q.n] are the remembered batches, oldest first.
-		for q.n > 0 && q.batches[q.n-1].LastOffset >= offset {
-			q.n--
+		copied := *p // Push overwrites the copied list links
+		copied.txnFirstOffset = -1
+		// Drop the remembered batches that end at or above offset. The newest batch is the last in the array.
+		for copied.batchCount > 0 && copied.batches[copied.batchCount-1].LastOffset >= offset {
+			copied.batchCount--
 		}
 		// Leave out a producer that has lost all its remembered batches, because its last sequence below offset is
 		// unknown. Keep a producer that had none, such as after a marker with a new epoch.
-		if q.n > 0 || p.n == 0 {
-			below.producers[q.id] = &q
-			below.byAge.Push(&q)
+		if copied.batchCount > 0 || p.batchCount == 0 {
+			below.producers[copied.id] = &copied
+			below.byAge.Push(&copied)
 		}
 	}
 	return below
@@ -387,8 +390,8 @@ func (s *State) LargestID() int64 {
 // LastRecord locates the last batches that a producer has in the log, so that compaction can keep them.
 type LastRecord struct {
 	ProducerID    int64
-	LastOffset    int64 // of its last data batch in its current epoch; -1 if it has only a marker
-	OldestOffset  int64 // the last offset of the oldest batch whose retry is still recognized; -1 likewise
+	LastOffset    int64 // the last offset of its last data batch in its current epoch; -1 if it has only a marker
+	OldestOffset  int64 // the last offset of the oldest batch whose retry is still recognized; -1 if LastOffset is -1
 	ProducerEpoch int16
 }
 
@@ -408,8 +411,8 @@ func (r LastRecord) NeedsDataBatch(b batch.Batch) bool {
 func (s *State) LastRecords(dst []LastRecord) []LastRecord {
 	for p := s.byAge.First; p != nil; p = p.Next {
 		r := LastRecord{ProducerID: p.id, LastOffset: -1, OldestOffset: -1, ProducerEpoch: p.epoch}
-		if p.n > 0 {
-			r.LastOffset, r.OldestOffset = p.batches[p.n-1].LastOffset, p.batches[0].LastOffset
+		if p.batchCount > 0 {
+			r.LastOffset, r.OldestOffset = p.batches[p.batchCount-1].LastOffset, p.batches[0].LastOffset
 		}
 		dst = append(dst, r)
 	}

@@ -19,13 +19,14 @@ import (
 // ErrUnverified means that a batch would open a transaction, but its Guard is not valid.
 var ErrUnverified = errors.New("record was not part of an ongoing transaction")
 
-// Guard stands for the verifications of one producer epoch that are in progress. It is valid until a marker may have
-// ended the verified transaction, and only for the State that has issued it.
+// Guard is a token that the leader holds while it verifies a transaction with the coordinator. Concurrent verifications of
+// the same producer and epoch share one Guard. It is valid until a marker may have ended the verified transaction, and only
+// for the State that has issued it.
 type Guard struct{ epoch int16 }
 
-// whileOpen is the Guard for a batch of a transaction that is already open. It is never stored in State.guards, so it
+// openTxnGuard is the Guard for a batch of a transaction that is already open. It is never stored in State.guards, so it
 // cannot open a transaction. CheckTxn therefore refuses the batch if its transaction has ended in the meantime.
-var whileOpen = new(Guard)
+var openTxnGuard = new(Guard)
 
 // maxGuards limits the size of State.guards. When the limit is reached, all guards are revoked.
 const maxGuards = 10_000
@@ -39,12 +40,12 @@ type TxnRules struct {
 	// markers carry the next higher epoch.
 	BumpsEpoch bool
 	// FromCoordinator is set for a batch that a coordinator writes for a producer. As in Kafka, each such batch has the
-	// sequence 0, so the log calls only CheckEpoch, and not Check, which also checks the sequence.
+	// sequence 0, so the log must not check the sequence. It calls CheckEpoch instead of Check.
 	FromCoordinator bool
 	// BeyondBudget skips CheckBudget, and so admits a new producer although the memory for producers is used up.
 	BeyondBudget bool
-	// FromBroker is set for a batch that a broker has made and sent to the leader, such as the dead letters of a queue.
-	// In a dead-letter topic, such a batch may use disk space that is closed to producers.
+	// FromBroker is set for a batch that a broker has made and sent to the leader, such as dead letters: the copies of
+	// records that could not be delivered. In a dead-letter topic, such a batch may use disk space that producers may not.
 	FromBroker bool
 	// FollowersFull is set if the followers' disks are full. The log then refuses a producer's batch as if its own disk were full.
 	FollowersFull bool
@@ -65,7 +66,7 @@ func (s *State) BeginVerification(id int64, epoch int16) (g *Guard, needed bool,
 	case p != nil && epoch < p.epoch:
 		return nil, false, p.fenced(epoch)
 	case p.inTxn(epoch):
-		return whileOpen, false, nil
+		return openTxnGuard, false, nil
 	}
 	if g = s.guards[id]; g == nil || g.epoch != epoch {
 		if s.guards == nil || len(s.guards) >= maxGuards {
@@ -116,7 +117,8 @@ func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
 	}
 }
 
-// CheckTxn is an additional check for a batch that has passed Check and is not a duplicate.
+// CheckTxn returns an error if a batch or a marker violates r.Guard or r.BumpsEpoch. The batch must have passed Check, and
+// must not be a duplicate.
 func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 	if r.Guard == nil && !r.BumpsEpoch {
 		return nil // each rule below needs one of the two
@@ -134,7 +136,7 @@ func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
 				ErrInvalidProducerEpoch, id, epoch)
 		}
 	case opensTxn && r.Guard != nil && s.guards[id] != r.Guard:
-		// The Guard has been revoked or replaced, or is whileOpen.
+		// The Guard has been revoked or replaced, or is openTxnGuard.
 		return ErrUnverified
 	case r.BumpsEpoch && p == nil && b.BaseSequence() > 0:
 		// Each transaction has a new epoch and so starts at sequence 0, even if the producer is unknown.

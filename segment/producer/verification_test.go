@@ -49,7 +49,7 @@ func TestAnOpenTransactionNeedsNoVerificationUntilItEnds(t *testing.T) {
 
 func TestEndedTransactionsAreBoundedAndStayUnstable(t *testing.T) {
 	l := newLog()
-	for i := range int32(maxEnded + 5) {
+	for i := range int32(maxEndedTxns + 5) {
 		l.append(data(t, 1, 0, i, 1, transactional))
 		l.append(endTxn(1, 0, commit, 0))
 	}
@@ -57,7 +57,7 @@ func TestEndedTransactionsAreBoundedAndStayUnstable(t *testing.T) {
 	if err := restored.DecodeSnapshot(l.AppendSnapshot(nil)); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ highWatermark, want int64 }{{1, 0}, {2, 2}, {l.end - 1, 2 * (maxEnded - 1)}, {l.end, math.MaxInt64}} {
+	for _, c := range []struct{ highWatermark, want int64 }{{1, 0}, {2, 2}, {l.end - 1, 2 * (maxEndedTxns - 1)}, {l.end, math.MaxInt64}} {
 		if got, _ := restored.FirstUnstable(c.highWatermark); got != c.want {
 			t.Errorf("high watermark %d: first unstable offset %d, want %d", c.highWatermark, got, c.want)
 		}

@@ -31,7 +31,7 @@ func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, checkCRC bool) (
 	}
 	b := batch.Batch(h)
 	size := int64(b.Length()) + batch.LogOverhead
-	isPlausible := b.Magic() == magicV2 && size >= batch.HeaderSize && pos+size <= s.size && b.LastOffsetDelta() >= 0
+	isPlausible := b.Magic() == magicV2 && size >= batch.HeaderSize && pos+size <= s.fileSize && b.LastOffsetDelta() >= 0
 	isInOrder := b.BaseOffset() >= minOffset && b.LeaderEpoch() >= minEpoch
 	if !isPlausible || !isInOrder {
 		return nil, nil
@@ -40,7 +40,8 @@ func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, checkCRC bool) (
 		return b, nil
 	}
 	if size > WindowBytes {
-		// The length itself may be corrupt, so the window does not grow before the CRC has confirmed it.
+		// The batch is larger than the window, the Scanner's read buffer. Its length may be corrupt, so check the CRC in
+		// pieces before the window grows to that length.
 		if ok, err := s.CheckCRC(pos, size); err != nil || !ok {
 			return nil, err
 		}
@@ -79,20 +80,20 @@ func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (b
 	return sum == want, nil
 }
 
-// maxOffsetGap lets Next rule out false headers cheaply. Many positions in compressed records look like a header, and
-// checking the CRC of each would mean reading its whole batch. Nearly all of them have a base offset that is more than
-// maxOffsetGap too high, which exceeds any real gap between the offsets of two batches in a segment.
+// maxOffsetGap is larger than any real gap between the offsets of two batches in a segment. It lets Next rule out false
+// headers cheaply. Many positions in compressed records look like a header, and checking the CRC of each would mean reading
+// its whole batch. In nearly all false headers, the base offset is at least maxOffsetGap above the lowest possible one.
 const maxOffsetGap = 1 << 40
 
 // Next returns the position of the first valid batch at or after pos, trying every byte position. minOffset and minEpoch
-// are as for BatchAt. If there is no valid batch, found is false, and zeros reports whether the rest of the file holds
-// only zeros.
-func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, zeros bool, err error) {
-	zeros = true
+// are as for BatchAt. If there is no valid batch, found is false, and onlyZeros reports whether the rest of the file
+// holds only zeros.
+func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (batchPos int64, found, onlyZeros bool, err error) {
+	onlyZeros = true
 	// Search one chunk at a time, and skip the parts of the file that were never written. The chunks overlap, so that a
 	// header that begins at the end of one chunk is complete in the next.
-	for pos = s.skipHole(pos); pos < s.size; pos = s.skipHole(pos) {
-		chunk, err := s.Bytes(pos, min(WindowBytes/2, int(s.size-pos)))
+	for pos = s.skipHole(pos); pos < s.fileSize; pos = s.skipHole(pos) {
+		chunk, err := s.Bytes(pos, min(WindowBytes/2, int(s.fileSize-pos)))
 		if err != nil {
 			return 0, false, false, err
 		}
@@ -103,7 +104,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 			pos += max(int64(len(chunk)-batch.HeaderSize), 1) // a header may begin with the last zeros of this chunk
 			continue
 		}
-		zeros = false
+		onlyZeros = false
 		// Checking a candidate overwrites the Scanner's window, into which chunk points, so collect all plausible
 		// headers first.
 		var candidates []int64
@@ -113,7 +114,7 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 			}
 			b := batch.Batch(chunk[i:])
 			size := int64(b.Length()) + batch.LogOverhead
-			isPlausible := size >= batch.HeaderSize && pos+int64(i)+size <= s.size && b.LastOffsetDelta() >= 0
+			isPlausible := size >= batch.HeaderSize && pos+int64(i)+size <= s.fileSize && b.LastOffsetDelta() >= 0
 			isInOrder := b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap
 			if isPlausible && isInOrder {
 				candidates = append(candidates, pos+int64(i))
@@ -131,5 +132,5 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, z
 		}
 		pos += step
 	}
-	return 0, false, zeros, nil
+	return 0, false, onlyZeros, nil
 }

@@ -3,8 +3,8 @@
 // compaction use the package.
 //
 // A Scanner reads through a window of page-aligned memory, so it works on files opened with O_DIRECT, which keeps a
-// scan from filling the page cache. It trusts nothing in the file: a length counts only within the file, and never
-// causes a large allocation before the CRC has confirmed it.
+// scan from filling the page cache. It trusts nothing in the file: a batch length is accepted only if the batch
+// ends within the file, and never causes a large allocation before the CRC has confirmed it.
 //
 // A Scanner belongs to one goroutine and blocks on the disk. It does not own its descriptor.
 package scan

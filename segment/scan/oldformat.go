@@ -30,7 +30,7 @@ func (s *Scanner) OldMessageAt(pos int64) (magic byte, found bool, err error) {
 	magic = h[oldMagicPos]
 	size := int64(batch.Batch(h).Length()) + batch.LogOverhead // the size field has the same position in all formats
 	want := binary.BigEndian.Uint32(h[oldCRCPos:])
-	if magic > 1 || size < minOldBytes || pos+size > s.size {
+	if magic > 1 || size < minOldBytes || pos+size > s.fileSize {
 		return 0, false, nil
 	}
 	found, err = s.matchesCRC(pos+oldMagicPos, pos+size, crc32.IEEETable, want)

@@ -40,8 +40,8 @@ func TestACorruptLengthTakesNoMemory(t *testing.T) {
 	if got, err := s.BatchAt(0, 0, math.MinInt32, true); got != nil || err != nil {
 		t.Errorf("a batch of %d bytes, %v", len(got), err)
 	}
-	if len(s.buf) > WindowBytes {
-		t.Errorf("it took %d bytes of memory", len(s.buf))
+	if len(s.window) > WindowBytes {
+		t.Errorf("it took %d bytes of memory", len(s.window))
 	}
 }
 

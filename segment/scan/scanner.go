@@ -27,14 +27,14 @@ type Scanner struct {
 	// OnClose, if set, is called by Close. The creator of the Scanner can use it to close the file.
 	OnClose func()
 
-	fd   int
-	size int64  // of the file
-	buf  []byte // the window; anonymous mapped memory
-	from int64  // file position of buf[0]
-	have int    // valid bytes in buf
-	// ahead is how much the next read fetches, even if less is needed. It starts small, because most recovered logs have
-	// little to read, and grows with each read up to WindowBytes.
-	ahead int
+	fd         int
+	fileSize   int64
+	window     []byte // anonymous mapped memory
+	windowPos  int64  // file position of window[0]
+	validBytes int    // how much of window holds data of the file
+	// readAheadBytes is how much the next read fetches, even if less is needed. It starts small, because most recovered
+	// logs have little to read, and grows with each read up to WindowBytes.
+	readAheadBytes int
 }
 
 // spareWindows holds windows for reuse, because a new one costs a page fault for every 4 KiB. It has room for as many
@@ -43,9 +43,9 @@ var spareWindows = make(chan []byte, 16)
 
 // New returns a scanner over the first size bytes of the file. The caller must Close it.
 func New(fd int, size int64) (*Scanner, error) {
-	s := &Scanner{fd: fd, size: size, ahead: firstReadBytes, Pread: unix.Pread}
+	s := &Scanner{fd: fd, fileSize: size, readAheadBytes: firstReadBytes, Pread: unix.Pread}
 	select {
-	case s.buf = <-spareWindows:
+	case s.window = <-spareWindows:
 		return s, nil
 	default:
 		return s, s.grow(WindowBytes)
@@ -59,7 +59,7 @@ func (s *Scanner) grow(n int) error {
 		return fmt.Errorf("mmap %d bytes: %w", n, err)
 	}
 	s.releaseWindow()
-	s.buf, s.have = mem, 0
+	s.window, s.validBytes = mem, 0
 	return nil
 }
 
@@ -77,8 +77,8 @@ func (s *Scanner) Close() {
 // releaseWindow keeps the window for another Scanner if it has the usual size and spareWindows has room, and otherwise
 // unmaps it.
 func (s *Scanner) releaseWindow() {
-	buf := s.buf
-	s.buf = nil
+	buf := s.window
+	s.window = nil
 	if len(buf) == WindowBytes {
 		select {
 		case spareWindows <- buf:
@@ -92,14 +92,14 @@ func (s *Scanner) releaseWindow() {
 }
 
 // Invalidate empties the window, so that the next call reads the file again.
-func (s *Scanner) Invalidate() { s.have = 0 }
+func (s *Scanner) Invalidate() { s.validBytes = 0 }
 
 // Bytes returns n bytes at pos, or fewer if the file ends.
 func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
-	if pos >= s.from && pos+int64(n) <= s.from+int64(s.have) {
-		return s.buf[pos-s.from:][:n], nil // already in the window
+	if pos >= s.windowPos && pos+int64(n) <= s.windowPos+int64(s.validBytes) {
+		return s.window[pos-s.windowPos:][:n], nil // already in the window
 	}
-	n = int(max(min(int64(n), s.size-pos), 0))
+	n = int(max(min(int64(n), s.fileSize-pos), 0))
 	if n == 0 {
 		return nil, nil
 	}
@@ -107,42 +107,42 @@ func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
 	// Move the window to the block that contains pos. Direct I/O reads only whole blocks.
 	start := pos - pos%blockSize
 	need := alignUp(int(pos-start)+n, blockSize)
-	if need > len(s.buf) {
+	if need > len(s.window) {
 		if err := s.grow(alignUp(need, WindowBytes)); err != nil {
 			return nil, err
 		}
 	}
 	// Read ahead of what is needed, and further next time.
-	readBytes := min(max(need, s.ahead), len(s.buf))
-	s.ahead = min(s.ahead*4, WindowBytes)
-	s.from, s.have = start, 0
+	readBytes := min(max(need, s.readAheadBytes), len(s.window))
+	s.readAheadBytes = min(s.readAheadBytes*4, WindowBytes)
+	s.windowPos, s.validBytes = start, 0
 	if err := s.fillWindow(readBytes); err != nil {
 		return nil, err
 	}
 	// The reads may have ended before pos+n, or even before pos.
-	available := max(s.have-int(pos-start), 0)
-	return s.buf[pos-start:][:min(n, available)], nil
+	available := max(s.validBytes-int(pos-start), 0)
+	return s.window[pos-start:][:min(n, available)], nil
 }
 
-// fillWindow reads the file from s.from into s.buf[:n], or as much of it as the file has, and advances s.have.
+// fillWindow reads the file from s.windowPos into s.window[:n], or as much of it as the file has, and advances s.validBytes.
 func (s *Scanner) fillWindow(n int) error {
-	for s.have < n && s.from+int64(s.have) < s.size {
-		dst, pos := s.buf[s.have:n], s.from+int64(s.have)
-		k, err := s.Pread(s.fd, dst, pos)
+	for s.validBytes < n && s.windowPos+int64(s.validBytes) < s.fileSize {
+		dst, pos := s.window[s.validBytes:n], s.windowPos+int64(s.validBytes)
+		read, err := s.Pread(s.fd, dst, pos)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if errors.Is(err, unix.EIO) && s.SkipUnreadable != nil {
-			k, err = s.salvage(dst, pos)
+			read, err = s.salvage(dst, pos)
 		}
 		if err != nil {
 			return fmt.Errorf("read at %d: %w", pos, err)
 		}
-		if k == 0 {
+		if read == 0 {
 			break
 		}
-		s.have += k
-		if s.have%blockSize != 0 {
+		s.validBytes += read
+		if s.validBytes%blockSize != 0 {
 			break // the end of the file
 		}
 	}
@@ -160,18 +160,18 @@ var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/len("unreadab
 func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {
 	for n < len(b) {
 		block := b[n : n+blockSize]
-		k, err := s.Pread(s.fd, block, off+int64(n))
+		read, err := s.Pread(s.fd, block, off+int64(n))
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if errors.Is(err, unix.EIO) && s.SkipUnreadable() {
-			k, err = copy(block, lostBlock), nil
+			read, err = copy(block, lostBlock), nil
 		}
 		if err != nil {
 			return n, err
 		}
-		n += k
-		if k < blockSize {
+		n += read
+		if read < blockSize {
 			break // the end of the file
 		}
 	}
@@ -183,7 +183,7 @@ func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {
 func (s *Scanner) skipHole(pos int64) int64 {
 	at, err := unix.Seek(s.fd, pos, unix.SEEK_DATA)
 	if errors.Is(err, unix.ENXIO) {
-		return s.size // no data follows pos
+		return s.fileSize // no data follows pos
 	}
 	if err != nil {
 		return pos // the file system cannot tell

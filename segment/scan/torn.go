@@ -35,16 +35,16 @@ const (
 	FlippedBit
 )
 
-// Diagnose examines the invalid bytes at pos, where a batch with the given base offset was expected. For FlippedBit, next is
-// the offset after that batch.
-func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err error) {
+// Diagnose examines the invalid bytes at pos, where a batch with the given base offset was expected. For FlippedBit,
+// nextOffset is the offset after that batch.
+func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, nextOffset int64, err error) {
 	h, err := s.Bytes(pos, batch.HeaderSize)
 	if err != nil || len(h) < batch.HeaderSize || AllZero(h) {
 		return Torn, 0, err
 	}
 	header := batch.Batch(bytes.Clone(h))
-	// The right base offset and magic byte are known. If more than one of their bits is wrong, these bytes do not
-	// count as the expected batch.
+	// The correct base offset and magic byte are known. If the header differs from them in more than one bit, these bytes do
+	// not count as the expected batch.
 	wrongBits := bits.OnesCount64(uint64(header.BaseOffset()^baseOffset)) + bits.OnesCount8(uint8(header.Magic())^magicV2)
 	if wrongBits > 1 || firstSectorMayBeUnwritten(header, pos, baseOffset) {
 		return Torn, 0, nil
@@ -76,13 +76,13 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, next int64, err 
 	if err != nil || int64(len(b)) < size {
 		return Torn, 0, err
 	}
-	cause, next = diagnoseContent(bytes.Clone(b), pos)
-	return cause, next, nil
+	cause, nextOffset = diagnoseContent(bytes.Clone(b), pos)
+	return cause, nextOffset, nil
 }
 
 // isDiagnosableSize reports whether a batch at pos can have the given size, and is small enough for Diagnose to read.
 func (s *Scanner) isDiagnosableSize(pos, size int64) bool {
-	return size >= batch.HeaderSize && size <= maxDiagnosedBytes && pos+size <= s.size
+	return size >= batch.HeaderSize && size <= maxDiagnosedBytes && pos+size <= s.fileSize
 }
 
 // firstSectorMayBeUnwritten reports whether a torn write may have missed the sector in which the header at pos begins.
@@ -97,7 +97,7 @@ func firstSectorMayBeUnwritten(header batch.Batch, pos, baseOffset int64) bool {
 }
 
 // diagnoseContent examines a batch at pos whose CRC is wrong. Its results are those of Diagnose. It may change b.
-func diagnoseContent(b batch.Batch, pos int64) (cause Cause, next int64) {
+func diagnoseContent(b batch.Batch, pos int64) (cause Cause, nextOffset int64) {
 	cause = Changed // the result if nothing below explains the wrong CRC
 	// Look for a sector of zeros after the first sector, which Diagnose has examined.
 	for at := int(sectorBytes - pos%sectorBytes); at < len(b); at += sectorBytes {

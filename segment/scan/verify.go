@@ -11,8 +11,8 @@ const (
 	// maxUnreadableBlocks is how many unreadable blocks one scan skips. With more than that the whole disk is
 	// failing, and each attempt may take seconds.
 	maxUnreadableBlocks = 1024
-	// unreadableCost is how many bytes an unreadable block counts for when a scan is paced.
-	unreadableCost = 4096
+	// unreadableCostBytes is how many bytes an unreadable block counts for in the rate limit of a scan.
+	unreadableCostBytes = 4096
 	// anyEpoch is the minEpoch with which Scanner.BatchAt and Scanner.Next accept every leader epoch.
 	anyEpoch = math.MinInt32
 )
@@ -23,7 +23,7 @@ func (s *Scanner) SkipUnreadableBlocks(pace func(n int64) bool) {
 	unreadable := 0
 	s.SkipUnreadable = func() bool {
 		unreadable++
-		return unreadable <= maxUnreadableBlocks && pace(unreadableCost)
+		return unreadable <= maxUnreadableBlocks && pace(unreadableCostBytes)
 	}
 }
 
@@ -55,7 +55,8 @@ func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
 // Run verifies the segment. It returns an error only if the file cannot be read to its end.
 func (v *Verifier) Run() error {
 	v.Scanner.SkipUnreadableBlocks(v.pace)
-	pos, minOffset := int64(0), v.BaseOffset // the position of the next batch, and the lowest base offset that it may have
+	pos := int64(0)           // the position of the next batch
+	minOffset := v.BaseOffset // the lowest base offset that the next batch may have
 	// prev describes the previous batch or corrupt range.
 	var prev struct {
 		pos       int64
@@ -63,13 +64,14 @@ func (v *Verifier) Run() error {
 		base      int64 // its base offset; above prev.minOffset if it followed a gap in the offsets
 	}
 	for pos < v.Size {
+		// Skip a range that is already known to be corrupt.
 		if i := slices.IndexFunc(v.Known, func(r CorruptRange) bool { return r.From <= pos && pos < r.To }); i >= 0 {
 			pos, minOffset = v.Known[i].To, v.Known[i].ToOffset
 			continue
 		}
 		b, err := v.validBatch(pos, minOffset)
 		if err == nil && b == nil {
-			v.Scanner.Invalidate() // read the bytes once more before they count as corrupt
+			v.Scanner.Invalidate() // drop the buffered bytes, so that they are read once more before they count as corrupt
 			b, err = v.validBatch(pos, minOffset)
 		}
 		if err != nil {
@@ -142,15 +144,15 @@ func (v *Verifier) previousMisplaced(pos, prevMinOffset, minOffset int64) (offse
 
 // ResumeAfter returns the position and offset at which the log continues after a corrupt batch at pos. minOffset is the
 // lowest base offset that the next batch may have. If no valid batch follows, the result is the end of the segment.
-func (v *Verifier) ResumeAfter(pos, minOffset int64) (next, offset int64, err error) {
+func (v *Verifier) ResumeAfter(pos, minOffset int64) (resumePos, resumeOffset int64, err error) {
 	// Usually the length field is intact and leads to the next batch. Trying that first avoids searching the bytes in
 	// between, where the value of a record could look like a batch.
-	h, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, headerOnly)
+	header, err := v.Scanner.BatchAt(pos, minOffset, anyEpoch, headerOnly)
 	if err != nil {
 		return 0, 0, err
 	}
-	if h != nil {
-		at := pos + int64(h.Size())
+	if header != nil {
+		at := pos + int64(header.Size())
 		if at == v.Size {
 			return v.Size, v.NextOffset, nil
 		}

@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// A slab is a buffer of appended batches, and a chunk is one memory mapping that is carved into slabs. A slab is parked when its
+// log has handed it to the pool, which keeps it readable until the memory is needed. Recycling a slab advances its generation,
+// by which readers detect that their pointer to it is stale. See the package documentation.
+
 const (
 	// cacheTimeout is how long data stays in the cache if its memory is not needed earlier.
 	cacheTimeout = 15 * time.Minute
@@ -19,35 +23,37 @@ const (
 // cache, so the newest data displaces the oldest, whichever log dir it belongs to.
 type Cache struct {
 	// The cache lends memory to its readers: they hold copies of cached data, or whole chunks (read.go).
-	lendable int64        // the most bytes that readers may hold; 0 if the cache is disabled
-	lent     atomic.Int64 // the bytes that readers hold now
+	lendableBytes int64        // the most bytes that readers may hold; 0 if the cache is disabled
+	lentBytes     atomic.Int64 // the bytes that readers hold now
 
-	mu     sync.Mutex
-	limit  int64        // the size above which the oldest chunk is reused for new data
-	chunks stdlist.List // of *chunk, in the order of removal: empty chunks first, then from oldest to newest
+	mu         sync.Mutex
+	limitBytes int64        // the size above which the oldest chunk is reused for new data
+	chunks     stdlist.List // of *chunk, in the order of removal: empty chunks first, then from oldest to newest
 }
 
 // NewCache returns a cache of up to the given number of bytes. With 0 it never holds anything.
-func NewCache(bytes int64) *Cache { return &Cache{limit: bytes, lendable: LendableBytes(bytes)} }
+func NewCache(bytes int64) *Cache {
+	return &Cache{limitBytes: bytes, lendableBytes: LendableBytes(bytes)}
+}
 
 // enabled reports whether the cache was created with a size.
-func (c *Cache) enabled() bool { return c.lendable > 0 }
+func (c *Cache) enabled() bool { return c.lendableBytes > 0 }
 
-// bytes returns the size of the cache. c.mu must be held.
-func (c *Cache) bytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
+// sizeBytes returns the size of the cache. c.mu must be held.
+func (c *Cache) sizeBytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
 
-// cached is the state of a chunk that is or was in the cache. Cache.mu guards it. Once a chunk has entered the cache,
-// Cache.mu guards its field used too.
-type cached struct {
-	until   time.Time        // when trim removes the chunk
-	element *stdlist.Element // in Cache.chunks; nil once the chunk has left the cache
-	readers int              // reads in progress; if the chunk has left the cache, the last reader unmaps it
+// cacheEntry is the state of a chunk that is or was in the cache. Cache.mu guards it. Once a chunk has entered the cache,
+// Cache.mu also guards chunk.used, the number of its slabs that hold data.
+type cacheEntry struct {
+	expiresAt time.Time        // when trim removes the chunk
+	element   *stdlist.Element // in Cache.chunks; nil once the chunk has left the cache
+	readers   int              // reads in progress; if the chunk has left the cache, the last reader unmaps it
 }
 
 // moveToCache takes a chunk out of the budget and keeps its parked slabs readable. It reports false and changes nothing
 // if a log or a reader holds a slab of the chunk. p.mu must be held.
 func (p *Pool) moveToCache(ch *chunk) bool {
-	if ch.parked < ch.used {
+	if ch.parkedSlabs < ch.usedSlabs {
 		return false // a slab is in use but not parked
 	}
 	// Drop the pool's reference to each parked slab. If one has a reader, restore the references dropped so far.
@@ -55,8 +61,8 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 		if !s.parked {
 			continue
 		}
-		if suspended := s.suspend(); !suspended {
-			resume(ch.slabs[:i])
+		if dropped := s.tryDropPoolRef(); !dropped {
+			restorePoolRefs(ch.slabs[:i])
 			return false
 		}
 	}
@@ -67,25 +73,25 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 			continue
 		}
 		p.unpark(s)
-		p.inUse -= int64(len(s.mem))
+		p.inUseBytes -= int64(len(s.mem))
 	}
 	p.cache.add(ch)
-	p.mapped -= ChunkSize
+	p.mappedBytes -= ChunkSize
 	// The chunk's free slabs have left the pool too, so the pool's free memory may be at a new minimum.
-	p.minFree = min(p.minFree, p.mapped-p.inUse)
+	p.minFreeBytes = min(p.minFreeBytes, p.mappedBytes-p.inUseBytes)
 	return true
 }
 
-// suspend drops the pool's reference if it is the only one, and reports whether it did. Unlike evict it keeps the
+// tryDropPoolRef drops the pool's reference if it is the only one, and reports whether it did. Unlike evict it keeps the
 // generation, so that readers look for the slab in the cache. pool.mu must be held.
-func (s *Slab) suspend() bool {
+func (s *Slab) tryDropPoolRef() bool {
 	v := s.state.Load() // generation<<32 | references
 	references := uint32(v)
 	return references == 1 && s.state.CompareAndSwap(v, v-1)
 }
 
-// resume undoes suspend for the parked slabs.
-func resume(slabs []*Slab) {
+// restorePoolRefs undoes tryDropPoolRef for the parked slabs.
+func restorePoolRefs(slabs []*Slab) {
 	for _, s := range slabs {
 		if s.parked {
 			s.state.Add(1)
@@ -97,7 +103,7 @@ func resume(slabs []*Slab) {
 func (c *Cache) add(ch *chunk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ch.cached = &cached{until: time.Now().Add(cacheTimeout), element: c.chunks.PushBack(ch)}
+	ch.cached = &cacheEntry{expiresAt: time.Now().Add(cacheTimeout), element: c.chunks.PushBack(ch)}
 	ch.pool().cachedBytes.Add(ChunkSize)
 }
 
@@ -110,34 +116,34 @@ func (c *Cache) drop(s *Slab, generation uint32) {
 		return
 	}
 	s.state.Add(1 << 32) // advances the generation, which is in the high 32 bits
-	s.chunk.used--
-	if s.chunk.used == 0 {
-		s.chunk.cached.until = time.Now().Add(emptyTimeout)
+	s.chunk.usedSlabs--
+	if s.chunk.usedSlabs == 0 {
+		s.chunk.cached.expiresAt = time.Now().Add(emptyTimeout)
 		c.chunks.MoveToFront(s.chunk.cached.element)
 	}
 }
 
-// expire makes the chunks of a pool the next to be removed by trim.
-func (c *Cache) expire(p *Pool) {
+// expirePool makes the chunks of a pool the next to be removed by trim.
+func (c *Cache) expirePool(p *Pool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := c.chunks.Front(); e != nil; {
 		next := e.Next()
 		if ch := e.Value.(*chunk); ch.pool() == p {
-			ch.cached.until = time.Time{}
+			ch.cached.expiresAt = time.Time{}
 			c.chunks.MoveToFront(e)
 		}
 		e = next
 	}
 }
 
-// takeFirst removes the first chunk if due returns true for it, and hands its mapping to the caller. If that chunk has
+// takeFirst removes the first chunk if isDue returns true for it, and hands its mapping to the caller. If that chunk has
 // readers, its last reader will unmap it instead, and takeFirst goes on to the next chunk. ok is false once no chunk is
-// left, or the first one is not due. due is called with c.mu held.
-func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
+// left, or the first one is not due. isDue is called with c.mu held.
+func (c *Cache) takeFirst(isDue func(*chunk) bool) (_ mapping, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for e := c.chunks.Front(); e != nil && due(e.Value.(*chunk)); e = c.chunks.Front() {
+	for e := c.chunks.Front(); e != nil && isDue(e.Value.(*chunk)); e = c.chunks.Front() {
 		ch := c.chunks.Remove(e).(*chunk)
 		ch.cached.element = nil
 		ch.pool().cachedBytes.Add(-ChunkSize)
@@ -153,15 +159,15 @@ func (c *Cache) takeFirst(due func(*chunk) bool) (_ mapping, ok bool) {
 
 // takeSurplus returns the memory of a chunk for new data, if the first chunk is empty or the cache is over its limit.
 func (c *Cache) takeSurplus() (_ mapping, ok bool) {
-	return c.takeFirst(func(ch *chunk) bool { return ch.used == 0 || c.bytes() > c.limit })
+	return c.takeFirst(func(ch *chunk) bool { return ch.usedSlabs == 0 || c.sizeBytes() > c.limitBytes })
 }
 
 // trim unmaps the chunks that have timed out or exceed the limit. It holds no lock while it unmaps, so appends are not
 // delayed.
 func (c *Cache) trim(now time.Time) {
-	due := func(ch *chunk) bool { return c.bytes() > c.limit || !now.Before(ch.cached.until) }
+	isDue := func(ch *chunk) bool { return c.sizeBytes() > c.limitBytes || !now.Before(ch.cached.expiresAt) }
 	for {
-		m, ok := c.takeFirst(due)
+		m, ok := c.takeFirst(isDue)
 		if !ok {
 			return
 		}
@@ -173,7 +179,7 @@ func (c *Cache) trim(now time.Time) {
 // that readers hold. It never waits for a disk.
 func (c *Cache) SetLimit(bytes int64) {
 	c.mu.Lock()
-	c.limit = bytes
+	c.limitBytes = bytes
 	c.mu.Unlock()
 	c.trim(time.Now())
 }
@@ -182,7 +188,7 @@ func (c *Cache) SetLimit(bytes int64) {
 func (c *Cache) Size() (bytes, limit int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.bytes(), c.limit
+	return c.sizeBytes(), c.limitBytes
 }
 
 // CachedBytes returns the part of the cache that holds the data of this pool.

@@ -76,15 +76,15 @@ func wantReadable(t *testing.T, p *Pool, all []stored) {
 }
 
 func TestTheCacheKeepsTheNewestDataBeyondTheBudget(t *testing.T) {
-	for c := range classes {
+	for c := range numClasses {
 		p := withCache(t, 4)
 		all := store(t, p, c, 12*ChunkSize)
 		wantReadable(t, p, all[len(all)/2:])
 		if n := countReadable(t, all[:len(all)/2]); n != 0 {
 			t.Errorf("class %d: %d slabs beyond the cache's size", c, n)
 		}
-		if s := p.Stats(); s.Mapped > s.Budget || s.Cached > 4*ChunkSize || p.cache.lent.Load() != 0 {
-			t.Errorf("class %d: %+v, %d bytes lent", c, s, p.cache.lent.Load())
+		if s := p.Stats(); s.Mapped > s.Budget || s.Cached > 4*ChunkSize || p.cache.lentBytes.Load() != 0 {
+			t.Errorf("class %d: %+v, %d bytes lent", c, s, p.cache.lentBytes.Load())
 		}
 	}
 }
@@ -109,7 +109,7 @@ func TestNewDataOfOnePoolDisplacesOldDataOfAnother(t *testing.T) {
 func TestPoolsThatShareACacheGiveReadersRightBytesOrNone(t *testing.T) {
 	cache := NewCache(4 * ChunkSize)
 	var pools sync.WaitGroup
-	for c := range classes {
+	for c := range numClasses {
 		pools.Go(func() {
 			p := NewWithCache(2*ChunkSize, cache)
 			defer p.Close()
@@ -124,8 +124,8 @@ func TestPoolsThatShareACacheGiveReadersRightBytesOrNone(t *testing.T) {
 		})
 	}
 	pools.Wait()
-	if size, _ := cache.Size(); size != 0 || cache.lent.Load() != 0 {
-		t.Errorf("%d bytes are cached and %d lent after all pools have closed", size, cache.lent.Load())
+	if size, _ := cache.Size(); size != 0 || cache.lentBytes.Load() != 0 {
+		t.Errorf("%d bytes are cached and %d lent after all pools have closed", size, cache.lentBytes.Load())
 	}
 }
 
@@ -139,7 +139,7 @@ func TestOtherDataNeitherEntersNorEvictsTheCache(t *testing.T) {
 }
 
 func TestReadersGetRightBytesOrNoneWhileTheCacheChanges(t *testing.T) {
-	for c := range classes {
+	for c := range numClasses {
 		p := withCache(t, 8)
 		all := store(t, p, c, 10*ChunkSize)
 		var readers sync.WaitGroup
@@ -171,7 +171,7 @@ func TestARangeThatIsBeingReadOutlastsItsEviction(t *testing.T) {
 }
 
 func TestReadersHoldOnlyAPartOfTheCache(t *testing.T) {
-	for c := range classes {
+	for c := range numClasses {
 		p := withCache(t, 8)
 		held := 0
 		for _, s := range store(t, p, c, 10*ChunkSize)[:8*ChunkSize/c.Bytes()] {
@@ -258,15 +258,15 @@ func TestDataBesideTheSlabOfAnIdleLogIsKept_Long(t *testing.T) {
 }
 
 func storeBesideIdleSlab(t *testing.T, cacheChunks int) {
-	for c := range classes {
+	for c := range numClasses {
 		p := NewWithCache(16*ChunkSize, NewCache(int64(cacheChunks)*ChunkSize))
 		idle := p.GetCacheable(c)
 		all := store(t, p, c, cacheChunks*ChunkSize)
 		wantReadable(t, p, all)
 		idle.Release()
 		p.Close()
-		if p.skipped != 0 {
-			t.Errorf("class %d: %d bytes still count as skipped", c, p.skipped)
+		if p.skippedBytes != 0 {
+			t.Errorf("class %d: %d bytes still count as skipped", c, p.skippedBytes)
 		}
 	}
 }

@@ -26,15 +26,16 @@ func (m mapping) unmap() {
 	}
 }
 
-// kind is what the slabs of a chunk have in common: their Class, which is their size, and whether they are cacheable.
-// It is encoded as 2*class, plus 1 if cacheable.
+// kind is what the slabs of a chunk have in common: their Class, which is their size, and whether they are cacheable,
+// that is, may move to the Cache that keeps older data for consumers that are behind. A kind is encoded as 2*class, plus 1 if
+// cacheable.
 //
 // The cache takes only whole chunks, so that it can return any amount of memory to the system at once. Cacheable slabs
 // therefore never share a chunk with other slabs.
 type kind int8
 
-// kinds is the number of kinds.
-const kinds = 2 * kind(classes)
+// numKinds is the number of kinds.
+const numKinds = 2 * kind(numClasses)
 
 func kindOf(c Class, cacheable bool) kind {
 	if cacheable {
@@ -50,11 +51,11 @@ func (k kind) cacheable() bool { return k%2 == 1 }
 // chunk is one mapping, carved into slabs of one kind.
 type chunk struct {
 	mapping
-	kind   kind
-	slabs  []*Slab
-	used   int     // number of slabs that are not free
-	parked int     // number of used slabs that are parked
-	cached *cached // set when the chunk moves to the cache for good; later only its mapping may be reused
+	kind        kind
+	slabs       []*Slab
+	usedSlabs   int         // number of slabs that are not free
+	parkedSlabs int         // number of used slabs that are parked: their log has finished with them, and the pool may evict them
+	cached      *cacheEntry // set when the chunk moves to the cache for good; later only its mapping may be reused
 }
 
 func (ch *chunk) pool() *Pool { return ch.slabs[0].pool }
@@ -69,7 +70,7 @@ func (p *Pool) mapChunk(k kind) bool {
 	}
 	if ok {
 		p.carve(m, k)
-		p.mapped += ChunkSize
+		p.mappedBytes += ChunkSize
 	}
 	return ok
 }
@@ -95,7 +96,7 @@ func (p *Pool) carve(m mapping, k kind) {
 // reuse carves an empty chunk into slabs of kind k, which is cheaper than having the kernel clear fresh memory. If the
 // pool is over its budget, the chunk is unmapped instead.
 func (p *Pool) reuse(ch *chunk, k kind) {
-	if p.mapped > p.budget {
+	if p.mappedBytes > p.budget {
 		p.unmap(ch)
 		return
 	}
@@ -103,7 +104,7 @@ func (p *Pool) reuse(ch *chunk, k kind) {
 }
 
 // dissolve removes an empty chunk's slabs from the pool, and returns the chunk's memory. Stale pointers to the slabs are
-// harmless: the slabs have no references, and their generation has advanced.
+// harmless: the slabs have no references, and their generation has advanced, so TryRetain fails on them.
 func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
 		p.free[ch.kind].Remove(s)
@@ -117,5 +118,5 @@ func (p *Pool) dissolve(ch *chunk) (m mapping) {
 // unmap returns an empty chunk to the system.
 func (p *Pool) unmap(ch *chunk) {
 	p.dissolve(ch).unmap()
-	p.mapped -= ChunkSize
+	p.mappedBytes -= ChunkSize
 }

@@ -2,15 +2,16 @@
 // and then part of the hot tail: the newest data of a log, which consumers and followers are served from memory.
 //
 // Memory is mapped outside the Go heap in chunks of ChunkSize. It is page-aligned, as O_DIRECT requires. Each chunk is
-// carved into slabs of one of three sizes. Quiet partitions use small slabs, so that thousands of them fit into the
-// budget, and busy partitions use large ones.
+// carved into slabs of one of three sizes. A [Pool] hands out the slabs and has a memory budget. Quiet partitions use small
+// slabs, so that thousands of them fit into the budget, and busy partitions use large ones.
 //
 // A slab is in one of four states:
 //
 //	owned    a log is filling or writing the slab, and holds one reference
-//	parked   the pool holds that reference and evicts the slab, oldest first, when it needs memory;
-//	         readers may still retain it
-//	cached   the slab's chunk has left the budget; the slab has no references, and Read and Copy still work
+//	parked   the log has passed its reference to the pool, which evicts parked slabs, oldest first,
+//	         when it needs memory; readers may still retain the slab
+//	cached   the slab's chunk is in the cache (see below) and no longer counts against the budget;
+//	         the slab has no references, and Read and Copy still work
 //	free     the slab is on a free list, or its chunk was carved again or unmapped
 //
 // A slab with a reader (from TryRetain to Release) is neither recycled nor unmapped. Recycling advances the slab's
@@ -30,8 +31,8 @@
 // # The cache
 //
 // A pool may keep older data for consumers that are behind. Slabs from GetCacheable have chunks of their own. When the
-// oldest parked slab is in such a chunk, the whole chunk moves to the cache without a copy (cache.go). All logs thus keep
-// the same span of time, and reads neither add to the cache nor reorder it.
+// oldest parked slab is in such a chunk, the whole chunk moves to the cache without a copy (cache.go). The cache thus covers
+// the same span of time for all logs, and reads neither add to the cache nor reorder it.
 //
 // Each log dir has a pool, and the pools of a node share one [Cache]. The owner of the cache adapts it to the machine's
 // memory with SetLimit. A chunk leaves the cache a minute after its data is dropped, after 15 minutes, or when the cache

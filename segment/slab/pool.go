@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
-	workingBytes = 256 << 20
+	// maxWriteBudget bounds the part of the budget that is meant for unwritten data, in bytes. More does not make writes faster.
+	maxWriteBudget = 256 << 20
 	// urgentBytes is how far GetUrgent may exceed the limit of Get.
 	urgentBytes = 4 * ChunkSize
 )
@@ -34,39 +34,43 @@ type Stats struct {
 // list is a doubly linked list of slabs.
 type list struct{ wait.List[Slab, *Slab] }
 
-// Pool hands out slabs under one budget. It maps memory in chunks, and all slabs of a chunk have the same kind: the same
-// Class, and either all or none of them may move to the cache. All sizes are in bytes.
+// Pool hands out slabs, the buffers for appended batches, under one memory budget. A log owns a slab while it fills and writes
+// it. The log then parks the slab: it gives the slab back to the pool, where the data stays readable until the pool evicts it.
+// Instead of being evicted, a cacheable slab moves to the cache, which keeps older data outside the budget.
+//
+// The pool maps memory in chunks, and divides each chunk into slabs of one kind. The kind is the slab's size (its Class)
+// and whether it is cacheable. All sizes are in bytes.
 type Pool struct {
-	budget  int64
-	working int64 // the part of the budget for unwritten data; the rest is for readers
-	limit   int64 // the most that Get maps: the budget, plus what it may add when nothing can be evicted
+	budget         int64
+	writeBudget    int64 // the part of the budget for unwritten data; the rest is for readers
+	maxMappedBytes int64 // the most that Get maps: the budget, plus what it may add when nothing can be evicted
 
-	cache       *Cache
-	cachedBytes atomic.Int64 // the pool's part of the cache
-	cacheRead   atomic.Int64 // bytes that readers were given from that part
+	cache          *Cache
+	cachedBytes    atomic.Int64 // the pool's part of the cache
+	cacheReadBytes atomic.Int64 // bytes that readers were given from that part
 
 	// heldByReaders is set while readers hold so much memory that appends may find none. get sets it when nothing is
-	// left within the budget, and Trim recomputes it from held.
+	// left within the budget, and Trim recomputes it from readerHeldBytes.
 	heldByReaders atomic.Bool
-	// held is the total size of the slabs that have a reader, that is, more than one reference.
-	held atomic.Int64
+	// readerHeldBytes is the total size of the slabs that have a reader, that is, more than one reference.
+	readerHeldBytes atomic.Int64
 
 	// mu guards the fields below. Stats describes the counters.
-	mu          sync.Mutex
-	free        [kinds]list // unused slabs
-	emptyChunks [kinds]int  // number of chunks with no slab in use
-	oldest      list        // parked slabs, oldest first
-	mapped      int64
-	inUse       int64
-	parked      int64
-	skipped     int64 // the part of parked that has Slab.skipped set
-	evictions   int64
-	refused     int64
-	closed      bool
+	mu           sync.Mutex
+	free         [numKinds]list // unused slabs
+	emptyChunks  [numKinds]int  // number of chunks with no slab in use
+	parkedSlabs  list           // parked slabs, oldest first
+	mappedBytes  int64
+	inUseBytes   int64
+	parkedBytes  int64
+	skippedBytes int64 // the part of parkedBytes that eviction has postponed; see skip
+	evictions    int64
+	refusedGets  int64
+	closed       bool
 
-	// minFree is the lowest amount of free mapped memory since minFreeSince. That much was never needed in that time, so
-	// Trim may unmap it.
-	minFree      int64
+	// minFreeBytes is the lowest amount of free mapped memory since minFreeSince. That much was never needed in that time,
+	// so Trim may unmap it.
+	minFreeBytes int64
 	minFreeSince time.Time
 }
 
@@ -76,21 +80,23 @@ func New(budget int64) *Pool { return NewWithCache(budget, NewCache(0)) }
 // NewWithCache creates a pool that moves older data to the cache, which other pools may share.
 func NewWithCache(budget int64, cache *Cache) *Pool {
 	budget = max(budget, 2*ChunkSize)
-	working := min(budget, workingBytes)
-	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize), cache: cache}
+	writeBudget := min(budget, maxWriteBudget)
+	return &Pool{budget: budget, writeBudget: writeBudget, maxMappedBytes: budget + max(writeBudget/4, ChunkSize), cache: cache}
 }
 
 // Get returns a slab with one reference, which the caller owns. The slab is of class c, or of any class if memory is
 // short. Its bytes are not zeroed. Get returns nil if the budget is used up by slabs that are being written or read.
-func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false /* cacheable */), p.limit) }
+func (p *Pool) Get(c Class) *Slab { return p.get(kindOf(c, false /* cacheable */), p.maxMappedBytes) }
 
 // GetCacheable is like Get, for data that should move to the cache when it would be evicted.
-func (p *Pool) GetCacheable(c Class) *Slab { return p.get(kindOf(c, p.cache.enabled()), p.limit) }
+func (p *Pool) GetCacheable(c Class) *Slab {
+	return p.get(kindOf(c, p.cache.enabled()), p.maxMappedBytes)
+}
 
 // GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for appends that the broker cannot work without:
 // transaction markers, internal topics and the metadata log.
 func (p *Pool) GetUrgent(c Class) *Slab {
-	return p.get(kindOf(c, false /* cacheable */), p.limit+urgentBytes)
+	return p.get(kindOf(c, false /* cacheable */), p.maxMappedBytes+urgentBytes)
 }
 
 // get allocates a slab while keeping at most limit bytes mapped. It tries the five steps that the package comment lists,
@@ -105,29 +111,29 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 		if s := p.free[k].First; s != nil {
 			return p.take(s)
 		}
-		if p.mapped+ChunkSize <= p.budget && p.mapChunk(k) {
+		if p.mappedBytes+ChunkSize <= p.budget && p.mapChunk(k) {
 			continue
 		}
 		if p.reclaim(k) {
 			continue
 		}
-		if s := p.otherFree(k); s != nil {
+		if s := p.freeSlabOfOtherKind(k); s != nil {
 			return p.take(s)
 		}
 		// Nothing is free or can be evicted. Have further reads use the files (HeldByReaders), and exceed the budget.
 		p.heldByReaders.Store(true)
-		if p.mapped+ChunkSize <= limit && p.mapChunk(k) {
+		if p.mappedBytes+ChunkSize <= limit && p.mapChunk(k) {
 			continue
 		}
-		p.refused++
+		p.refusedGets++
 		return nil
 	}
 }
 
-// otherFree returns a free slab of another kind than k, preferring larger ones, or nil. This is needed when many logs
-// change class at once: every chunk then still has a slab in use, so none can be divided into slabs of kind k.
-func (p *Pool) otherFree(k kind) *Slab {
-	for other := k + 1; other < kinds; other++ {
+// freeSlabOfOtherKind returns a free slab of another kind than k, preferring larger ones, or nil. This is needed when many
+// logs change class at once: every chunk then still has a slab in use, so none can be divided into slabs of kind k.
+func (p *Pool) freeSlabOfOtherKind(k kind) *Slab {
+	for other := k + 1; other < numKinds; other++ {
 		if s := p.free[other].First; s != nil {
 			return s
 		}
@@ -149,7 +155,7 @@ func (p *Pool) HeldByReaders() bool { return p.heldByReaders.Load() }
 func (p *Pool) LowUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.inUse-p.parked < p.working/4
+	return p.inUseBytes-p.parkedBytes < p.writeBudget/4
 }
 
 // HighUsage reports whether slabs owned by logs take more than half of the memory for unwritten data. A log should then
@@ -157,34 +163,34 @@ func (p *Pool) LowUsage() bool {
 func (p *Pool) HighUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.inUse-p.parked > p.working/2
+	return p.inUseBytes-p.parkedBytes > p.writeBudget/2
 }
 
 // Pressure measures how much of the budget is owned by logs, as opposed to parked or free. It is 0 up to three quarters
-// of the budget and 1 just above. It rises by one for each further sixteenth, and so reaches Full when logs own the
-// whole budget.
+// of the budget and 1 just above. It rises by one for each further sixteenth, and so reaches FullPressure when logs own
+// the whole budget.
 func (p *Pool) Pressure() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	over := p.inUse - p.parked - p.budget/4*3
+	over := p.inUseBytes - p.parkedBytes - p.budget/4*3
 	if over <= 0 {
 		return 0
 	}
 	return 1 + int(over/(p.budget/16))
 }
 
-// Full is the Pressure at which appends should wait. Get begins to fail soon after.
-const Full = 5
+// FullPressure is the Pressure at which appends should wait. Get begins to fail soon after.
+const FullPressure = 5
 
 // take moves a slab from free to owned.
 func (p *Pool) take(s *Slab) *Slab {
 	p.free[s.chunk.kind].Remove(s)
-	if s.chunk.used == 0 {
+	if s.chunk.usedSlabs == 0 {
 		p.emptyChunks[s.chunk.kind]--
 	}
-	s.chunk.used++
-	p.inUse += int64(len(s.mem))
-	p.minFree = min(p.minFree, p.mapped-p.inUse)
+	s.chunk.usedSlabs++
+	p.inUseBytes += int64(len(s.mem))
+	p.minFreeBytes = min(p.minFreeBytes, p.mappedBytes-p.inUseBytes)
 	s.state.Add(1) // the caller's reference
 	return s
 }
@@ -208,25 +214,26 @@ func (p *Pool) reclaim(k kind) bool {
 // The chunk of a skipped slab can usually move when eviction next reaches the slab. But an idle log may own its slab for
 // much longer, so a slab may be skipped repeatedly.
 const (
-	// evictScan is the number of busy slabs after which one scan gives up.
-	evictScan = 512
+	// maxBusyPerScan is the number of busy slabs after which one scan gives up.
+	maxBusyPerScan = 512
 	// A slab is skipped again only while the skipped slabs make up less than 1/skippedDivisor of the parked memory.
 	skippedDivisor = 4
 )
 
-// evictFor evicts the oldest parked slabs until there is room for a slab of kind k. Its result is that of reclaim.
+// evictFor evicts the oldest parked slabs until there is room for a slab of kind k. Like reclaim, it reports whether get
+// should try again.
 func (p *Pool) evictFor(k kind) bool {
 	now := time.Now()
 	busy := 0           // the number of busy slabs that the scan has met
 	var firstBusy *Slab // when the scan meets this slab again, it has seen every slab
-	// Each round looks at the oldest slab, and either removes it from the list or moves it to the end.
-	for s := p.oldest.First; s != nil && s != firstBusy && busy < evictScan; s = p.oldest.First {
+	// Each iteration looks at the oldest slab, and either removes it from the list or moves it to the end.
+	for s := p.parkedSlabs.First; s != nil && s != firstBusy && busy < maxBusyPerScan; s = p.parkedSlabs.First {
 		if s.chunk.kind.cacheable() {
 			if p.moveToCache(s.chunk) {
 				return true
 			}
 			firstTime := !s.skipped
-			maySkipAgain := busy == 0 && p.skipped < p.parked/skippedDivisor
+			maySkipAgain := busy == 0 && p.skippedBytes < p.parkedBytes/skippedDivisor
 			if firstTime || maySkipAgain {
 				p.skip(s, now)
 				firstBusy = nil // s is now behind firstBusy in the list, and the scan must be able to reach s again
@@ -246,7 +253,7 @@ func (p *Pool) evictFor(k kind) bool {
 		if s.chunk.kind == k {
 			return true
 		}
-		if s.chunk.used == 0 {
+		if s.chunk.usedSlabs == 0 {
 			p.reuse(s.chunk, k)
 			return true
 		}
@@ -257,12 +264,12 @@ func (p *Pool) evictFor(k kind) bool {
 // reuseEmptyChunk looks for an empty chunk of another kind than k, and reports whether there was one. Pool.reuse divides that
 // chunk into slabs of kind k, or unmaps it if the pool is over its budget.
 func (p *Pool) reuseEmptyChunk(k kind) bool {
-	for other := range kinds {
+	for other := range numKinds {
 		if other == k || p.emptyChunks[other] == 0 {
 			continue
 		}
 		for f := p.free[other].First; f != nil; f = f.Next {
-			if f.chunk.used == 0 {
+			if f.chunk.usedSlabs == 0 {
 				p.reuse(f.chunk, k)
 				return true
 			}
@@ -275,27 +282,28 @@ func (p *Pool) reuseEmptyChunk(k kind) bool {
 func (p *Pool) skip(s *Slab, now time.Time) {
 	if !s.skipped {
 		s.skipped = true
-		p.skipped += int64(len(s.mem))
+		p.skippedBytes += int64(len(s.mem))
 	}
 	p.requeue(s, now)
 }
 
 // requeue makes a parked slab the last to be evicted.
 func (p *Pool) requeue(s *Slab, now time.Time) {
-	p.oldest.Remove(s)
-	p.oldest.Push(s)
+	p.parkedSlabs.Remove(s)
+	p.parkedSlabs.Push(s)
 	s.parkedAt = now
 }
 
-// put adds an unreferenced slab to the free list. The caller has already advanced its generation.
+// put adds an unreferenced slab to the free list. The caller has already advanced its generation, the counter by which
+// readers detect that a slab was recycled.
 func (p *Pool) put(s *Slab) {
-	p.inUse -= int64(len(s.mem))
-	s.chunk.used--
-	if s.chunk.used == 0 {
+	p.inUseBytes -= int64(len(s.mem))
+	s.chunk.usedSlabs--
+	if s.chunk.usedSlabs == 0 {
 		p.emptyChunks[s.chunk.kind]++
 	}
 	p.free[s.chunk.kind].PushFront(s) // reuse it first, while it is in the CPU cache
-	if p.closed && s.chunk.used == 0 {
+	if p.closed && s.chunk.usedSlabs == 0 {
 		p.unmap(s.chunk)
 	}
 }
@@ -308,9 +316,9 @@ func (p *Pool) recycle(s *Slab) {
 	p.put(s)
 }
 
-// nextGenerationState returns the state of a recycled slab whose state was v: the next generation, with no references.
+// nextGenerationState returns the state that a slab gets when it is recycled: the next generation, with no references.
 // Slab.state has the generation in its high 32 bits, and the number of references in its low 32 bits.
-func nextGenerationState(v uint64) uint64 { return (v>>32 + 1) << 32 }
+func nextGenerationState(state uint64) uint64 { return (state>>32 + 1) << 32 }
 
 // Park transfers the caller's reference to the pool. The slab stays readable until the pool evicts it.
 func (p *Pool) Park(s *Slab) {
@@ -324,10 +332,10 @@ func (p *Pool) Park(s *Slab) {
 		return
 	}
 	s.parked = true
-	s.chunk.parked++
+	s.chunk.parkedSlabs++
 	s.parkedAt = time.Now()
-	p.oldest.Push(s)
-	p.parked += int64(len(s.mem))
+	p.parkedSlabs.Push(s)
+	p.parkedBytes += int64(len(s.mem))
 }
 
 // Drop removes a parked or cached slab because its data was truncated or deleted. It does nothing if the slab
@@ -348,7 +356,7 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 // releaseLocked is Slab.Release for a caller that holds p.mu.
 func (p *Pool) releaseLocked(s *Slab) {
 	v := s.state.Add(^uint64(0)) // subtracts 1 from the references, which are the low 32 bits
-	s.countRelease(v)            // updates p.held
+	s.countRelease(v)            // updates p.readerHeldBytes
 	if references := uint32(v); references == 0 {
 		s.state.Store(nextGenerationState(v))
 		p.put(s)
@@ -358,33 +366,33 @@ func (p *Pool) releaseLocked(s *Slab) {
 // unpark takes a slab off the eviction list. It does not change the slab's references.
 func (p *Pool) unpark(s *Slab) {
 	if s.skipped {
-		p.skipped -= int64(len(s.mem))
+		p.skippedBytes -= int64(len(s.mem))
 	}
 	s.parked, s.skipped = false, false
-	s.chunk.parked--
-	p.oldest.Remove(s)
-	p.parked -= int64(len(s.mem))
+	s.chunk.parkedSlabs--
+	p.parkedSlabs.Remove(s)
+	p.parkedBytes -= int64(len(s.mem))
 }
 
 // Trim keeps an idle process small, and is called periodically. It evicts the slabs that have been parked for at least
-// the duration idle, or moves them to the cache, and unmaps memory that has been unused for as long. It also updates
+// maxIdle, or moves them to the cache, and unmaps memory that has been unused for as long. It also updates
 // HeldByReaders, and removes old data from the cache.
-func (p *Pool) Trim(idle time.Duration) { p.trim(time.Now(), idle) }
+func (p *Pool) Trim(maxIdle time.Duration) { p.trim(time.Now(), maxIdle) }
 
-func (p *Pool) trim(now time.Time, idle time.Duration) {
+func (p *Pool) trim(now time.Time, maxIdle time.Duration) {
 	p.mu.Lock()
-	p.trimParked(now, idle)
-	p.trimFree(now, idle)
+	p.trimParked(now, maxIdle)
+	p.trimFree(now, maxIdle)
 	p.mu.Unlock()
 	p.cache.trim(now)
 }
 
-// trimParked evicts the slabs that have been parked for at least the duration idle. Cacheable slabs move to the cache
+// trimParked evicts the slabs that have been parked for at least maxIdle. Cacheable slabs move to the cache
 // instead, unless they are already older than the cache would keep them. A slab that cannot be evicted or moved stays
 // parked.
-func (p *Pool) trimParked(now time.Time, idle time.Duration) {
-	var chunks []*chunk // to be moved after the loop, because moveToCache changes p.oldest
-	for s := p.oldest.First; s != nil && now.Sub(s.parkedAt) >= idle; {
+func (p *Pool) trimParked(now time.Time, maxIdle time.Duration) {
+	var chunks []*chunk // to be moved after the loop, because moveToCache changes p.parkedSlabs
+	for s := p.parkedSlabs.First; s != nil && now.Sub(s.parkedAt) >= maxIdle; {
 		next := s.Next
 		if s.chunk.kind.cacheable() && now.Sub(s.parkedAt) < cacheTimeout {
 			chunks = append(chunks, s.chunk)
@@ -402,17 +410,17 @@ func (p *Pool) trimParked(now time.Time, idle time.Duration) {
 	}
 }
 
-// trimFree updates heldByReaders. Once per period of length idle, it also unmaps as much memory as was free throughout
-// that period. If idle is 0, it unmaps all empty chunks.
-func (p *Pool) trimFree(now time.Time, idle time.Duration) {
-	p.heldByReaders.Store(p.held.Load() > p.budget/2)
-	if idle == 0 {
-		p.minFree = p.mapped - p.inUse
+// trimFree updates heldByReaders. Once per period of length maxIdle, it also unmaps as much memory as was free throughout
+// that period. If maxIdle is 0, it unmaps all empty chunks.
+func (p *Pool) trimFree(now time.Time, maxIdle time.Duration) {
+	p.heldByReaders.Store(p.readerHeldBytes.Load() > p.budget/2)
+	if maxIdle == 0 {
+		p.minFreeBytes = p.mappedBytes - p.inUseBytes
 	}
-	if now.Sub(p.minFreeSince) >= idle {
+	if now.Sub(p.minFreeSince) >= maxIdle {
 		p.minFreeSince = now
-		p.unmapFree(p.minFree)
-		p.minFree = p.mapped - p.inUse
+		p.unmapFree(p.minFreeBytes)
+		p.minFreeBytes = p.mappedBytes - p.inUseBytes
 	}
 }
 
@@ -420,7 +428,7 @@ func (p *Pool) trimFree(now time.Time, idle time.Duration) {
 func (p *Pool) unmapFree(bytes int64) {
 	for k := range p.free {
 		for s := p.free[k].Last; s != nil && bytes >= ChunkSize; {
-			if s.chunk.used != 0 {
+			if s.chunk.usedSlabs != 0 {
 				s = s.Prev
 				continue
 			}
@@ -435,8 +443,8 @@ func (p *Pool) unmapFree(bytes int64) {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
-	p.cache.expire(p) // only this pool's chunks
-	for s := p.oldest.First; s != nil; s = p.oldest.First {
+	p.cache.expirePool(p) // only this pool's chunks
+	for s := p.parkedSlabs.First; s != nil; s = p.parkedSlabs.First {
 		p.unpark(s)
 		p.releaseLocked(s)
 	}
@@ -450,8 +458,8 @@ func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return Stats{
-		Budget: p.budget, Mapped: p.mapped, InUse: p.inUse, Parked: p.parked,
-		Evictions: p.evictions, Refused: p.refused,
-		Cached: p.cachedBytes.Load(), CacheLimit: cacheLimit, CacheRead: p.cacheRead.Load(),
+		Budget: p.budget, Mapped: p.mappedBytes, InUse: p.inUseBytes, Parked: p.parkedBytes,
+		Evictions: p.evictions, Refused: p.refusedGets,
+		Cached: p.cachedBytes.Load(), CacheLimit: cacheLimit, CacheRead: p.cacheReadBytes.Load(),
 	}
 }

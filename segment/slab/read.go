@@ -2,9 +2,15 @@ package slab
 
 import "sync"
 
-// This file reads a slab in any of its states. An owned or parked slab is read in place, under a reference. A cached
-// slab has no references, so a read is counted on its chunk instead, which keeps the whole chunk mapped. The memory that
-// readers hold of the cache is said to be lent, and is limited to LendableBytes.
+// This file reads a slab, a buffer of appended batches. Slabs are carved from larger mappings called chunks. How a slab is
+// read depends on its state (doc.go):
+//
+//   - While a log or the pool holds the slab, a reader takes a reference and reads it in place.
+//   - Once the slab's chunk has moved to the cache, the slab has no references. The reader is counted on the chunk instead,
+//     which keeps the whole chunk mapped.
+//   - A slab that has been recycled has a new generation, and its old bytes cannot be read.
+//
+// The memory that readers of the cache hold is said to be lent, and is limited to LendableBytes.
 
 // Ref keeps the result of Read valid. The holder must call Release exactly once.
 type Ref interface{ Release() }
@@ -22,7 +28,8 @@ func (s *Slab) Read(generation uint32, from, to int) (mem []byte, ref Ref, ok bo
 	return s.readLarge(generation, from, to)
 }
 
-// readCopy serves a small read from the cache with a copy. A reader that held the slab would keep its whole chunk mapped.
+// readCopy serves a small read from the cache. It returns a copy, because a reader that held the slab itself would keep a
+// whole chunk mapped for a few bytes.
 func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	class := Small
 	if to-from > Small.Bytes() {
@@ -32,9 +39,9 @@ func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	if !s.Readable(generation) || !s.pool.lend(class.Bytes()) {
 		return nil, nil, false
 	}
-	c, _ := copies[class].Get().(*copied)
+	c, _ := copyBuffers[class].Get().(*copyBuffer)
 	if c == nil {
-		c = &copied{class: class, mem: make([]byte, class.Bytes())}
+		c = &copyBuffer{class: class, mem: make([]byte, class.Bytes())}
 	}
 	c.pool = s.pool
 	mem := c.mem[: to-from : to-from]
@@ -45,20 +52,20 @@ func (s *Slab) readCopy(generation uint32, from, to int) ([]byte, Ref, bool) {
 	return mem, c, true
 }
 
-// copied is the Ref of a copy.
-type copied struct {
+// copyBuffer holds the result of readCopy, and is its Ref.
+type copyBuffer struct {
 	pool  *Pool
 	class Class
 	mem   []byte
 }
 
-// copies holds unused *copied buffers, indexed by class: Small and Medium.
-var copies [Medium + 1]sync.Pool
+// copyBuffers holds unused *copyBuffer values, indexed by size class: Small and Medium.
+var copyBuffers [Medium + 1]sync.Pool
 
-func (c *copied) Release() {
-	c.pool.cache.lent.Add(-int64(len(c.mem)))
+func (c *copyBuffer) Release() {
+	c.pool.cache.lentBytes.Add(-int64(len(c.mem)))
 	c.pool = nil
-	copies[c.class].Put(c)
+	copyBuffers[c.class].Put(c)
 }
 
 // readLarge serves a large read from the cache, without a copy.
@@ -66,7 +73,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 	switch s.acquire(generation) {
 	case recycled:
 		return nil, nil, false
-	case retained: // the move to the cache was undone
+	case retained: // an attempt to move the slab to the cache was undone; see acquire
 		return s.mem[from:to:to], s, true
 	}
 	// The slab is in the cache. The reader keeps the whole chunk mapped, and is charged for all of it.
@@ -74,7 +81,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 		s.releaseCached()
 		return nil, nil, false
 	}
-	s.pool.cacheRead.Add(int64(to - from))
+	s.pool.cacheReadBytes.Add(int64(to - from))
 	return s.mem[from:to:to], (*lentSlab)(s), true
 }
 
@@ -82,7 +89,7 @@ func (s *Slab) readLarge(generation uint32, from, to int) ([]byte, Ref, bool) {
 type lentSlab Slab
 
 func (s *lentSlab) Release() {
-	s.pool.cache.lent.Add(-ChunkSize)
+	s.pool.cache.lentBytes.Add(-ChunkSize)
 	(*Slab)(s).releaseCached()
 }
 
@@ -96,7 +103,7 @@ func (s *Slab) Copy(dst []byte, generation uint32, from int) bool {
 		defer s.Release()
 	case inCache:
 		defer s.releaseCached()
-		s.pool.cacheRead.Add(int64(len(dst)))
+		s.pool.cacheReadBytes.Add(int64(len(dst)))
 	}
 	copy(dst, s.mem[from:])
 	return true
@@ -157,15 +164,15 @@ func (s *Slab) releaseCached() {
 	c := s.chunk.cached
 	c.readers--
 	leftCache := c.element == nil
-	last := c.readers == 0 && leftCache
+	mustUnmap := c.readers == 0 && leftCache
 	s.pool.cache.mu.Unlock()
-	if last {
+	if mustUnmap {
 		s.chunk.unmap()
 	}
 }
 
 // LendableBytes returns how much memory the readers of a cache of the given size may hold: an eighth of the size, but at
-// least two chunks and at most 512 MiB. Cache.SetLimit cannot free memory that readers hold.
+// least two chunks and at most 512 MiB. The amount is kept small because Cache.SetLimit cannot free memory that readers hold.
 func LendableBytes(cacheBytes int64) int64 {
 	if cacheBytes == 0 {
 		return 0
@@ -175,13 +182,13 @@ func LendableBytes(cacheBytes int64) int64 {
 
 // lend reserves n bytes for a reader of the cache, and reports whether they were available.
 func (p *Pool) lend(n int) bool {
-	if p.cache.lent.Add(int64(n)) <= p.cache.lendable {
+	if p.cache.lentBytes.Add(int64(n)) <= p.cache.lendableBytes {
 		return true
 	}
-	p.cache.lent.Add(-int64(n))
+	p.cache.lentBytes.Add(-int64(n))
 	return false
 }
 
-// CacheHeldByReaders reports whether readers hold more than three quarters of LendableBytes. Further reads may then be
-// refused, and have to use the segment files instead.
-func (p *Pool) CacheHeldByReaders() bool { return p.cache.lent.Load() > p.cache.lendable/4*3 }
+// CacheHeldByReaders reports whether readers are close to the limit of LendableBytes, which means above three quarters of it.
+// Further reads may then be refused, and have to use the segment files instead.
+func (p *Pool) CacheHeldByReaders() bool { return p.cache.lentBytes.Load() > p.cache.lendableBytes/4*3 }

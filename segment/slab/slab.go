@@ -12,10 +12,10 @@ type Class int8
 
 // The sizes a slab can have, smallest first.
 const (
-	Small   Class = iota // 16 KiB
-	Medium               // 128 KiB
-	Large                // 1 MiB
-	classes              // the number of classes
+	Small      Class = iota // 16 KiB
+	Medium                  // 128 KiB
+	Large                   // 1 MiB
+	numClasses              // the number of classes
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 	ChunkSize = 2 << 20
 )
 
-var classBytes = [classes]int{Small: 16 << 10, Medium: 128 << 10, Large: 1 << 20}
+var classBytes = [numClasses]int{Small: 16 << 10, Medium: 128 << 10, Large: 1 << 20}
 
 // Bytes returns the size of a slab of this class.
 func (c Class) Bytes() int { return classBytes[c] }
@@ -42,11 +42,11 @@ type Slab struct {
 	// the slab is parked. Any others belong to readers.
 	state atomic.Uint64
 
-	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
-	wait.Links[Slab]
-	parked   bool
-	skipped  bool      // eviction was postponed, because the slab's chunk could not move to the cache yet
-	parkedAt time.Time // when the slab was last put at the end of the eviction list
+	// Guarded by pool.mu.
+	wait.Links[Slab]           // the slab's neighbors in the pool's eviction list
+	parked           bool      // the log has passed the slab to the pool, and it is in the eviction list
+	skipped          bool      // eviction was postponed, because the slab's chunk could not move to the cache yet
+	parkedAt         time.Time // when the slab was last put at the end of the eviction list
 }
 
 // stateRefs returns the number of references in v, a value of Slab.state.
@@ -59,7 +59,7 @@ func (s *Slab) Bytes() []byte { return s.mem }
 func (s *Slab) Generation() uint32 { return uint32(s.state.Load() >> 32) }
 
 // TryRetain takes a reference if the slab is still in the given generation. It returns false if the slab has been
-// recycled or is in the cache.
+// recycled, or has moved to the Cache, where slabs have no references.
 func (s *Slab) TryRetain(generation uint32) bool {
 	for {
 		v := s.state.Load()
@@ -67,8 +67,8 @@ func (s *Slab) TryRetain(generation uint32) bool {
 			return false
 		}
 		if s.state.CompareAndSwap(v, v+1) {
-			if stateRefs(v) == 1 { // this is the first reader; Pool.held sums up the slabs that have readers
-				s.pool.held.Add(int64(s.class.Bytes()))
+			if stateRefs(v) == 1 { // this is the first reader; Pool.readerHeldBytes sums up the slabs that have readers
+				s.pool.readerHeldBytes.Add(int64(s.class.Bytes()))
 			}
 			return true
 		}
@@ -86,11 +86,11 @@ func (s *Slab) Release() {
 	}
 }
 
-// countRelease subtracts the slab from Pool.held if a release has left only one reference. v is the state after that
-// release.
+// countRelease subtracts the slab from Pool.readerHeldBytes if its last reader has gone, that is, if a release has left
+// only one reference. v is the state after that release.
 func (s *Slab) countRelease(v uint64) {
 	if stateRefs(v) == 1 {
-		s.pool.held.Add(-int64(s.class.Bytes()))
+		s.pool.readerHeldBytes.Add(-int64(s.class.Bytes()))
 	}
 }
 

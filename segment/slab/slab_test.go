@@ -259,8 +259,8 @@ func TestMemoryAccountingIsConsistent(t *testing.T) {
 		for _, h := range append(owned, read...) {
 			h.s.Release()
 		}
-		if s := p.Stats(); s.Mapped != 0 || s.InUse != 0 || p.held.Load() != 0 {
-			rt.Fatalf("left over: %+v, %d bytes held", s, p.held.Load())
+		if s := p.Stats(); s.Mapped != 0 || s.InUse != 0 || p.readerHeldBytes.Load() != 0 {
+			rt.Fatalf("left over: %+v, %d bytes held", s, p.readerHeldBytes.Load())
 		}
 	})
 }

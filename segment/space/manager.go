@@ -13,10 +13,17 @@ import (
 	"millrace/segment/vfs"
 )
 
+// Three kinds of space are set aside for a full disk (see the package comment):
+//
+//   - The reserve is a preallocated file. To release it is to remove the file, so that important writes can use its space.
+//   - The emergency reserve is a second file, which is shortened step by step if the released space does not suffice.
+//   - The headroom is free space that producers must leave, so that the broker can copy old records and then delete them.
+
 const (
 	// ReserveFile is the name of the reserve in a log dir.
 	ReserveFile = ".reserve"
 
+	// reserveBytes is the size of the reserve.
 	reserveBytes = 4 << 20
 	// optionalBytes is the part of the released reserve that optional files may take (see CanSpare).
 	optionalBytes = 1 << 20
@@ -56,21 +63,21 @@ type Manager struct {
 	fs     vfs.FS
 	dir    string
 	log    *slog.Logger
-	shared *FileSystem
+	shared *FileSystem // the state of all log dirs on the same file system
 
 	released     atomic.Bool   // this log dir's reserve does not exist; written by setReleased
 	releasedAt   time.Time     // when Release last removed the reserve; guarded by shared.mu
 	seesRoom     atomic.Bool   // the last Restore found ample space, although another log dir's reserve was released
-	seenFailures atomic.Uint64 // shared.failures at the last ClearFull
+	seenFailures atomic.Uint64 // shared.noSpaceFailures at the last ClearFull
 	paused       atomic.Bool   // see Pause
 
 	headroom headroom
 
 	// The emergency reserve; see emergency.go.
-	emergencyScale int64 // the full size of the emergency reserve, in multiples of the reserve
-	emergencyMu    sync.Mutex
-	emergencyBytes int64        // its present size; guarded by emergencyMu
-	missing        atomic.Int64 // what it lacks of its full size; written under emergencyMu
+	emergencyScale        int64 // the full size of the emergency reserve, in multiples of the reserve
+	emergencyMu           sync.Mutex
+	emergencyBytes        int64        // its present size; guarded by emergencyMu
+	emergencyMissingBytes atomic.Int64 // what it lacks of its full size; written under emergencyMu
 }
 
 // NewManager returns the Manager of the log dir at path dir. It does not touch the disk.
@@ -84,22 +91,22 @@ func (m *Manager) setReleased(released bool) {
 		return
 	}
 	if released {
-		m.shared.released.Add(1)
+		m.shared.releasedReserves.Add(1)
 	} else {
-		m.shared.released.Add(-1)
+		m.shared.releasedReserves.Add(-1)
 	}
 }
 
 // CreateReserve creates the reserve at startup, unless it exists. On a full disk the reserve counts as released.
 func (m *Manager) CreateReserve() {
-	if err := m.create(); err != nil {
+	if err := m.createReserveFile(); err != nil {
 		m.log.Warn("failed to create the disk space reserve", "dir", m.dir, "err", err)
 		m.setReleased(vfs.IsNoSpace(err))
 	}
 }
 
-// create allocates the reserve file, unless it exists with its full size.
-func (m *Manager) create() error {
+// createReserveFile allocates the reserve file, unless it exists with its full size.
+func (m *Manager) createReserveFile() error {
 	path := filepath.Join(m.dir, ReserveFile)
 	if fi, err := os.Stat(path); err == nil && fi.Size() >= reserveBytes {
 		return nil
@@ -135,10 +142,10 @@ func (m *Manager) Release() bool {
 // Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume. Restore is
 // called periodically, and also refills the emergency reserve and updates the results of Released and HeadroomInUse.
 func (m *Manager) Restore() {
-	defer m.refill() // the emergency reserve comes last, because it is refilled only while the reserve exists
+	defer m.refill() // refills the emergency reserve; runs last, because it does so only while the reserve exists
 	defer m.checkHeadroom()
-	// Released must not block, so measure the free space for it here.
-	anyReleased := m.shared.released.Load() > 0
+	// The method Released must not block, so measure the free space for it here.
+	anyReleased := m.shared.releasedReserves.Load() > 0
 	m.seesRoom.Store(anyReleased && !m.onlyReserveIsFree())
 	if !m.released.Load() {
 		// There is nothing to restore. Avoid taking shared.mu: allocations hold it for reading, so waiting for it would
@@ -151,12 +158,12 @@ func (m *Manager) Restore() {
 		return
 	}
 	// One log dir must not restore its reserve from the space that another one has released.
-	others := m.shared.released.Load() - 1 // the number of other log dirs whose reserve is released
-	leavesOthersTheirSpace := others == 0 || m.leaves(others*reserveBytes, reserveBytes)
+	others := m.shared.releasedReserves.Load() - 1 // the number of other log dirs whose reserve is released
+	leavesOthersTheirSpace := others == 0 || m.wouldLeaveFree(others*reserveBytes, reserveBytes)
 	if !leavesOthersTheirSpace {
 		return // the next call tries again
 	}
-	if err := m.create(); err != nil {
+	if err := m.createReserveFile(); err != nil {
 		return // likewise
 	}
 	m.setReleased(false)
@@ -170,11 +177,11 @@ func (m *Manager) Restore() {
 //
 // The second case needs the measurement because another log dir may have failed, or may have a quota of its own.
 func (m *Manager) onlyReserveIsFree() bool {
-	releasedReserves := m.shared.released.Load()
+	releasedReserves := m.shared.releasedReserves.Load()
 	if m.released.Load() {
 		return true
 	}
-	return releasedReserves > 0 && !m.leaves(releasedReserves*reserveBytes, reserveBytes)
+	return releasedReserves > 0 && !m.wouldLeaveFree(releasedReserves*reserveBytes, reserveBytes)
 }
 
 // Released reports whether the disk is full except for the space of a released reserve, so that priority Data gets none.
@@ -183,25 +190,25 @@ func (m *Manager) Released() bool {
 	if m.released.Load() {
 		return true
 	}
-	anotherDirReleased := m.shared.released.Load() > 0
+	anotherDirReleased := m.shared.releasedReserves.Load() > 0
 	return anotherDirReleased && !m.seesRoom.Load()
 }
 
 // Pause sets whether Allocate refuses all priorities below Metadata, as if the disk were full.
 func (m *Manager) Pause(paused bool) { m.paused.Store(paused) }
 
-// NoteFull records that something failed for lack of space. All log dirs on the file system are then Full, because any of them may have
-// files to delete.
-func (m *Manager) NoteFull() { m.shared.failures.Add(1) }
+// NoteFull records that something failed for lack of space. Full then reports true for all log dirs on the file system,
+// because any of them may have files to delete.
+func (m *Manager) NoteFull() { m.shared.noSpaceFailures.Add(1) }
 
 // Full reports whether a reserve is released, or something failed for lack of space since the last ClearFull.
 func (m *Manager) Full() bool {
-	return m.shared.failures.Load() != m.seenFailures.Load() || m.Released()
+	return m.shared.noSpaceFailures.Load() != m.seenFailures.Load() || m.Released()
 }
 
-// ClearFull returns Full and makes this Manager forget the failures so far.
+// ClearFull returns what Full would return, and makes this Manager forget the failures so far.
 func (m *Manager) ClearFull() bool {
-	failures := m.shared.failures.Load()
+	failures := m.shared.noSpaceFailures.Load()
 	return m.seenFailures.Swap(failures) != failures || m.Released()
 }
 
@@ -209,24 +216,24 @@ func (m *Manager) ClearFull() bool {
 // assumes so if the free space is unknown. Ask before a large allocation: a file system that refuses the allocation may
 // leave all of its remaining space attached to the file.
 func (m *Manager) HasRoom(n int64) bool {
-	free, size, ok := m.measure()
-	return !ok || free >= n+reserveBytes+m.headroomLeftBy(Data, size)
+	free, size, ok := m.measureSpace()
+	return !ok || free >= n+reserveBytes+m.headroomToLeave(Data, size)
 }
 
 // CanSpare reports whether n bytes may be used for a file that the broker can do without, such as a rebuilt index.
 // On a full disk, such files may take only the first optionalBytes of the released reserve.
 func (m *Manager) CanSpare(n int64) bool {
-	return !m.Released() || m.leaves(reserveBytes-optionalBytes, n)
+	return !m.Released() || m.wouldLeaveFree(reserveBytes-optionalBytes, n)
 }
 
 // Low reports whether the reserve is released, or the file system has little or an unknown amount of free space.
 func (m *Manager) Low() bool {
-	free, _, ok := m.measure()
+	free, _, ok := m.measureSpace()
 	return m.released.Load() || !ok || free < reserveBytes
 }
 
-// Ample reports whether there is room for new logs: space is not Low even if the headroom counts as used, allocations are not
-// paused, and there are free inodes.
+// Ample reports whether there is room for new logs. That requires that Low is false, that the headroom and the size of
+// the reserve are free, that allocations are not paused, and that there are free inodes.
 func (m *Manager) Ample() bool {
 	var st unix.Statfs_t
 	if m.Low() || !m.HasRoom(0) || m.paused.Load() || m.fs.Statfs(m.dir, &st) != nil {
@@ -235,15 +242,15 @@ func (m *Manager) Ample() bool {
 	return st.Files == 0 || st.Ffree >= ampleInodes // Files is 0 if the file system has no limit on inodes
 }
 
-// leaves reports whether at least keepFree bytes would stay free after allocating n bytes. It assumes so if the free
-// space is unknown.
-func (m *Manager) leaves(keepFree, n int64) bool {
-	free, _, ok := m.measure()
+// wouldLeaveFree reports whether at least keepFree bytes would stay free after allocating n bytes. It assumes so if the
+// free space is unknown.
+func (m *Manager) wouldLeaveFree(keepFree, n int64) bool {
+	free, _, ok := m.measureSpace()
 	return !ok || free >= n+keepFree
 }
 
-// measure returns how many bytes of the file system this process may still use, and the size of the file system.
-func (m *Manager) measure() (free, size int64, ok bool) {
+// measureSpace returns how many bytes of the file system this process may still use, and the size of the file system.
+func (m *Manager) measureSpace() (free, size int64, ok bool) {
 	var st unix.Statfs_t
 	if m.fs.Statfs(m.dir, &st) != nil {
 		return 0, 0, false
@@ -261,7 +268,7 @@ func (m *Manager) measure() (free, size int64, ok bool) {
 func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64, err error) {
 	defer func() {
 		if p == Broker && vfs.IsNoSpace(err) {
-			m.headroom.refused.Mark() // priority Data now pauses, so that the retry gets any space that is freed
+			m.headroom.brokerRefusedAt.Mark() // priority Data now gets no space for a while, so that the retry gets what is freed
 		}
 	}()
 	if p < Metadata && m.paused.Load() {
@@ -312,14 +319,14 @@ func (m *Manager) Allocate(fd int, from, to, minTo int64, p Priority) (end int64
 // claimReserveShare reports whether priority p may allocate n bytes while only released reserves are free. To make room,
 // it may release this log dir's reserve and shorten the emergency reserve.
 func (m *Manager) claimReserveShare(p Priority, n int64) bool {
-	if !m.released.Load() && !m.leaves(mustLeave[p], n) {
+	if !m.released.Load() && !m.wouldLeaveFree(mustLeave[p], n) {
 		// Only other log dirs have released their reserves, and p's share of that space is too small.
 		m.Release()
 	}
 	if mustLeave[p] == 0 { // priority Metadata may always try
 		return true
 	}
-	if m.leaves(mustLeave[p], n) {
+	if m.wouldLeaveFree(mustLeave[p], n) {
 		return true
 	}
 	return m.drawAll(p, n) // p has used up its share of the reserve, so take the bytes from the emergency reserve
@@ -358,7 +365,7 @@ func (m *Manager) Retry(p Priority, err error, f func() error) error {
 			err = f()
 		}
 	}
-	for n := int64(firstDraw); vfs.IsNoSpace(err); n *= 2 {
+	for n := int64(firstDrawBytes); vfs.IsNoSpace(err); n *= 2 {
 		if freed := m.draw(p, n); !freed { // draw frees up to n bytes of the emergency reserve
 			break
 		}

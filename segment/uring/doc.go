@@ -1,5 +1,5 @@
-// Package uring writes to files asynchronously. Many operations can be in flight, and the goroutine that owns the
-// engine collects their completions.
+// Package uring writes to files asynchronously, through an [Engine]. Many operations ([Op]) can be in flight, and the
+// goroutine that owns the engine collects their completions.
 //
 // There are two implementations of Engine. The io_uring engine (build tag uring, ring_linux.go) submits all queued
 // operations with one io_uring_enter call. The fallback (pwrite.go) calls pwritev2 from a pool of goroutines. It is

@@ -25,8 +25,8 @@ type Op struct {
 	// Err is the result, valid when Wait has returned the Op.
 	Err error
 
-	done int   // bytes written so far, of Bytes
-	slot int32 // index in the io_uring engine's table of operations in flight
+	writtenBytes int   // bytes written so far, of Bytes
+	slot         int32 // index in the io_uring engine's table of operations in flight
 }
 
 // Engine executes operations. The package comment says which goroutine may call each method.
@@ -66,10 +66,10 @@ func UsesRing(kind string) bool {
 // New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
 // io_uring and falls back to pwritev2. depth is the most operations that may be in flight. The engine is not started.
 //
-// lock is the descriptor of the log dir's lock file, or 0 for none. io_uring writes continue after the process is killed, and
+// lockFd is the descriptor of the log dir's lock file, or 0 for none. io_uring writes continue after the process is killed, and
 // a new process must not lock the log dir while they are in flight. The io_uring engine therefore has the kernel keep the
 // lock file open until they have all completed.
-func New(kind string, depth, lock int) (e Engine, why string, err error) {
+func New(kind string, depth, lockFd int) (e Engine, why string, err error) {
 	switch kind {
 	case "pwritev2":
 		return newPwrite(depth), "configured", nil
@@ -77,13 +77,13 @@ func New(kind string, depth, lock int) (e Engine, why string, err error) {
 		if err := Probe(); err != nil {
 			return nil, "", fmt.Errorf("I/O engine ring: %w", err)
 		}
-		e, err = newRing(depth, lock)
+		e, err = newRing(depth, lockFd)
 		return e, "configured", err
 	case "auto", "":
 		if err := Probe(); err != nil {
 			return newPwrite(depth), err.Error(), nil
 		}
-		e, err = newRing(depth, lock)
+		e, err = newRing(depth, lockFd)
 		return e, "probe passed", err
 	}
 	return nil, "", fmt.Errorf("unknown I/O engine %q (auto, ring, pwritev2)", kind)
@@ -96,18 +96,18 @@ const shortWriteAlign = 4096
 // position. It reports whether the operation is finished. A write that makes no progress fails instead of being retried
 // forever.
 func (op *Op) advance(n int) (finished bool) {
-	if op.done+n >= op.Bytes {
-		op.done = op.Bytes
+	if op.writtenBytes+n >= op.Bytes {
+		op.writtenBytes = op.Bytes
 		return true
 	}
 	// The write was short. Count only the bytes up to the last aligned position; the bytes after it are written again.
 	aligned := (op.Off + int64(n)) &^ (shortWriteAlign - 1)
 	n = int(aligned - op.Off)
 	if n <= 0 {
-		op.Err = fmt.Errorf("write of %d bytes at %d: %w", op.Bytes-op.done, op.Off, unix.EIO)
+		op.Err = fmt.Errorf("write of %d bytes at %d: %w", op.Bytes-op.writtenBytes, op.Off, unix.EIO)
 		return true
 	}
-	op.done += n
+	op.writtenBytes += n
 	op.Off += int64(n)
 	// Remove the first n bytes from the iovecs.
 	for n > 0 {

@@ -131,7 +131,7 @@ func TestShortWriteIsContinuedAndThenFails(t *testing.T) {
 	if op.advance(9000) {
 		t.Fatal("finished after 9000 bytes")
 	}
-	if op.Off != 8192 || op.done != 8192 || len(op.Iov) != 1 || op.Iov[0].Len != 20_000-8192 {
+	if op.Off != 8192 || op.writtenBytes != 8192 || len(op.Iov) != 1 || op.Iov[0].Len != 20_000-8192 {
 		t.Errorf("continues at %d with %d bytes in %d iovecs", op.Off, op.Iov[0].Len, len(op.Iov))
 	}
 	if !op.advance(100) || !errors.Is(op.Err, unix.EIO) {

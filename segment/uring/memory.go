@@ -12,4 +12,5 @@ func Iovec(b []byte) unix.Iovec {
 	return unix.Iovec{Base: &b[0], Len: uint64(len(b))}
 }
 
+// addBase returns the pointer n bytes after p. It advances the Base of an iovec after a partial transfer.
 func addBase(p *byte, n int) *byte { return (*byte)(unsafe.Add(unsafe.Pointer(p), n)) }

@@ -10,10 +10,10 @@ import (
 	"millrace/net/wait"
 )
 
-// pwrite is the Engine that calls pwritev2. It has one goroutine for each operation that may be in flight. work and done
-// have room for all of those operations, so sending to them never blocks.
+// pwrite is the Engine that calls pwritev2. It has one goroutine for each operation that may be in flight. The channels
+// work and done have room for all of those operations, so sending to them never blocks.
 type pwrite struct {
-	depth int
+	depth int           // the most operations in flight
 	work  chan *Op      // queued operations
 	done  chan *Op      // completed operations, until Wait collects them
 	wake  chan struct{} // capacity 1; holds a pending wakeup
@@ -44,26 +44,26 @@ func (p *pwrite) Start() error {
 }
 
 func (p *pwrite) Queue(op *Op) {
-	op.done, op.Err = 0, nil
+	op.writtenBytes, op.Err = 0, nil // clear the progress and the result of an earlier use
 	p.work <- op
 }
 
 // Submit does nothing, because Queue has already handed the operation to a goroutine.
 func (p *pwrite) Submit() {}
 
-func (p *pwrite) Wait(done []*Op) ([]*Op, error) {
+func (p *pwrite) Wait(completed []*Op) ([]*Op, error) {
 	// Block until the first completion or a wakeup, and then collect whatever else has completed.
 	select {
 	case op := <-p.done:
-		done = append(done, op)
+		completed = append(completed, op)
 	case <-p.wake:
 	}
 	for {
 		select {
 		case op := <-p.done:
-			done = append(done, op)
+			completed = append(completed, op)
 		default:
-			return done, nil
+			return completed, nil
 		}
 	}
 }

@@ -14,12 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An SQE is an entry of io_uring's submission queue, and a CQE an entry of its completion queue. Each of these rules avoids a
-// bug of the library giouring that was reproduced:
+// An SQE is an entry of io_uring's submission queue, and a CQE an entry of its completion queue. The code follows four rules,
+// each of which avoids a reproduced bug of the library giouring:
 //
 //   - Submission entries are zeroed after GetSQE. The library keeps the flags of the slot's previous operation, which
 //     corrupts writes once the ring has wrapped.
-//   - At most one file is registered, and timeouts are not used. The library passes the wrong memory for both.
+//   - At most one file is registered, and timeouts are not used. With several files, or with a timeout, the library
+//     passes the wrong memory to the kernel.
 //   - The garbage collector does not see pointers in an SQE. Each Op therefore stays in ring.inFlight until its CQE
 //     has been read.
 //   - A CQE is copied before CQESeen, and its result is checked against the request.
@@ -27,19 +28,19 @@ import (
 // ring is the Engine that uses io_uring. Its owner waits in poll(2) on two descriptors: the ring, for completions, and
 // an eventfd, for Wake.
 type ring struct {
-	depth int
-	lock  int        // the lock file that must stay open while operations are in flight, or 0; see New
-	mu    sync.Mutex // guards efd against being closed while it is written
-	efd   int        // the eventfd that Wake writes to; -1 after Close
+	depth   int        // the maximum number of operations in flight
+	lockFd  int        // the log dir's lock file, which must stay open while operations are in flight, or 0; see New
+	mu      sync.Mutex // guards eventFd against being closed while it is written
+	eventFd int        // the eventfd that Wake writes to; -1 after Close
 	// wakePending is set if the eventfd was written since it was last read. Further writes are then unnecessary.
 	wakePending atomic.Bool
 
 	// Used by the owning goroutine only.
-	r        *giouring.Ring
-	inFlight []*Op          // indexed by Op.slot, which an SQE and its CQE carry as user data
-	free     []int32        // the unused slots of inFlight
-	locked   bool           // the goroutine is locked to its thread
-	poll     [2]unix.PollFd // the eventfd and the ring
+	uring        *giouring.Ring
+	inFlight     []*Op          // indexed by Op.slot, which an SQE and its CQE carry as user data
+	freeSlots    []int32        // the unused slots of inFlight
+	threadLocked bool           // the goroutine is locked to its thread
+	pollFds      [2]unix.PollFd // the eventfd and the ring
 }
 
 // newRing creates the eventfd, so that Wake works before the owner runs. Start creates the ring.
@@ -48,7 +49,7 @@ func newRing(depth, lock int) (Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	return &ring{depth: depth, lock: lock, efd: fd}, nil
+	return &ring{depth: depth, lockFd: lock, eventFd: fd}, nil
 }
 
 // Probe returns an error if seccomp or a sysctl rules out io_uring, or if the kernel is older than 6.1, where the engine
@@ -85,52 +86,52 @@ func (g *ring) Name() string { return "ring" }
 func (g *ring) Depth() int   { return g.depth }
 
 func (g *ring) Start() error {
-	g.r = giouring.NewRing()
+	g.uring = giouring.NewRing()
 	// The size of the ring is a power of two that is greater than depth.
 	entries := uint32(8)
 	for int(entries) <= g.depth {
 		entries *= 2
 	}
-	if err := g.r.QueueInit(entries, 0); err != nil {
+	if err := g.uring.QueueInit(entries, 0); err != nil {
 		return fmt.Errorf("io_uring_setup: %w", err)
 	}
-	if g.lock > 0 {
+	if g.lockFd > 0 {
 		// Registering the lock file keeps it open after the process is killed, because a ring releases its registered
 		// files only when no operation is in flight. The library passes ints where the kernel expects 32 bits, which
 		// works for a single file. It also drops the kernel's error, so a failed registration goes unnoticed here.
-		if _, err := g.r.RegisterFiles([]int{g.lock}); err != nil {
+		if _, err := g.uring.RegisterFiles([]int{g.lockFd}); err != nil {
 			return fmt.Errorf("io_uring_register: %w", err)
 		}
 	}
 	g.inFlight = make([]*Op, g.depth)
 	for i := range g.depth {
-		g.free = append(g.free, int32(i))
+		g.freeSlots = append(g.freeSlots, int32(i))
 	}
-	g.poll = [...]unix.PollFd{{Fd: int32(g.efd), Events: unix.POLLIN}, {Fd: int32(g.r.RingFd()), Events: unix.POLLIN}}
+	g.pollFds = [...]unix.PollFd{{Fd: int32(g.eventFd), Events: unix.POLLIN}, {Fd: int32(g.uring.RingFd()), Events: unix.POLLIN}}
 	return nil
 }
 
-// entry returns a zeroed submission entry. One is always free, because the ring has more entries than depth.
-func (g *ring) entry() *giouring.SubmissionQueueEntry {
-	sqe := g.r.GetSQE()
+// nextSQE returns a zeroed submission entry. One is always free, because the ring has more entries than depth.
+func (g *ring) nextSQE() *giouring.SubmissionQueueEntry {
+	sqe := g.uring.GetSQE()
 	if sqe == nil {
-		panic(fmt.Sprintf("uring: no submission entry with %d of %d operations in flight", g.depth-len(g.free), g.depth))
+		panic(fmt.Sprintf("uring: no submission entry with %d of %d operations in flight", g.depth-len(g.freeSlots), g.depth))
 	}
 	*sqe = giouring.SubmissionQueueEntry{}
 	return sqe
 }
 
 func (g *ring) Queue(op *Op) {
-	op.done, op.Err = 0, nil
-	op.slot = g.free[len(g.free)-1]
-	g.free = g.free[:len(g.free)-1]
+	op.writtenBytes, op.Err = 0, nil
+	op.slot = g.freeSlots[len(g.freeSlots)-1]
+	g.freeSlots = g.freeSlots[:len(g.freeSlots)-1]
 	g.inFlight[op.slot] = op
 	g.prepare(op)
 }
 
 // prepare fills a submission entry for the unwritten part of op. The next submit hands it to the kernel.
 func (g *ring) prepare(op *Op) {
-	sqe := g.entry()
+	sqe := g.nextSQE()
 	sqe.PrepareWritev(op.Fd, uintptr(unsafe.Pointer(&op.Iov[0])), uint32(len(op.Iov)), uint64(op.Off))
 	if op.Durable {
 		sqe.OpcodeFlags = unix.RWF_DSYNC
@@ -138,12 +139,12 @@ func (g *ring) prepare(op *Op) {
 	sqe.UserData = uint64(op.slot)
 }
 
-func (g *ring) Submit() { _ = g.submit() } // the operations stay queued, so Wait gets the error again
+func (g *ring) Submit() { _ = g.submit() } // after an error the operations stay queued, so Wait gets the error again
 
 func (g *ring) submit() error {
 	g.lockThreadWhileInFlight()
-	for g.r.SQReady() > 0 {
-		if _, err := g.r.Submit(); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
+	for g.uring.SQReady() > 0 {
+		if _, err := g.uring.Submit(); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
 			return fmt.Errorf("io_uring_enter: %w", err)
 		}
 	}
@@ -159,17 +160,17 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 			return done, err
 		}
 		const noTimeout = -1
-		_, err := unix.Poll(g.poll[:], noTimeout)
+		_, err := unix.Poll(g.pollFds[:], noTimeout)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if err != nil {
 			return done, fmt.Errorf("poll: %w", err)
 		}
-		woken := g.poll[0].Revents != 0
+		woken := g.pollFds[0].Revents != 0
 		if woken {
 			var count [8]byte
-			_, _ = unix.Read(g.efd, count[:]) // after a failure the next poll reports the eventfd again
+			_, _ = unix.Read(g.eventFd, count[:]) // after a failure the next poll reports the eventfd again
 			// A Wake between the read and this line finds wakePending set, and writes nothing. It is not lost, because this
 			// Wait is about to return.
 			g.wakePending.Store(false)
@@ -186,28 +187,28 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 // The kernel completes an operation on the thread that has submitted it. Without the lock, another goroutine could block
 // that thread on a different, hung disk, and so delay the completions.
 func (g *ring) lockThreadWhileInFlight() {
-	switch inFlight := len(g.free) < g.depth; {
-	case inFlight && !g.locked:
+	switch inFlight := len(g.freeSlots) < g.depth; {
+	case inFlight && !g.threadLocked:
 		runtime.LockOSThread()
-		g.locked = true
-	case !inFlight && g.locked:
+		g.threadLocked = true
+	case !inFlight && g.threadLocked:
 		runtime.UnlockOSThread()
-		g.locked = false
+		g.threadLocked = false
 	}
 }
 
-// reap appends the completed operations to done.
+// reap reads all CQEs, and appends the operations that have finished to done.
 func (g *ring) reap(done []*Op) ([]*Op, error) {
-	for g.r.CQReady() > 0 {
-		cqe, err := g.r.PeekCQE()
+	for g.uring.CQReady() > 0 {
+		cqe, err := g.uring.PeekCQE()
 		if err != nil {
 			return done, fmt.Errorf("read completion: %w", err)
 		}
 		op, res := g.inFlight[cqe.UserData], cqe.Res
-		g.r.CQESeen(cqe)
+		g.uring.CQESeen(cqe)
 		if g.finish(op, res) {
 			g.inFlight[op.slot] = nil
-			g.free = append(g.free, op.slot)
+			g.freeSlots = append(g.freeSlots, op.slot)
 			done = append(done, op)
 		}
 	}
@@ -233,8 +234,8 @@ func (g *ring) finish(op *Op, res int32) bool {
 	return false
 }
 
-// one is what Wake adds to the counter of the eventfd: the number 1 as a little-endian uint64.
-var one = []byte{1, 0, 0, 0, 0, 0, 0, 0}
+// eventFdIncrement is what Wake adds to the counter of the eventfd: the number 1 as a little-endian uint64.
+var eventFdIncrement = []byte{1, 0, 0, 0, 0, 0, 0, 0}
 
 func (g *ring) Wake() {
 	if g.wakePending.Swap(true) {
@@ -242,24 +243,24 @@ func (g *ring) Wake() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.efd >= 0 { // not closed
+	for g.eventFd >= 0 { // not closed
 		// Repeat the write after EINTR. No other error is possible, because wakePending keeps the counter from overflowing.
-		if _, err := unix.Write(g.efd, one); !errors.Is(err, unix.EINTR) {
+		if _, err := unix.Write(g.eventFd, eventFdIncrement); !errors.Is(err, unix.EINTR) {
 			return
 		}
 	}
 }
 
 func (g *ring) Close() {
-	if g.lock > 0 {
+	if g.lockFd > 0 {
 		// Release the lock file now. The kernel would do so only shortly after the process exits, and until then an unmount
 		// would fail.
-		_, _ = g.r.UnregisterFiles() // if this fails, the kernel still releases the file with the ring
+		_, _ = g.uring.UnregisterFiles() // if this fails, the kernel still releases the file with the ring
 	}
-	g.r.QueueExit()
+	g.uring.QueueExit()
 	g.mu.Lock()
-	unix.Close(g.efd)
-	g.efd = -1
+	unix.Close(g.eventFd)
+	g.eventFd = -1
 	g.mu.Unlock()
 	g.lockThreadWhileInFlight() // nothing is in flight, so this unlocks the thread
 }

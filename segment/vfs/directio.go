@@ -15,7 +15,7 @@ const BlockSize = 4096
 // IOMode says how the segment files of a directory are written.
 type IOMode struct {
 	Flag  int    // O_DIRECT or 0, for open(2)
-	Align int64  // of writes: BlockSize, or 1 for buffered I/O
+	Align int64  // the alignment of writes in bytes: BlockSize, or 1 for buffered I/O
 	Name  string // "direct" or "buffered", with the reason if direct I/O was tried and failed
 }
 
@@ -38,8 +38,8 @@ func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
 	default:
 		return IOMode{}, fmt.Errorf("unknown I/O mode %q (want auto, direct or buffered)", mode)
 	}
-	// Buffered I/O was requested, or is the fallback. Refuse a file system that does not support the durable writes of a
-	// commit, as in some sandboxes. Any other error of this probe is ignored.
+	// Buffered I/O was requested, or is the fallback. Refuse a file system that does not support writes with RWF_DSYNC, which
+	// make appended records durable. Some sandboxes lack them. Any other error of this probe is ignored.
 	const noDirect = 0
 	if err := probe(dir, scratchPath, noDirect); errors.Is(err, unix.EOPNOTSUPP) {
 		return IOMode{}, fmt.Errorf("the file system does not support durable writes (pwritev2, RWF_DSYNC): %w", err)

@@ -12,7 +12,7 @@ import (
 // FS covers every way in which the files of a log dir are changed or made durable. The following bypass it:
 //
 //   - Reads.
-//   - The lock file and the direct I/O probe, which leave no state behind.
+//   - The log dir's lock file, and the test of whether direct I/O works. Neither leaves any state behind.
 //   - Writes to indexes, which package index maps into memory. Index files are still synced, renamed and removed
 //     through FS.
 //

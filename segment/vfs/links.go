@@ -51,15 +51,18 @@ func OpenLinkedFileSystems(dir string) (FileSystems, error) {
 	if err := unix.Stat(dir, &st); err != nil {
 		return nil, &os.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	var open FileSystems
-	devices := []uint64{st.Dev}
+	var opened FileSystems
+	devices := []uint64{st.Dev} // the file systems seen so far
 	for _, e := range entries {
 		if e.Type() != fs.ModeSymlink {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		// Skip a link that cannot be followed, that leads to no directory, or whose file system has been seen already.
-		if unix.Stat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFDIR || slices.Contains(devices, st.Dev) {
+		if err := unix.Stat(path, &st); err != nil {
+			continue // the link cannot be followed
+		}
+		isDir := st.Mode&unix.S_IFMT == unix.S_IFDIR
+		if !isDir || slices.Contains(devices, st.Dev) {
 			continue
 		}
 		fd, err := Open(path, unix.O_RDONLY|unix.O_DIRECTORY)
@@ -67,13 +70,13 @@ func OpenLinkedFileSystems(dir string) (FileSystems, error) {
 			continue // no log can be opened there either
 		}
 		if err != nil {
-			open.Close()
+			opened.Close()
 			return nil, err
 		}
-		open = append(open, fd)
+		opened = append(opened, fd)
 		devices = append(devices, st.Dev)
 	}
-	return open, nil
+	return opened, nil
 }
 
 // Sync syncs all the file systems, and stops at the first error.

@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// parallelism is how many files, directories or logs are worked on at once. The disk merges their flushes.
+	// parallelism is how many calls Parallel runs at once. Each usually syncs a file, a directory or a log, and the disk
+	// merges concurrent flushes.
 	parallelism = 16
 	// MaxSingleSyncs is the largest number of files that are synced one by one. For more, the whole file system is
 	// synced: that may also write the dirty data of other programs, but costs only one flush.
 	MaxSingleSyncs = 64
 )
 
-// Parallel calls f for 0 to n-1, with a bounded number of calls in flight, and joins their errors.
+// Parallel calls f for each i from 0 to n-1, with a bounded number of calls in flight. It waits for all calls, and joins their
+// errors.
 func Parallel(n int, f func(i int) error) error {
 	errs := make([]error, n)
 	slots := make(chan struct{}, parallelism)
@@ -43,6 +45,7 @@ var kernelReportsSyncfsErrors = sync.OnceValue(func() bool {
 	return unix.Uname(&u) == nil && atLeastLinux517(unix.ByteSliceToString(u.Release[:]))
 })
 
+// atLeastLinux517 reports whether a kernel release, such as "6.1.0-13-amd64", is 5.17 or later.
 func atLeastLinux517(release string) bool {
 	var major, minor int
 	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {

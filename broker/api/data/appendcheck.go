@@ -37,26 +37,27 @@ type Append struct {
 // Rules are what one check demands of one batch. Every field is optional, and most checks need only Record. The rules apply
 // in the order of the fields, on one goroutine at a time. Only Await may block.
 //
-// The producer gets the text of an error, and the code that ErrorCode gives it. The text is also written to the server log.
-// If it may quote a record, give the error a method Redacted() string, whose result is logged instead.
+// If a rule returns an error, the producer gets the error's text, and the Kafka error code to which ErrorCode maps the error.
+// The text is also written to the server log, where records must not appear. If the text may quote a record, give the error
+// a method Redacted() string, whose result is logged instead.
 type Rules struct {
-	// Refusal refuses the batch without reading it.
+	// Refusal, if not nil, is the error with which the batch is refused without being read.
 	Refusal error
 	// Slow says that the functions below take too long for an event loop, so they are called on another goroutine.
 	Slow bool
 	// LimitMemory is for a check whose Record function needs much memory. If it is set, the check runs in one of the node's
 	// decompression slots, whose fixed number bounds the processors and the memory that such work takes. LimitMemory is
-	// called before Record, with the memory that Record may use. If Record needs more, it returns batch.ErrBomb, and may
-	// then get all records again in a larger slot.
+	// called before Record, with the number of bytes that Record may use. If Record needs more, it returns batch.ErrBomb,
+	// and may then be called for all records again in a slot with more memory.
 	LimitMemory func(bytes int)
-	// Headers gets only the records that have headers. The response lists each record for which it fails as invalid.
+	// Headers is called for each record that has headers. The response lists every record for which it fails as invalid.
 	Headers func(batch.Record) error
-	// Record gets the records in order, until it fails. The error for an invalid record wraps batch.ErrInvalidRecord.
+	// Record is called for each record in order, until it fails. The error for an invalid record wraps batch.ErrInvalidRecord.
 	Record func(batch.Record) error
 	// Await is called after Record has returned ErrPending. It waits for the missing information, such as a schema from the
-	// registry. Record then gets all records again. If Await fails, the producer is told to retry.
+	// registry. Record is then called for all records again. If Await fails, the producer is told to retry.
 	Await func(context.Context) error
-	// Accept gets a valid batch as the log would store it, and may change its header or refuse it.
+	// Accept is called with a valid batch, as the log would store it. It may change the batch header or refuse the batch.
 	Accept func(b batch.Batch, nowMs int64) error
 }
 

@@ -25,21 +25,21 @@ type Guard interface {
 // producedTopic remembers the lookup and the authorization of one topic of a request, for all its partitions. The
 // request keeps it in produceOp.current.
 type producedTopic struct {
-	requested *wire.ProduceTopic
-	topic     *replica.Topic // nil if the replica manager does not have it
-	ifUnknown error          // the error for the client if topic is nil
-	denied    error          // nil if the client may write to the topic
+	requested  *wire.ProduceTopic
+	topic      *replica.Topic // nil if the replica manager does not know the topic
+	unknownErr error          // the error for the client if topic is nil
+	authErr    error          // nil if the client may write to the topic
 }
 
 // lookupAuthorized returns the topic and the partition to append to, if the client has Write on the topic. A denied client
 // gets the same error whether or not a topic of that name exists.
 func (op *produceOp) lookupAuthorized(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	if op.current.requested != requested { // the first partition of this topic
-		t, ifUnknown := op.findTopic(requested)
-		op.current = producedTopic{requested: requested, topic: t, ifUnknown: ifUnknown, denied: op.authorize(requested)}
+		t, unknownErr := op.findTopic(requested)
+		op.current = producedTopic{requested: requested, topic: t, unknownErr: unknownErr, authErr: op.authorize(requested)}
 	}
-	if op.current.denied != nil {
-		return nil, nil, op.current.denied
+	if op.current.authErr != nil {
+		return nil, nil, op.current.authErr
 	}
 	return op.lookup(index) // in the topic of op.current
 }
@@ -92,23 +92,24 @@ type topicVerdict struct {
 	err   error        // nil if the client may read the topic
 }
 
-// authorize checks for Read on a topic, or for ClusterAction if the request has a replica ID. Every pass over the
-// partitions checks again, so a revoked ACL takes effect in a session and in a waiting fetch.
+// authorize checks for Read on a partition's topic, or for ClusterAction if the request has a replica ID. Every pass over the
+// partitions checks again, so a revoked ACL also takes effect in an open fetch session and in a waiting fetch.
 func (op *fetchOp) authorize(k partitionKey) error {
 	if op.s.opts.Guard == nil {
 		return nil
 	}
-	k.index = 0
+	k.index = 0 // the verdict is for the whole topic
 	if !op.verdict.known || op.verdict.topic != k {
-		op.verdict = topicVerdict{known: true, topic: k, err: op.decide(k)}
+		op.verdict = topicVerdict{known: true, topic: k, err: op.askGuard(k)}
 	}
 	return op.verdict.err
 }
 
-// decide asks the Guard about the topic of k, without using the remembered verdict.
-func (op *fetchOp) decide(k partitionKey) error {
-	// A replica ID claims that the client is a follower. Followers do not use Fetch, so fetchOp.lookup will refuse the
-	// request even if it is authorized. The check only decides which error the client gets.
+// askGuard asks the Guard about a partition's topic, without using the remembered verdict.
+func (op *fetchOp) askGuard(k partitionKey) error {
+	// A replica ID claims that the client is a follower. Millrace's followers use their own protocol (package
+	// replication/stream) instead of Fetch, so fetchOp.lookup will refuse the request even if it is authorized. The check only
+	// decides which error the client gets.
 	if op.req.ReplicaID >= 0 {
 		if op.s.opts.Guard.MayReplicate(op.r.Client()) {
 			return nil

@@ -35,7 +35,7 @@ func TestAuthorizingProduceAndFetchDoesNotAllocate(t *testing.T) {
 		n := testing.AllocsPerRun(100, func() {
 			produce.current = producedTopic{}
 			_, _, err := produce.lookupAuthorized(requested, 0)
-			if err != nil || !produce.mayUseTransactionalID() || fetch.decide(partitionKey{name: "orders", id: topicID}) != nil {
+			if err != nil || !produce.mayUseTransactionalID() || fetch.askGuard(partitionKey{name: "orders", id: topicID}) != nil {
 				t.Fatal("denied")
 			}
 		})

@@ -25,22 +25,22 @@ type confidentialError interface {
 	Redacted() string
 }
 
-// logRejected reports a rejected batch. t is nil if the requested topic does not exist.
-func (op *produceOp) logRejected(t *replica.Topic, requested *wire.ProduceTopic, partition int32, res *produceResult) {
+// logRejected reports a rejected batch to the BadRequestLog. topic is nil if the requested topic does not exist.
+func (op *produceOp) logRejected(topic *replica.Topic, requested *wire.ProduceTopic, partition int32, res *produceResult) {
 	var name string
 	switch {
-	case t != nil:
-		name = t.Name()
+	case topic != nil:
+		name = topic.Name()
 	case op.r.Header.APIVersion >= 13: // the request has only the topic's ID
 		name = meta.ID(requested.TopicID).String()
 	default:
 		name = string(requested.Name)
 	}
 	reason := res.message
-	if invalid, ok := errors.AsType[confidentialError](res.cause); ok {
-		reason = invalid.Redacted()
-	} else if len(res.records) > 0 { // there are errors for single records; log the first
-		reason = res.records[0].Message
+	if confidential, ok := errors.AsType[confidentialError](res.cause); ok {
+		reason = confidential.Redacted()
+	} else if len(res.recordErrors) > 0 { // individual records are invalid; log the first record's error
+		reason = res.recordErrors[0].Message
 	}
 	op.s.opts.BadRequests.BatchRejected(op.r, name, partition, res.err, reason)
 }

@@ -20,7 +20,8 @@ func (s *Service) ProduceForBroker(_ server.Client, req *kmsg.ProduceRequest, re
 			out := kmsg.ProduceResponseTopic{TopicID: t.TopicID}
 			for _, p := range t.Partitions {
 				result := kmsg.NewProduceResponseTopicPartition()
-				result.Partition, result.ErrorCode = p.Partition, s.appendForBroker(t.TopicID, p.Partition, p.Records)
+				result.Partition = p.Partition
+				result.ErrorCode = s.appendForBroker(t.TopicID, p.Partition, p.Records)
 				out.Partitions = append(out.Partitions, result)
 			}
 			resp.Topics = append(resp.Topics, out)
@@ -29,14 +30,16 @@ func (s *Service) ProduceForBroker(_ server.Client, req *kmsg.ProduceRequest, re
 	}()
 }
 
-// appendForBroker appends one batch, and returns when it is committed or has failed.
+// appendForBroker appends one batch to the partition with the given index. It returns when the batch is committed or has
+// failed.
 func (s *Service) appendForBroker(topicID [16]byte, index int32, records []byte) (errorCode int16) {
 	t := s.opts.Replicas.TopicByID(topicID)
 	p, err := s.Leader(topicID, index)
 	if t == nil || err != nil {
 		return kerr.NotLeaderForPartition.Code
 	}
-	b, err := s.newChecker().FromBroker(t, bytes.Clone(records)) // the check may modify the batch, which is the caller's
+	// Validate a copy, because the validation may modify the batch, and records belongs to the caller.
+	b, err := s.newCheckSession().FromBroker(t, bytes.Clone(records))
 	if err != nil {
 		return ErrorCode(err)
 	}

@@ -9,17 +9,18 @@ import (
 )
 
 // brokerWriteTimeout limits each of the two waits of a brokerWrite: for the log to accept the batch, and for the high
-// watermark to pass it. The request has no timeout of its own. After a timeout, the broker that has made the batch sends it
-// again.
+// watermark to pass it. The requests that carry such batches have no timeout field. After a timeout, the sender, which is the
+// broker that has made the batch, sends it again.
 const brokerWriteTimeout = 5 * time.Second
 
-// brokerWrite appends a batch that a broker has made, such as a transaction marker or dead letters. It does not block, and
-// calls done once, when the batch is committed or has failed.
+// brokerWrite appends a batch that a broker has made, such as a transaction marker or records for a dead-letter topic. It
+// does not block, and calls done once, when the batch is committed or has failed.
 //
 // If the log cannot accept the batch yet, brokerWrite waits and tries again. It gives up if the leader epoch has changed
 // meanwhile, because the sender may then have written the batch through another leader.
 func brokerWrite(p *replication.Partition, b batch.Batch, rules segment.TxnRules, done func(errorCode int16)) {
-	epoch, deadline := p.LeaderEpoch(), time.Now().Add(brokerWriteTimeout)
+	epoch := p.LeaderEpoch()
+	deadline := time.Now().Add(brokerWriteTimeout)
 	o := replication.AppendOptions{Rules: rules, Backlog: new(replication.AppendBacklog), CommitTimeout: brokerWriteTimeout}
 	// Await is called, on another goroutine, with the error of an attempt that the log cannot accept yet. It returns nil
 	// for another attempt, or else the final error.

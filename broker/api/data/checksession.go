@@ -12,8 +12,8 @@ import (
 )
 
 // checkSession checks the batches of one Produce request. All requests share one BatchChecker, and the checkSession adds
-// what belongs to the request, such as its decompression slot. A node has a fixed number of slots, which bounds the memory
-// and the processors that decompression takes.
+// what belongs to the request, such as its decompression slot. A slot is the permission to decompress. A node has a fixed
+// number of slots, which bounds the memory and the processors that decompression takes.
 //
 // Features add checks of their own (BatchChecker.Checks). For each batch, each check returns Rules: a refusal, or optional
 // callbacks that examine the records. A callback that lacks information returns ErrPending, and Rules.Await waits for the
@@ -28,15 +28,15 @@ type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
 	ctx     context.Context // set by ChargeTo
-	// unavailable is the error of the first Rules.Await that has failed. A later batch of the request that would have to
+	// awaitErr is the error of the first Rules.Await that has failed. A later batch of the request that would have to
 	// wait fails with the same error at once.
-	unavailable error
+	awaitErr error
 
 	current Append  // the batch that was last passed to Begin
 	rules   []Rules // for current, indexed like checker.Checks
 }
 
-func (s *Service) newChecker() *checkSession {
+func (s *Service) newCheckSession() *checkSession {
 	return &checkSession{checker: s.opts.Checker, rules: make([]Rules, len(s.opts.Checker.Checks))}
 }
 
@@ -45,7 +45,8 @@ func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 	s.slot, s.ctx = s.checker.Slots.For(ctx, c), ctx
 }
 
-// Begin collects the rules for the next call of FromClient, and returns the first Rules.Refusal.
+// Begin asks each check for its Rules for the batch that a describes. The next call of FromClient applies them. Begin
+// stops at the first check that refuses the batch, and returns that Rules.Refusal.
 func (s *checkSession) Begin(a Append) error {
 	s.current = a
 	for i, check := range s.checker.Checks {
@@ -66,7 +67,7 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 		slot = &s.slot
 	}
 	for {
-		b, errs, err := s.checker.fromClient(s.current.Config, records, r, slot, s.rules)
+		b, errs, err := s.checker.checkClientBatch(s.current.Config, records, r, slot, s.rules)
 		if err != ErrPending {
 			return b, errs, err
 		}
@@ -80,18 +81,19 @@ func (s *checkSession) FromClient(records []byte, r *server.Request, mayBlock bo
 	}
 }
 
-// await prepares another attempt after ErrPending. It goes through the Rules of the batch:
-//   - If they have an Await, it calls that. Once an Await has failed, the request calls no further one.
-//   - Otherwise it creates them anew, because they may have counted records in the first attempt, or depend on the time.
+// await prepares another attempt after ErrPending. It handles the Rules of each check in one of two ways:
+//   - If the Rules have an Await, it calls Await, unless an Await of this request has already failed.
+//   - Otherwise it asks the check for new Rules. The old ones may have counted records in the first attempt, or may depend
+//     on the time.
 func (s *checkSession) await() error {
 	for i, r := range s.rules {
 		if r.Await == nil {
 			s.rules[i] = s.checker.Checks[i](s.current)
-		} else if s.unavailable == nil {
-			s.unavailable = r.Await(s.ctx)
+		} else if s.awaitErr == nil {
+			s.awaitErr = r.Await(s.ctx)
 		}
-		if s.unavailable != nil {
-			return retriable{s.unavailable} // gets an error code that makes the producer retry
+		if s.awaitErr != nil {
+			return retriableError{s.awaitErr} // gets an error code that makes the producer retry
 		}
 		if err := s.rules[i].Refusal; err != nil { // rules that were created anew may refuse the batch now
 			return err
@@ -100,12 +102,12 @@ func (s *checkSession) await() error {
 	return nil
 }
 
-// FromBroker is like FromClient, for a batch that a broker has made. It applies no Rules, because a dead letter carries the
-// headers of the original record, and must not be refused or changed because of them. It uses the node's own share of the
-// slots, and holds no slot when it returns.
+// FromBroker is like FromClient, for a batch that a broker has made, such as dead letters: the copies of records that
+// could not be delivered. It applies no Rules, because a dead letter carries the headers of the original record, and must
+// not be refused or changed because of them. It uses the node's own share of the slots, and holds no slot when it returns.
 func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
 	cfg := t.Config()
-	if err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)}); err != nil {
+	if err := batch.Validate(records, batch.Limits{MaxBytes: topicMaxMessageBytes(cfg)}); err != nil {
 		return nil, err
 	}
 	s.slot = s.checker.Slots.ForNode(context.Background())
@@ -114,11 +116,11 @@ func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch
 	return b, err
 }
 
-// Busy returns the time for which the request has held slots.
-func (s *checkSession) Busy() time.Duration { return s.slot.Busy() }
+// SlotTime returns the time for which the request has held slots.
+func (s *checkSession) SlotTime() time.Duration { return s.slot.Busy() }
 
-// Release drops the rules of the last batch. It also releases the slot, which FromClient keeps if the conversion has made
-// the batch much larger.
+// Release drops the rules of the last batch. It also releases the slot, which FromClient keeps if the conversion to the
+// topic's codec has made the batch much larger.
 func (s *checkSession) Release() {
 	s.slot.Release()
 	clear(s.rules)

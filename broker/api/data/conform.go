@@ -17,14 +17,14 @@ import (
 	"millrace/segment/batch"
 )
 
-// zstdSince is the first version of Produce that may carry zstd (KIP-110).
-const zstdSince = 7
+// zstdMinProduceVersion is the first version of Produce that may carry zstd (KIP-110).
+const zstdMinProduceVersion = 7
 
 // BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
 // sets the timestamp type, converts the codec and applies the Checks. It is safe for concurrent use.
 type BatchChecker struct {
-	// Slots limits how many batches are decompressed at a time. Such work must hold a slot, which also limits its memory. A
-	// slot is either small or large. nil means no limit.
+	// Slots limits how many batches are decompressed at a time; nil means no limit. Such work must hold a slot, which is
+	// either small or large, and also limits the memory of the work.
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
 	MaxDecompressedBytes int
@@ -32,14 +32,15 @@ type BatchChecker struct {
 	// that examine the batch and its records.
 	Checks []AppendCheck
 	Now    func() time.Time
-	// Doubt, if not nil, returns the uncertainty of the clock: how far the true time may be behind Now, and how far ahead.
+	// ClockUncertainty, if not nil, returns how far the true time may be behind Now, and how far ahead.
 	// A record's timestamp is refused only if it is out of bounds for every time in that range.
-	Doubt func() (behindMs, aheadMs int64)
+	ClockUncertainty func() (behindMs, aheadMs int64)
 }
 
-// fromClient validates the header and the CRC of a client's batch, and then calls Conform. An event loop, which must not
-// block, passes a nil slot. If the batch then needs a slot or has a slow rule, fromClient returns segment.ErrWouldBlock.
-func (c *BatchChecker) fromClient(
+// checkClientBatch validates the header and the CRC of a client's batch, and then calls Conform. An event loop of the server,
+// which must not block, passes a nil slot. If the batch then needs a slot or has a slow rule, the error is
+// segment.ErrWouldBlock.
+func (c *BatchChecker) checkClientBatch(
 	cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot, rules []Rules,
 ) (batch.Batch, []batch.RecordError, error) {
 	if slot == nil { // the caller is an event loop
@@ -48,14 +49,14 @@ func (c *BatchChecker) fromClient(
 			return nil, nil, segment.ErrWouldBlock
 		}
 	}
-	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)})
+	err := batch.Validate(records, batch.Limits{MaxBytes: topicMaxMessageBytes(cfg)})
 	// The error for an unknown codec is returned below, after the check of the request's version, which takes precedence.
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
 		return nil, nil, err
 	}
 	b := batch.Batch(records)
 	switch {
-	case b.Codec() >= batch.Zstd && r.Header.APIVersion < zstdSince: // zstd, or an unknown codec
+	case b.Codec() >= batch.Zstd && r.Header.APIVersion < zstdMinProduceVersion: // zstd, or an unknown codec
 		return nil, nil, kerr.UnsupportedCompressionType
 	case err != nil:
 		return nil, nil, err
@@ -65,9 +66,9 @@ func (c *BatchChecker) fromClient(
 	return c.Conform(slot, cfg, b, rules)
 }
 
-// maxBytes returns the topic's max.message.bytes, but at least 1. In Kafka a limit of 0 admits no batch, whereas batch.Limits
-// would treat 0 as no limit.
-func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
+// topicMaxMessageBytes returns the topic's max.message.bytes, but at least 1. In Kafka a limit of 0 admits no batch, whereas
+// batch.Limits would treat 0 as no limit.
+func topicMaxMessageBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // Conform validates the records of a batch that has passed batch.Validate, applies the rules, and returns the batch with
 // the timestamp type and codec of the topic. It may modify b. errs has the errors of single records. slot may still be held
@@ -81,7 +82,7 @@ func (c *BatchChecker) Conform(
 	// Convert calls the function in a small slot, with that slot's memory limit. If the batch exceeds the limit, Convert
 	// calls the function again in a large slot.
 	err = slot.Convert(b, func(limit int) (err error) {
-		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, rules)
+		out, errs, err = c.conformWithin(min(limit, c.decompressionLimit(len(b))), cfg, b, rules)
 		if grownBy := len(out) - len(b); grownBy > maxUncountedBytes {
 			slot.Keep() // stops Convert from releasing the slot
 		}
@@ -100,9 +101,9 @@ const maxUncountedBytes = 1 << 20
 func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, rules []Rules) (batch.Batch, []batch.RecordError, error) {
 	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, limit, nowMs)
-	if c.Doubt != nil {
+	if c.ClockUncertainty != nil {
 		// Widen the range of valid timestamps by the uncertainty of the clock. min keeps each sum at or below math.MaxInt64.
-		behindMs, aheadMs := c.Doubt()
+		behindMs, aheadMs := c.ClockUncertainty()
 		options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
 		options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
 	}
@@ -110,8 +111,8 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 		if r.LimitMemory != nil {
 			r.LimitMemory(limit)
 		}
-		options.CheckHeaders = both(options.CheckHeaders, r.Headers)
-		options.CheckContent = both(options.CheckContent, r.Record)
+		options.CheckHeaders = chainChecks(options.CheckHeaders, r.Headers)
+		options.CheckContent = chainChecks(options.CheckContent, r.Record)
 	}
 	errs, err := batch.ValidateRecords(b, options)
 	if err != nil {
@@ -119,7 +120,7 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 	}
 	// The records are valid. Convert the codec, set the timestamp type, and let the rules see the result.
 	if to := targetCodec(cfg, b.Codec()); to != b.Codec() {
-		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), limit)
+		b, err = batch.Recompress(nil, b, to, compressionLevel(cfg, to), limit)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -144,8 +145,8 @@ func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch
 	return b, nil, nil
 }
 
-// both combines two checks of a record, each of which may be nil.
-func both(first, second func(batch.Record) error) func(batch.Record) error {
+// chainChecks returns a check of a record that runs first and then second. Either may be nil.
+func chainChecks(first, second func(batch.Record) error) func(batch.Record) error {
 	switch {
 	case first == nil:
 		return second
@@ -164,8 +165,8 @@ func both(first, second func(batch.Record) error) func(batch.Record) error {
 // beyond that only to this multiple of its size. Kafka has no limit, because it holds only one record in memory at a time.
 const maxCompressionRatio = 100
 
-// maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
-func (c *BatchChecker) maxDecompressed(size int) int {
+// decompressionLimit returns the limit on the decompressed size of a batch of size bytes.
+func (c *BatchChecker) decompressionLimit(size int) int {
 	return min(max(batch.UsualDecompressedBytes, maxCompressionRatio*size), cmp.Or(c.MaxDecompressedBytes, batch.MaxDecompressedBytes))
 }
 
@@ -212,7 +213,8 @@ func targetCodec(cfg *config.Topic, c batch.Codec) batch.Codec {
 	return c // compression.type=producer
 }
 
-func levelOf(cfg *config.Topic, c batch.Codec) int {
+// compressionLevel returns the topic's compression level for a codec, or 0 if the codec has no levels.
+func compressionLevel(cfg *config.Topic, c batch.Codec) int {
 	switch c {
 	case batch.Gzip:
 		return cfg.GzipLevel

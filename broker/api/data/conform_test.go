@@ -32,7 +32,7 @@ func checkOf(t testing.TB, rules ...Rules) func(mayBlock bool) error {
 	for _, r := range rules {
 		c.Checks = append(c.Checks, func(Append) Rules { return r })
 	}
-	s := (&Service{opts: Options{Checker: c}}).newChecker()
+	s := (&Service{opts: Options{Checker: c}}).newCheckSession()
 	return func(mayBlock bool) error {
 		defer s.Release()
 		err := s.Begin(Append{Config: cfg})

@@ -15,8 +15,9 @@ import (
 // DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync followers
 // have done the same or the request's timeout has passed.
 //
-// A feature can place a hold on a log, which prevents deletion from some offset on. Queues do so for delayed messages that
-// are still waiting. The low watermark in the response is then below the requested offset.
+// A log can have a hold: an offset at or above which no record may be deleted. Queues, a feature of Millrace, can delay the
+// delivery of a message, and use a hold to keep the messages that are not due yet. Deletion stops at a hold, so the low
+// watermark in the response can be below the requested offset.
 func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -27,8 +28,8 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 		func(t *kmsg.DeleteRecordsRequestTopic) (string, *[]entry) { return t.Topic, &t.Partitions },
 		func(p entry) int32 { return p.Partition })
 	// First delete on the leader of every partition, and only then wait, so that the followers of all partitions work at
-	// the same time. advanced maps each successful entry of the response to its partition.
-	advanced := map[*kmsg.DeleteRecordsResponseTopicPartition]*replication.Partition{}
+	// the same time. toAwait maps each successful entry of the response to its partition.
+	toAwait := map[*kmsg.DeleteRecordsResponseTopicPartition]*replication.Partition{}
 	for _, t := range topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
 		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
@@ -38,7 +39,7 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 			partition, start, err := s.deleteOnLeader(ctx, t.Topic, p.Partition, p.Offset)
 			rp.Partition, rp.LowWatermark, rp.ErrorCode = p.Partition, start, ErrorCode(err)
 			if err == nil {
-				advanced[rp] = partition
+				toAwait[rp] = partition
 			}
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -46,7 +47,7 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	// Wait for the followers. If the client disconnects, the wait ends, but the followers still delete.
 	stopWatchingClient := context.AfterFunc(c.Context(), cancel)
 	defer stopWatchingClient()
-	for rp, partition := range advanced {
+	for rp, partition := range toAwait {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
 		rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err)
 		if err != nil {
@@ -77,7 +78,8 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 		// so the high watermark is read before that call.
 		offset = p.HighWatermark()
 	}
-	// If the offset is valid and deletes something, move the hold of delayed messages as far towards it as is safe.
+	// If the offset is valid and deletes something, raise the hold as close to the offset as is possible without losing a
+	// delayed message.
 	if s.opts.RaiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
 		if err = s.opts.RaiseHold(ctx, p, offset); err != nil {
 			return nil, -1, err
@@ -90,7 +92,8 @@ func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32,
 }
 
 // CheckDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose
-// cleanup policy is only compaction. It also refuses views and mirrors, whose records belong to their sources.
+// cleanup policy is only compaction. It also refuses two kinds of topic whose records belong to another topic: a view,
+// which shows the records of a local topic, and a mirrored topic, which is copied from another cluster.
 func (s *Service) CheckDeletable(name string) error {
 	if m := s.opts.Metadata.Image().Topic(name); m != nil && m.Internal {
 		return kerr.InvalidTopicException

@@ -13,7 +13,7 @@ import (
 // DescribeProducers lists the active producers of partitions (KIP-664).
 func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
-	// A request may name a partition many times. After a number of repeats, further ones are left out of the response.
+	// A request may name a partition many times. To bound the response, repeats beyond wire.MaxRepeats are left out.
 	withinRepeatLimit := wire.LimitRepeats[meta.TopicPartition]()
 	for _, t := range req.Topics {
 		rt := kmsg.NewDescribeProducersResponseTopic()
@@ -30,18 +30,19 @@ func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducers
 				rt.Partitions = append(rt.Partitions, rp)
 				continue
 			}
-			// A view is a topic that shows the records of another one, its source. It has no producers of its own.
+			// A view is a topic that shows the records of another one, its source. For a view, LookupSource returns the
+			// source's partition. The producers of that partition are not the view's, so the view's list stays empty.
 			partition, err := s.opts.Replicas.LookupSource(t.Topic, i)
 			isView := err == nil && partition.Topic != t.Topic
 			if err == nil && !isView {
-				for _, x := range partition.Log().Producers() {
+				for _, producer := range partition.Log().Producers() {
 					rp.ActiveProducers = append(rp.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
-						ProducerID:            x.ProducerID,
-						ProducerEpoch:         x.ProducerEpoch,
-						LastSequence:          x.LastSequence,
-						LastTimestamp:         x.LastTimestamp,
-						CoordinatorEpoch:      x.CoordinatorEpoch,
-						CurrentTxnStartOffset: x.CurrentTxnStartOffset,
+						ProducerID:            producer.ProducerID,
+						ProducerEpoch:         producer.ProducerEpoch,
+						LastSequence:          producer.LastSequence,
+						LastTimestamp:         producer.LastTimestamp,
+						CoordinatorEpoch:      producer.CoordinatorEpoch,
+						CurrentTxnStartOffset: producer.CurrentTxnStartOffset,
 					})
 				}
 			}

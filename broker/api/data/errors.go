@@ -38,10 +38,10 @@ var errorCodes = []struct {
 	{segment.ErrInvalidBatch, kerr.CorruptMessage},
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
-	{replica.ErrQueueFull, kerr.NotEnoughReplicas}, // every client retries it, and knows that nothing was appended
+	{replica.ErrQueueFull, kerr.NotEnoughReplicas}, // at queue.max.bytes; every client retries, and knows that nothing was appended
 	{replica.ErrReadOnly, kerr.PolicyViolation},
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
-	{segment.ErrCorrupt, kerr.CorruptMessage}, // the partition has no other replica
+	{segment.ErrCorrupt, kerr.CorruptMessage}, // the partition has no other replica from which to repair the records
 	{replication.ErrRepairing, kerr.KafkaStorageError},
 	{segment.ErrClosed, kerr.NotLeaderForPartition},
 	{replication.ErrNotLeader, kerr.NotLeaderForPartition},
@@ -61,10 +61,10 @@ var errorCodes = []struct {
 	{batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
 }
 
-// retriable keeps the text of an error, and gives it the code NOT_ENOUGH_REPLICAS, which every client retries.
-type retriable struct{ error }
+// retriableError keeps the text of an error, and gives it the code NOT_ENOUGH_REPLICAS, which every client retries.
+type retriableError struct{ error }
 
-func (retriable) Unwrap() error { return kerr.NotEnoughReplicas }
+func (retriableError) Unwrap() error { return kerr.NotEnoughReplicas }
 
 // ErrorCode returns the protocol error code for an error of the lower layers. An error without a row in errorCodes is
 // an I/O failure and becomes KAFKA_STORAGE_ERROR, which clients retry.
@@ -75,7 +75,8 @@ func ErrorCode(err error) int16 {
 	return cmp.Or(knownErrorCode(err), kerr.KafkaStorageError).Code
 }
 
-// knownErrorCode returns the protocol error that err wraps, or else the one of its row in errorCodes, or else nil.
+// knownErrorCode returns the protocol error that err wraps. If it wraps none, the result is the code of its row in
+// errorCodes, or nil if it has no row.
 func knownErrorCode(err error) *kerr.Error {
 	if protocol, ok := errors.AsType[*kerr.Error](err); ok {
 		return protocol

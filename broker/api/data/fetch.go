@@ -18,40 +18,45 @@ import (
 	"millrace/segment"
 )
 
-// A Fetch request is served in passes. A pass (collect) reads each active partition once, and gathers references to the
-// records in fetchOp.ranges. After a pass, step does one of three things:
+// A Fetch request is served in passes. Each partition of the fetch is an entry (fetchEntry). An entry is active if it may have
+// something to report, and idle otherwise (fetchset.go). A pass (collect) reads each active entry once, and gathers references
+// to the records in fetchOp.ranges. After a pass, step does one of three things:
 //   - It responds, if the fetch is satisfied (fetchreply.go).
 //   - It parks the fetch until a partition changes or the deadline passes, and another pass follows (fetchwait.go).
 //   - It starts a cold read, if the pass would have had to wait, usually for the disk. A cold read repeats the pass on a
 //     goroutine of its own (fetchcold.go).
 //
-// The parameter block of the functions below is true only in a cold read. Otherwise they run on an event loop, and return
-// segment.ErrWouldBlock instead of waiting.
+// Several functions below have a parameter named block, which is true only in a cold read. Otherwise they run on an event
+// loop, and return segment.ErrWouldBlock instead of waiting.
+//
+// Two kinds of topics hide some of their records from consumers, so a fetch must search them for the visible ones
+// (fetchvisible.go). A view shows the records of another topic that pass a filter. A queue is a topic that deletes the
+// records that its groups have consumed.
 
 // fetchCounters are totals since startup.
 type fetchCounters struct {
-	requests, bytes, cold atomic.Int64
+	requests, bytes, coldReads atomic.Int64
 }
 
 // fetchOp is one Fetch request in progress. Only one goroutine works on it at a time: the connection's event loop, or
 // the goroutine of a cold read.
 type fetchOp struct {
-	s        *Service
-	r        *server.Request
-	req      wire.FetchRequest
-	maxBytes int       // the limit on the records in the response
-	full     bool      // the response lists every partition, not only those that changed
-	deadline time.Time // the end of the wait for data; set to zero when the wait is over
-	budget   int64     // bytes taken from Service.fetchBudget; 0 unless the request exceeds largeFetchBytes
-	holder   fair.User // the user to whom budget and cold-read slots are charged
+	s           *Service
+	r           *server.Request
+	req         wire.FetchRequest
+	maxBytes    int       // the limit on the records in the response
+	isFullFetch bool      // the response lists every partition, not only those that changed
+	deadline    time.Time // the end of the wait for data; set to zero when the wait is over
+	budgetBytes int64     // bytes taken from Service.fetchBudget; 0 unless the request exceeds largeFetchBytes
+	chargedUser fair.User // the user to whom budget and cold-read slots are charged
 
-	// A fetch session serves one fetch at a time. serving is the session that this fetch occupies or waits for, or nil.
-	// session is the same one if it goes on after this fetch. It is nil if there is none, or if this fetch closes it.
+	// serving is the fetch session (KIP-227) that this fetch occupies or waits for, or nil. A session serves one fetch at a time.
 	serving *session
+	// session equals serving if the session outlives this fetch. It is nil if there is no session, or if this fetch closes it.
 	session *session
 
-	*fetchSet                 // points to serving.partitions or to own
-	own       fetchSet        // the partitions of a fetch without a session
+	*fetchSet                 // points to serving.partitions or to ownSet
+	ownSet    fetchSet        // the partitions of a fetch without a session
 	ranges    []segment.Range // the records that the current pass has found, in memory or in files
 	resp      wire.FetchResponse
 	parts     []server.Part
@@ -62,26 +67,26 @@ type fetchOp struct {
 
 // progress is what a fetch remembers from one pass over its partitions to the next. It is zero when a fetch begins.
 type progress struct {
-	start        int          // the entry that is read first
-	hiding       hiding       // for topics in which consumers may not see every record (fetchvisible.go)
-	roleChanged  bool         // a partition has changed its role since it was first read, so the response is due
+	startIndex   int          // the index in entries of the entry that is read first
+	hiding       fetchHiding  // for topics in which consumers may not see every record (fetchvisible.go)
+	roleChanged  bool         // a replica's role or leader epoch has changed since it was first read, so the response is due
 	waitExtended bool         // the fetch waits for its first byte longer than the client has asked; see tierWaitMs
 	wait         *fetchWait   // not nil while the fetch is parked
 	wasCold      bool         // a cold read has already returned the fetch to its event loop
-	skippedDir   *segment.Dir // the log dir for which the current cold read got no slot
+	skippedDir   *segment.Dir // the log dir that the current cold read skips, because it got no cold-read slot there
 }
 
 // collected summarizes one pass over the partitions of a fetch.
 type collected struct {
-	bytes      int  // the total size of fetchOp.ranges
-	files      int  // how many of those ranges are read from files
-	failed     bool // a partition has an error or refers the client to another replica, so the response is due
-	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
-	awaitsTier bool // a partition has records that are being loaded from the remote store, which will wake the fetch
-	outOfFiles bool // a partition was skipped because the process or this fetch may open no more files
+	bytes          int  // the total size of fetchOp.ranges
+	fileRanges     int  // how many of those ranges are read from files
+	hasFinalResult bool // a partition has an error or refers the client to another replica, so the response is due
+	hasMoreData    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
+	awaitsTier     bool // a partition has records that are being loaded from the remote store, which will wake the fetch
+	outOfFiles     bool // a partition was skipped because the process or this fetch may open no more files
 
-	scanned scanned      // summarizes the search for visible records in topics that hide some
-	verdict topicVerdict // for the topic that was authorized last
+	scanned passScan     // summarizes the search for visible records in topics that hide some
+	verdict topicVerdict // the cached result of the latest topic authorization
 }
 
 // fetchEntry is one partition of a fetchSet.
@@ -89,10 +94,10 @@ type fetchEntry struct {
 	set       *fetchSet
 	key       partitionKey
 	fetch     fetchPosition
-	sent      sentState           // what the session's responses have last said about the partition
-	order     uint64              // an incremental fetch reads the lowest first
+	lastSent  sentState           // what the session's responses have last said about the partition
+	readOrder uint64              // an incremental fetch reads the lowest first
 	trigger   replication.Trigger // fires once when the partition changes, which activates the entry
-	role      replicaRole         // of the partition, when it was last read
+	role      replicaRole         // the local replica's role when the partition was last read
 	hasRole   bool                // role is valid; a read that finds another role then ends the fetch
 	active    bool                // in set.entries
 	changed   bool                // in set.changed; guarded by set.mu
@@ -109,21 +114,22 @@ type fetchPosition struct {
 	lastFetchedEpoch   int32
 }
 
-// fetchResult is what the last read of a partition has found. It is zero between fetches, so a session keeps no deleted partition in memory.
+// fetchResult is what the last read of a partition has found. It is zero between fetches, so a session keeps no deleted
+// partition in memory.
 type fetchResult struct {
-	partition      *replication.Partition
-	seenChanges    uint64 // partition.Changes before the read
-	err            int16
-	preferred      int32 // the replica that the client should read from instead, or -1
-	highWatermark  int64
-	lastStable     int64
-	logStart       int64
-	diverging      wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
-	omitted        bool                // unchanged, and left out of an incremental response
-	awaitsFollower bool                // a nearby follower may become preferred, so the entry must stay active
-	first, n       int                 // the entry's data is ranges[first : first+n]
-	bytes          int
-	aborted        []segment.AbortedTxn // only for read_committed
+	partition              *replication.Partition
+	seenChanges            uint64 // partition.Changes before the read
+	errorCode              int16
+	preferred              int32 // the replica that the client should read from instead, or -1
+	highWatermark          int64
+	lastStable             int64
+	logStart               int64
+	diverging              wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
+	omitted                bool                // unchanged, and left out of an incremental response
+	awaitsFollower         bool                // a nearby follower may become preferred, so the entry must stay active
+	firstRange, rangeCount int                 // the entry's records are rangeCount ranges of fetchOp.ranges, from index firstRange
+	bytes                  int
+	aborted                []segment.AbortedTxn // only for read_committed
 }
 
 // emptyResult is the result before a read has found anything.
@@ -134,7 +140,7 @@ var emptyResult = fetchResult{
 // forgetResult clears what a fetch has stored in the entry. The fetch may have raised the fetch offset past deleted records
 // (skipDeleted), so forgetResult also restores the offset that the client has requested.
 func (e *fetchEntry) forgetResult() {
-	e.fetch.fetchOffset -= e.search.skippedBy
+	e.fetch.fetchOffset -= e.search.skippedOffsets
 	e.fetchResult, e.search = fetchResult{}, search{}
 }
 
@@ -146,9 +152,10 @@ type replicaRole struct {
 
 func roleOf(p *replication.Partition) replicaRole { return replicaRole{p.Role(), p.LeaderEpoch()} }
 
-// endsFetch reports whether the entry's result is final, whatever data arrives.
+// endsFetch reports whether the entry's result is final, so that waiting for data is pointless. An error, a diverging epoch
+// and a referral to another replica are final.
 func (e *fetchEntry) endsFetch() bool {
-	return e.err != 0 || e.diverging.Epoch >= 0 || e.preferred >= 0
+	return e.errorCode != 0 || e.diverging.Epoch >= 0 || e.preferred >= 0
 }
 
 var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
@@ -170,12 +177,15 @@ const (
 	compactFetchSince     = 12
 )
 
+// isLarge reports whether the request exceeds largeFetchBytes, and so holds a part of the fetch budget.
+func (op *fetchOp) isLarge() bool { return op.budgetBytes > 0 }
+
 // BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too little
 // data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
 //
-// Usually BeginFetch runs on the connection's event loop, and mayWait is false. It returns false for a large fetch, which
-// has to wait for the fetch budget. The dispatcher then calls it again on the connection's goroutine, with mayWait set.
-// There it hands the fetch back to the event loop, and returns true.
+// BeginFetch reports whether it has taken the request. Usually it runs on the connection's event loop, and mayWait is false.
+// It then returns false for a large fetch, which has to wait for the fetch budget. The request dispatcher calls it again on
+// the connection's goroutine, with mayWait set. That call waits for the budget, and hands the fetch back to the event loop.
 func (s *Service) BeginFetch(r *server.Request, mayWait bool) bool {
 	const noBudget = 0
 	large := len(r.Body) > largeFetchBytes
@@ -214,7 +224,7 @@ func (s *Service) beginLargeFetch(r *server.Request) {
 func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
 	op.s, op.r = s, r
-	op.budget, op.holder = budget, r.Conn.User()
+	op.budgetBytes, op.chargedUser = budget, r.Conn.User()
 	if err := wire.Guard(op.decode); err != nil { // Guard turns a panic of the decoder into an error
 		s.opts.BadRequests.Malformed(r, err)
 		// A well-formed request that exceeds a limit gets an error code, if its version has one at the top level. Any other
@@ -227,9 +237,9 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 		r.Fail("malformed Fetch request: " + err.Error())
 		return
 	}
-	s.fetched.requests.Add(1)
+	s.fetchStats.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.opts.Metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
-	if op.continues() {
+	if op.isIncremental() {
 		if entered := op.enterSession(); !entered {
 			return
 		}
@@ -241,16 +251,16 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 // busy, it returns false, and has either queued the fetch or refused it.
 func (op *fetchOp) enterSession() bool {
 	s, r := op.s, op.r
-	x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
-	if x == nil {
+	sess := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.opts.Now())
+	if sess == nil {
 		return true // the session is unknown, so op.serving stays nil, and begin refuses the fetch
 	}
-	if x.enter(op) {
+	if sess.enter(op) {
 		return true
 	}
 	if queued := op.serving != nil; queued {
-		// resumeSession starts the fetch. The earlier fetches may be long polls, so the wait does not count as the
-		// broker's latency.
+		// resumeSession will start the fetch when the earlier fetches of the session have ended. Those may be long polls,
+		// so the wait does not count as the broker's latency.
 		r.Enter(server.PhaseIdle)
 	} else {
 		// The fetch holds part of the fetch budget, and so must not wait for the session.
@@ -260,21 +270,21 @@ func (op *fetchOp) enterSession() bool {
 }
 
 // decode decodes the request. It refuses a large fetch that names more partitions than fit in one user's share of the fetch
-// budget. A node with this budget cannot have that many partitions.
+// budget. No legitimate fetch does so, because a node with this budget cannot have that many partitions.
 func (op *fetchOp) decode() error {
 	if err := op.req.Decode(op.r.Header.APIVersion, op.r.Body); err != nil {
 		return err
 	}
-	large := op.budget > 0
-	if most := int(op.s.fetchBudgetShare / partitionRequestBytes); large && op.requestedPartitions() > most {
-		return &wire.LimitError{Limit: wire.ItemsLimit, Max: most}
+	maxPartitions := int(op.s.fetchBudgetShare / partitionRequestBytes)
+	if op.isLarge() && op.countRequestedPartitions() > maxPartitions {
+		return &wire.LimitError{Limit: wire.ItemsLimit, Max: maxPartitions}
 	}
 	return nil
 }
 
 // begin sets up the entries of the fetch and makes the first pass. The wait for data is counted from the time start.
 func (op *fetchOp) begin(start time.Time) {
-	if op.budget > 0 { // a large fetch
+	if op.isLarge() {
 		op.req.MaxWaitMs = min(op.req.MaxWaitMs, op.s.largeFetchMaxWaitMs())
 	}
 	op.deadline = start.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
@@ -302,12 +312,12 @@ func (s *Service) largeFetchMaxWaitMs() int32 {
 // entries and the numeric fields of req.
 func (op *fetchOp) releaseRequest() {
 	switch {
-	case op.budget > 0: // a large fetch
-		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
-		op.s.fetchBudget.Release(op.holder, op.budget-needed)
-		op.budget = needed
+	case op.isLarge():
+		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budgetBytes)
+		op.s.fetchBudget.Release(op.chargedUser, op.budgetBytes-needed)
+		op.budgetBytes = needed
 		op.req.Topics, op.req.Forgotten, op.req.RackID = nil, nil, nil
-		op.own.byKey = nil // needed only to merge the request's repeated partitions
+		op.ownSet.byKey = nil // needed only to merge the request's repeated partitions
 		op.r.Hold(int(needed))
 	case op.session != nil: // the session cache already accounts for the entries
 		op.r.Hold(0)
@@ -345,8 +355,8 @@ func (op *fetchOp) step() {
 // (KIP-74).
 func (op *fetchOp) satisfied() bool {
 	mayNotWait := op.req.MaxWaitMs <= 0 && !op.waitExtended
-	hasNoPartitions := op.full && len(op.entries) == 0
-	partitionEndsFetch := op.failed || op.limited || op.roleChanged
+	hasNoPartitions := op.isFullFetch && len(op.entries) == 0
+	partitionEndsFetch := op.hasFinalResult || op.hasMoreData || op.roleChanged
 	return partitionEndsFetch || op.bytes >= op.minBytes() || mayNotWait || hasNoPartitions || op.r.Conn.Closed()
 }
 
@@ -364,10 +374,10 @@ func (op *fetchOp) minBytes() int {
 // remote.fetch.max.wait.ms.
 const tierWaitMs = 500
 
-// collect makes one pass: it reads the active entries, beginning at op.start, into op.ranges. The only possible error is
+// collect makes one pass: it reads the active entries, beginning at op.startIndex, into op.ranges. The only possible error is
 // segment.ErrWouldBlock, after which the caller must release the ranges.
 func (op *fetchOp) collect(block bool) error {
-	op.refresh() // activates the idle entries that may have changed
+	op.refreshEntries() // activates the idle entries that may have changed
 	op.collected = collected{}
 	op.ranges = op.ranges[:0]
 	for i := range op.entries {
@@ -375,15 +385,15 @@ func (op *fetchOp) collect(block bool) error {
 		if err := op.read(e, block); err != nil {
 			return err
 		}
-		op.failed = op.failed || e.endsFetch()
+		op.hasFinalResult = op.hasFinalResult || e.endsFetch()
 		op.bytes += e.bytes
 	}
 	// A fetch that lacks file descriptors but has some data responds now. It may hold descriptors itself, and those are
 	// released only when the response is sent.
 	if op.outOfFiles && op.bytes > 0 {
-		op.limited = true
+		op.hasMoreData = true
 	}
-	awaitsLoad := op.awaitsTier || op.scanned.awaitsVerdict // awaitsVerdict: a view's filter waits for a schema
+	awaitsLoad := op.awaitsTier || op.scanned.awaitsSchema // a view's filter may wait for a schema
 	if op.bytes == 0 && awaitsLoad {
 		op.extendWait()
 	}
@@ -413,19 +423,19 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	// that a search for visible records continues where the last pass has stopped.
 	e.search.end = endNotHidden
 	op.hiding.entry = entryHiding{}
-	e.first = len(op.ranges)
+	e.firstRange = len(op.ranges)
 	err := op.readPartition(e, block)
 	if err == nil || err == segment.ErrWouldBlock {
 		return err
 	}
-	op.drop(e.first)
+	op.dropRanges(e.firstRange)
 	switch err {
 	case errAwaitsTier:
 		op.awaitsTier = true
 	case errOutOfFiles:
 		op.outOfFiles = true
 	default:
-		e.err = ErrorCode(err)
+		e.errorCode = ErrorCode(err)
 		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 	}
 	return nil
@@ -433,8 +443,8 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 
 // readPartition checks the client's position in the partition, and reads the records there if this replica should serve them.
 func (op *fetchOp) readPartition(e *fetchEntry, block bool) error {
-	if err := op.find(e); err != nil {
-		e.partition = nil // find may have set it before it refused the replica
+	if err := op.resolvePartition(e); err != nil {
+		e.partition = nil // resolvePartition may have set it before it refused the replica
 		return err
 	}
 	// Check that this replica can serve the fetch offset. A client that has diverged, or that should read from another
@@ -470,7 +480,7 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > logEnd {
 			err = segment.ErrOffsetOutOfRange
 		}
-	case op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e):
+	case op.fileRanges >= op.s.maxFilesPerFetch && e.fetch.fetchOffset < op.visibleEnd(e):
 		return errOutOfFiles // the entry has records, but the fetch already holds its share of open files
 	default:
 		err = op.readLog(e, limit, responseEmpty, block)
@@ -479,13 +489,13 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	switch {
 	case err == nil:
 		op.countRanges(e)
-		op.limited = op.limited || op.cutShort(e, responseEmpty)
+		op.hasMoreData = op.hasMoreData || op.cutShort(e, responseEmpty)
 	case err == segment.ErrWouldBlock: // returned as it is, so that the caller starts a cold read
 	case err == replication.ErrTierBusy || errors.Is(err, replication.ErrTierFailed):
 		return errAwaitsTier
 	case op.wasDeletedDuringRead(e, err):
 		// The queue has deleted more records meanwhile. Read the entry again, from the new log start offset.
-		op.drop(e.first)
+		op.dropRanges(e.firstRange)
 		return op.read(e, block)
 	case segment.IsTransient(err): // a lack of file descriptors or disk space, which may pass
 		return errOutOfFiles
@@ -493,13 +503,13 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	return err
 }
 
-// countRanges assigns op.ranges[e.first:] to the entry, and counts their bytes and their open files.
+// countRanges assigns op.ranges[e.firstRange:] to the entry, and counts their bytes and how many of them are in files.
 func (op *fetchOp) countRanges(e *fetchEntry) {
-	e.n = len(op.ranges) - e.first
-	for _, x := range op.ranges[e.first:] {
+	e.rangeCount = len(op.ranges) - e.firstRange
+	for _, x := range op.ranges[e.firstRange:] {
 		e.bytes += x.Len
 		if x.Mem == nil {
-			op.files++
+			op.fileRanges++
 		}
 	}
 }
@@ -510,25 +520,26 @@ func (op *fetchOp) cutShort(e *fetchEntry, responseEmpty bool) bool {
 	switch {
 	case e.bytes == 0:
 		// The partition has records, but they did not fit after those of the other entries.
-		return !responseEmpty && e.fetch.fetchOffset < op.bound(e)
+		return !responseEmpty && e.fetch.fetchOffset < op.visibleEnd(e)
 	case e.bytes >= int(e.fetch.maxBytes), e.fetch.fetchOffset < e.partition.Log().LogStartOffset():
 		// The entry has reached its own size limit, or its records lie before the local log, as in tiered storage.
 		return true
 	}
 	// A read stops at the end of a segment, although later segments may have more records.
-	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.bound(e))
+	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.visibleEnd(e))
 }
 
-// bound returns the first offset of the entry's partition that this consumer may not see.
-func (op *fetchOp) bound(e *fetchEntry) int64 {
+// visibleEnd returns the first offset of the entry's partition that this consumer may not see.
+func (op *fetchOp) visibleEnd(e *fetchEntry) int64 {
 	if replication.Isolation(op.req.Isolation) == replication.ReadCommitted {
 		return e.lastStable
 	}
 	return e.highWatermark
 }
 
-// find sets the partition of an entry and its role, and checks that the replica may serve the request.
-func (op *fetchOp) find(e *fetchEntry) error {
+// resolvePartition authorizes the entry's topic, sets e.partition and e.role, and checks that the local replica may serve the
+// request. It also sets op.roleChanged if the role differs from that of the previous read.
+func (op *fetchOp) resolvePartition(e *fetchEntry) error {
 	if err := op.authorize(e.key); err != nil {
 		return err
 	}
@@ -546,7 +557,7 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	switch {
 	case op.req.ReplicaID == debuggingReplica: // a tool that compares replicas may read from any of them
 		return p.CheckInspection(e.fetch.currentLeaderEpoch)
-	case op.r.Header.APIVersion >= followerReadSince && op.req.ReplicaID != wire.MirrorReplica:
+	case op.r.Header.APIVersion >= followerReadMinVersion && op.req.ReplicaID != wire.MirrorReplica:
 		// A consumer may read from a follower (KIP-392). A mirror in another cluster always reads from the leader.
 		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
 	}
@@ -555,7 +566,7 @@ func (op *fetchOp) find(e *fetchEntry) error {
 
 // lookup returns the partition of an entry, by topic ID from version 13 on and by name before.
 func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
-	if op.req.ReplicaID >= 0 { // followers do not use Fetch, but package replication/stream
+	if op.req.ReplicaID >= 0 { // a follower; Millrace replicates with package replication/stream, never with Fetch
 		return nil, kerr.NotLeaderForPartition
 	}
 	var t *replica.Topic
@@ -578,7 +589,7 @@ func (e *fetchEntry) checkDivergence() error {
 	if e.fetch.lastFetchedEpoch < 0 {
 		return nil
 	}
-	epoch, end := endOfEpoch(e.partition, e.fetch.lastFetchedEpoch)
+	epoch, end := localEndOfEpoch(e.partition, e.fetch.lastFetchedEpoch)
 	if epoch < 0 { // the log never had this epoch, so the point of divergence is unknown
 		return kerr.OffsetOutOfRange
 	}
@@ -588,8 +599,8 @@ func (e *fetchEntry) checkDivergence() error {
 	return nil
 }
 
-// drop releases and removes op.ranges[first:].
-func (op *fetchOp) drop(first int) {
+// dropRanges releases and removes op.ranges[first:].
+func (op *fetchOp) dropRanges(first int) {
 	for i := first; i < len(op.ranges); i++ {
 		if x := op.ranges[i].Ref; x != nil {
 			x.Release()
@@ -599,16 +610,16 @@ func (op *fetchOp) drop(first int) {
 	op.ranges = op.ranges[:first]
 }
 
-// release releases all ranges.
-func (op *fetchOp) release() { op.drop(0) }
+// releaseRanges releases and removes all of op.ranges.
+func (op *fetchOp) releaseRanges() { op.dropRanges(0) }
 
 // free ends the fetch: it lets the session's next fetch start, returns the fetch budget, and recycles op, which the caller
 // must not use afterwards.
 func (op *fetchOp) free() {
 	op.leaveSession()
-	op.own.reset()
-	if op.budget > 0 {
-		op.s.fetchBudget.Release(op.holder, op.budget)
+	op.ownSet.reset()
+	if op.isLarge() {
+		op.s.fetchBudget.Release(op.chargedUser, op.budgetBytes)
 		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
 		return
 	}
@@ -619,7 +630,7 @@ func (op *fetchOp) free() {
 	op.s, op.r = nil, nil
 	op.resp.B = nil
 	op.session = nil
-	op.full = false
+	op.isFullFetch = false
 	op.progress = progress{}
 	fetchOps.Put(op)
 }

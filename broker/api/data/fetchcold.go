@@ -19,7 +19,8 @@ import (
 // is true on that goroutine and false on the event loop.
 
 const (
-	// coldReadsPerDir is the number of slots of one log dir. A fetch holds a slot while it waits for the dir's disk.
+	// coldReadsPerDir is how many fetches may wait for the disk of one log dir at once. Each of them holds one slot of
+	// the dir's semaphore.
 	coldReadsPerDir = 8
 	// coldReadsPerUser is how many of those slots one user may hold.
 	coldReadsPerUser = 6
@@ -36,9 +37,10 @@ type coldReads struct {
 	running sync.WaitGroup
 
 	mu    sync.Mutex
-	slots map[*segment.Dir]*fair.Semaphore // semaphores of coldReadsPerDir
+	slots map[*segment.Dir]*fair.Semaphore // a semaphore with coldReadsPerDir slots for each log dir
 }
 
+// slotsOf returns the semaphore of a log dir, and creates it on first use.
 func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,40 +56,43 @@ func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 // startColdRead drops the data that the fetch has read so far, and moves the fetch to a goroutine that may wait for the
 // disk.
 func (op *fetchOp) startColdRead() {
-	op.release()
-	op.s.fetched.cold.Add(1)
+	op.releaseRanges()
+	op.s.fetchStats.coldReads.Add(1)
 	op.r.Enter(server.PhaseDisk)
-	op.s.cold.running.Go(op.readCold)
+	op.s.coldFetches.running.Go(op.readCold)
 }
 
 // readCold repeats the pass, waiting for the disk where necessary. It then responds, or returns the fetch to its event loop
-// to park if there is too little data. At shutdown op.s.parked is closed, and no fetch may wait any longer.
+// to park if there is too little data. At shutdown op.s.parkedFetches is closed, and no fetch may wait any longer.
 func (op *fetchOp) readCold() {
 	op.skippedDir = nil
 	_ = op.collect(true /* block */) // a blocking collect does not fail
-	// If a topic hides records from consumers, one pass scans only a limited number of bytes for the visible ones. The
-	// search may therefore need several passes, which scansAgain counts and limits.
-	for op.scansAgain() && time.Now().Before(op.deadline) && !op.s.parked.Closed() {
-		op.release()
+	// A topic may have rules that hide records from consumers, such as a filter. One pass then scans only a limited number
+	// of bytes for the visible records. The search may therefore need several passes, which endScanPass counts and limits.
+	for op.endScanPass() {
+		if !time.Now().Before(op.deadline) || op.s.parkedFetches.Closed() {
+			break
+		}
+		op.releaseRanges()
 		_ = op.collect(true /* block */)
 	}
-	// A partition was skipped for lack of file descriptors. Nothing wakes a parked fetch when one becomes free, so poll.
+	// If a partition was skipped for lack of file descriptors, poll. Nothing wakes a parked fetch when one becomes free.
 	if op.outOfFiles && !op.satisfied() && time.Now().Before(op.deadline) {
-		op.release()
-		op.s.cold.running.Go(func() {
+		op.releaseRanges()
+		op.s.coldFetches.running.Go(func() {
 			time.Sleep(fileRetryInterval)
 			op.readCold()
 		})
 		return
 	}
-	// If this is the fetch's second cold read (wasCold), it responds with any data, even less than its min_bytes. The kernel
-	// might keep evicting that data from the page cache, and every wake-up would then cause another cold read.
+	// A fetch that has had a cold read before (wasCold) responds with any data, even less than its min_bytes. If it waited
+	// for more, the kernel might keep evicting that data from the page cache, and every wake-up would cause another cold read.
 	hasDataFromRepeatedRead := op.wasCold && op.bytes > 0
-	if op.satisfied() || hasDataFromRepeatedRead || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
+	if op.satisfied() || hasDataFromRepeatedRead || !time.Now().Before(op.deadline) || op.s.parkedFetches.Closed() {
 		op.finish()
 		return
 	}
-	op.release()
+	op.releaseRanges()
 	op.wasCold = true
 	op.r.Conn.Post(server.TaskFunc(op.parkAfterColdRead))
 }
@@ -101,7 +106,7 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	if err != segment.ErrWouldBlock {
 		return err
 	}
-	op.drop(e.first) // removes the ranges that the failed attempt has appended
+	op.dropRanges(e.firstRange) // removes the ranges that the failed attempt has appended
 	dir := e.partition.Log().Dir()
 	switch {
 	case dir.Stalled(): // the disk does not respond, so skip the partition
@@ -111,15 +116,15 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 	case dir == op.skippedDir: // this cold read has already waited in vain for a slot of the dir
 		return nil
 	}
-	slots := op.s.cold.slotsOf(dir)
+	slots := op.s.coldFetches.slotsOf(dir)
 	ctx, cancel := context.WithTimeout(context.Background(), maxColdSlotWait)
 	defer cancel()
-	if err := slots.Acquire(ctx, op.holder, 1); err != nil {
+	if err := slots.Acquire(ctx, op.chargedUser, 1); err != nil {
 		// No slot became free in time. Skip this partition, and the dir's later partitions that need the disk.
 		op.skippedDir = dir
 		return nil
 	}
-	defer slots.Release(op.holder, 1)
+	defer slots.Release(op.chargedUser, 1)
 	return op.readRanges(e, limit, minOne, true /* block */)
 }
 
@@ -134,7 +139,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	if op.req.ReplicaID == debuggingReplica {
 		o.Mode = segment.ForVerifier // a tool that compares replicas must see the files, and not a copy in memory
 	}
-	op.ranges, e.aborted, err = e.partition.ReadFor(op.holder, op.ranges, replication.Isolation(op.req.Isolation), o)
+	op.ranges, e.aborted, err = e.partition.ReadFor(op.chargedUser, op.ranges, replication.Isolation(op.req.Isolation), o)
 	if err != nil {
 		return err
 	}
@@ -144,7 +149,7 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 		return err
 	}
 	if hide { // discard the read, and repeat it with the default rules
-		op.drop(e.first)
+		op.dropRanges(e.firstRange)
 		e.aborted = nil
 		op.hiding.entry.rules = op.s.opts.Filter.DefaultRules()
 		return op.readVisible(e, limit, minOne, block)
@@ -158,11 +163,11 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 // mustHideFromRead reports whether the ranges just read for e, an entry without rules, may include a batch that the client
 // must not get as it is stored.
 func (op *fetchOp) mustHideFromRead(e *fetchEntry, block bool) (bool, error) {
-	if op.readsStored() { // mirrors and tools get all batches as they are stored
+	if op.readsStoredBatches() { // tools, and mirrors that copy the topic to another cluster, get all batches as they are stored
 		return false, nil
 	}
-	// Hidden records were appended to the log. The entry can lack rules for them if this replica is a follower that has not
-	// learned the topic's config yet.
+	// If hidden records were appended to the log, the read may include them. The entry can lack rules for such records if
+	// this replica is a follower that has not learned the topic's config yet.
 	if e.partition.Log().TookHidden() {
 		return true, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"millrace/net/server"
 )
 
-// connCopyBytes is the share of one connection in the CopyBudget.
+// connCopyBytes is the most that one connection may hold of the CopyBudget.
 const connCopyBytes = 8 << 20
 
 // CopyBudget bounds the memory of the batches that Fetch and ShareFetch have copied, until they have been sent. Most
@@ -16,15 +16,15 @@ const connCopyBytes = 8 << 20
 // The server's budget for responses is not enough: it counts only finished responses, and one connection can have many
 // fetches in progress.
 type CopyBudget struct {
-	limit int
+	limitBytes int // for all connections together
 
-	mu     sync.Mutex
-	total  int
-	byConn map[*server.Conn]int
+	mu         sync.Mutex
+	heldBytes  int
+	heldByConn map[*server.Conn]int
 }
 
 // Copies returns the budget for copied batches.
-func (s *Service) Copies() *CopyBudget { return &s.copies }
+func (s *Service) Copies() *CopyBudget { return &s.copyBudget }
 
 // Room returns how many more bytes may be copied for c, which can be negative. For a connection that holds no copies the
 // result is at least 1, even if others have used up the budget. Any positive room admits one whole batch, so a client
@@ -32,8 +32,8 @@ func (s *Service) Copies() *CopyBudget { return &s.copies }
 func (b *CopyBudget) Room(c *server.Conn) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	held := b.byConn[c]
-	room := min(connCopyBytes-held, b.limit-b.total)
+	held := b.heldByConn[c]
+	room := min(connCopyBytes-held, b.limitBytes-b.heldBytes)
 	if held == 0 {
 		return max(room, 1)
 	}
@@ -50,8 +50,9 @@ func (b *CopyBudget) hold(c *server.Conn, n int) server.Ref {
 func (b *CopyBudget) Add(c *server.Conn, n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.total += n
-	if b.byConn[c] += n; b.byConn[c] == 0 {
-		delete(b.byConn, c)
+	b.heldBytes += n
+	b.heldByConn[c] += n
+	if b.heldByConn[c] == 0 {
+		delete(b.heldByConn, c)
 	}
 }

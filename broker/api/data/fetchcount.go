@@ -11,19 +11,21 @@ const maxCountedBatches = 128
 // countRecords returns the number of records that the response has for one partition, for metrics. It counts the batches
 // whose headers are in memory, and estimates the rest from their size, so that it never reads from disk.
 func (op *fetchOp) countRecords(e *fetchEntry) int {
-	records, bytes := countInMemory(op.ranges[e.first : e.first+e.n])
-	if bytes >= e.bytes {
+	ranges := op.ranges[e.firstRange : e.firstRange+e.rangeCount] // the partition's part of the response; each range is in memory or in a file
+	records, countedBytes := countInMemory(ranges)
+	if countedBytes >= e.bytes {
 		return records
 	}
 	// Estimate the records from their density, in records per byte. Use the density of the counted batches, or that of the
 	// whole log if no record was counted.
-	density := float64(records) / float64(max(bytes, 1))
+	density := float64(records) / float64(max(countedBytes, 1))
 	if records == 0 {
 		log := e.partition.Log()
 		density = float64(log.LogEndOffset()-log.LogStartOffset()) / float64(max(log.LiveBytes(), 1))
 	}
 	estimate := int64(density*float64(e.bytes) + 0.5)
-	visibleOffsets := op.bound(e) - e.fetch.fetchOffset // the response cannot have more records than that
+	// The response cannot have more records than there are offsets up to the high watermark (or the last stable offset).
+	visibleOffsets := op.visibleEnd(e) - e.fetch.fetchOffset
 	return max(records, int(min(estimate, visibleOffsets)))
 }
 

@@ -21,7 +21,7 @@ func describeFetch(t *testing.T, f *fixture, topic string, offset int64) (batche
 	op := fetchFromStart(f, &server.Conn{}, topic)
 	op.entries[0].fetch.fetchOffset = offset
 	_ = op.collect(true)
-	defer op.release()
+	defer op.releaseRanges()
 	op.skipHiddenEnds()
 	size := 0
 	_, err := segment.EachBatch(nil, op.ranges, offset, func(b batch.Batch) error {
@@ -36,8 +36,8 @@ func describeFetch(t *testing.T, f *fixture, topic string, offset int64) (batche
 		}
 		return nil
 	})
-	if e := op.entries[0]; err != nil || e.err != 0 || e.bytes != size || op.bytes != size {
-		t.Fatalf("%v, error code %d, batches of %d bytes in an entry of %d and a response of %d", err, e.err, size, e.bytes, op.bytes)
+	if e := op.entries[0]; err != nil || e.errorCode != 0 || e.bytes != size || op.bytes != size {
+		t.Fatalf("%v, error code %d, batches of %d bytes in an entry of %d and a response of %d", err, e.errorCode, size, e.bytes, op.bytes)
 	}
 	return batches
 }

@@ -15,8 +15,8 @@ import (
 // A consumer may read from the closest replica (KIP-392). It names its rack, the leader answers with a follower in that
 // rack instead of data, and the consumer fetches from there until it is sent back or its metadata expires.
 const (
-	// followerReadSince is the first Fetch version whose clients can be sent to a follower.
-	followerReadSince = 11
+	// followerReadMinVersion is the first Fetch version whose clients can be sent to a follower.
+	followerReadMinVersion = 11
 	// debuggingReplica is the replica ID of tools that compare replicas. They may read from followers in any version.
 	debuggingReplica = -2
 )
@@ -29,7 +29,7 @@ func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
 	case e.fetch.fetchOffset <= offsets.LogEnd:
 		return replication.ErrOffsetNotAvailable // retriable: the record may be committed without the follower knowing yet
 	default:
-		return segment.ErrOffsetOutOfRange // the reply may send the client to the leader instead; see leaderInstead
+		return segment.ErrOffsetOutOfRange // the reply may send the client to the leader instead; see leaderInsteadOfError
 	}
 }
 
@@ -46,15 +46,16 @@ func (e *fetchEntry) checkLeaderOffset(offsets replication.Offsets) error {
 
 // nearbyReplicas is what a fetch needs to choose a follower. Its slices are reused.
 type nearbyReplicas struct {
-	brokers   []int32 // in the client's rack; empty if the client is to read from the leader
-	followers []replication.FollowerStatus
+	brokers   []int32                      // the brokers in the client's rack; empty if the client is to read from the leader
+	followers []replication.FollowerStatus // all followers of the partition that is being read
 	// maybeReferred means that the leader may have sent the client to this broker, as its preferred read replica. That is
 	// possible if the client names a rack, this broker has one, and reads from followers are enabled.
 	maybeReferred bool
 }
 
-// findNearbyBrokers sets op.nearby. A broker whose metadata may be out of date (its standing is not isr.Current) refers
-// no client to a follower: the followers may have lost the controller too, and would then send the client back.
+// findNearbyBrokers sets op.nearby. A broker refers clients to followers only while the controller has recently confirmed
+// its metadata (isr.Current). Otherwise the followers may have lost contact with the controller too, and would send the
+// client back.
 func (op *fetchOp) findNearbyBrokers() {
 	im := op.s.opts.Metadata.Image()
 	rack := op.req.RackID
@@ -70,7 +71,8 @@ func (op *fetchOp) findNearbyBrokers() {
 	}
 }
 
-// appendNearby appends the brokers in a rack that have the listener, unless this broker is in that rack itself.
+// appendNearby appends to dst the brokers in rack that have the given listener. It appends none if reads from followers are
+// disabled, or if this broker is in that rack itself.
 func appendNearby(dst []int32, im *meta.Image, rack []byte, listener string) []int32 {
 	if !im.Config.Cluster.RackAwareReads || im.Config.Rack == string(rack) {
 		return dst
@@ -85,7 +87,7 @@ func appendNearby(dst []int32, im *meta.Image, rack []byte, listener string) []i
 	return dst
 }
 
-// preferredReplica returns the follower that the client should read an entry from, or -1.
+// preferredReplica returns the follower from which the client should read the partition of e, or -1 for none.
 func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) int32 {
 	n, offset := &op.nearby, e.fetch.fetchOffset
 	// The leader itself answers for an offset that is out of range or not committed.
@@ -93,8 +95,8 @@ func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) 
 		return -1
 	}
 	n.followers = e.partition.Followers(n.followers[:0])
-	// A nearby follower that lacks the offset may catch up, and no event tells a fetch session of that. So while there is a
-	// nearby follower in sync, awaitsFollower makes the session read the entry again in its next fetch.
+	// A nearby follower that lacks the offset may catch up later, but no event reports that to a fetch session. So while a
+	// nearby follower is in sync, awaitsFollower makes the session read the partition again in its next fetch.
 	e.awaitsFollower = slices.ContainsFunc(n.followers, n.isCandidate)
 	follower := n.choose(offset)
 	if follower >= 0 {
@@ -119,18 +121,18 @@ func (n *nearbyReplicas) choose(offset int64) int32 {
 	return best
 }
 
-// leaderInstead returns the leader that the response should name as the preferred read replica in place of the entry's
-// error, or -1 to keep the error.
+// leaderInsteadOfError returns the leader that the response should name as the preferred read replica in place of the
+// error e.err, or -1 to keep the error.
 //
 // An error does not reliably bring a client back from a follower: franz-go and KafkaJS ask the same follower again, and
 // Sarama treats OFFSET_OUT_OF_RANGE as final. But every client that was sent to a follower obeys a preferred read
 // replica. Clients that were not sent here keep the error, which they need in order to refresh their metadata.
-func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
-	unavailable := e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.KafkaStorageError.Code
+func (op *fetchOp) leaderInsteadOfError(e *fetchEntry) int32 {
+	unavailable := e.errorCode == kerr.NotLeaderForPartition.Code || e.errorCode == kerr.KafkaStorageError.Code
 	// e.partition is nil if the fetch failed before the log was read. An error from reading the log goes to the client,
 	// because the leader would only send the client here again.
 	replicaRefuses := unavailable && e.partition == nil
-	leaderMayHelp := replicaRefuses || e.err == kerr.OffsetOutOfRange.Code
+	leaderMayHelp := replicaRefuses || e.errorCode == kerr.OffsetOutOfRange.Code
 	if !op.nearby.maybeReferred || !leaderMayHelp {
 		return -1
 	}
@@ -139,7 +141,8 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	if op.byID() {
 		topic = im.TopicByID(e.key.id)
 	}
-	// If the topic is a view, Source returns the topic that stores its records. Source and Partition both accept nil.
+	// A view is a topic that filters the records of another. For a view, Source returns that other topic. Source and
+	// Partition both accept nil.
 	p := im.Source(topic).Partition(e.key.index)
 	// Keep the error if this broker is the leader itself, or if its metadata is older than the client's.
 	if p == nil || p.Leader == im.NodeID || p.LeaderEpoch < e.fetch.currentLeaderEpoch {
@@ -148,8 +151,9 @@ func (op *fetchOp) leaderInstead(e *fetchEntry) int32 {
 	return p.Leader
 }
 
-// readsStored reports whether the client is a mirror or a tool that compares replicas. These get the batches as they are
-// stored, including the records that consumers must not see, such as the delayed messages of a queue.
-func (op *fetchOp) readsStored() bool {
+// readsStoredBatches reports whether the client gets the batches as they are stored, including the records that consumers
+// must not see, such as messages whose delivery is delayed. That holds for a tool that compares replicas, and for a mirror,
+// which copies the topic to another cluster.
+func (op *fetchOp) readsStoredBatches() bool {
 	return op.req.ReplicaID == debuggingReplica || op.req.ReplicaID == wire.MirrorReplica
 }

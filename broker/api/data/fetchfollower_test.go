@@ -57,7 +57,7 @@ func TestAWaitingFetchGoesToTheLeaderWhenItsFollowerLeavesTheISR(t *testing.T) {
 		c.req.MaxWaitMillis = 600_000
 		answered := make(chan fetchAnswers, 1)
 		go func() { answered <- c.fetch() }()
-		for deadline := time.Now().Add(time.Minute); f.parked.Parked() == 0 && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(time.Minute); f.parkedFetches.Parked() == 0 && time.Now().Before(deadline); {
 			time.Sleep(time.Millisecond)
 		}
 		f.electInT0(meta.LeaderUnchanged, 2)

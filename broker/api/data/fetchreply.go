@@ -30,14 +30,17 @@ func (op *fetchOp) refuse(code int16) {
 // The records are not copied. They are in op.ranges, each of which refers to memory or to a part of a log file. The response
 // consists of pieces of a pooled buffer with those ranges between them. The connection takes over their references.
 func (op *fetchOp) finish() {
-	// Decide which records the response has. MaxRecordBytes is 0 for a client that is over its quota.
+	// Decide which records the response has. MaxRecordBytes is 0 for a client that is over its quota. Hidden records are
+	// those that consumers must not see, such as the delayed messages of a queue (fetchvisible.go).
 	if op.r.MaxRecordBytes() == 0 {
 		op.withholdRecords()
 	} else if op.scanned.endsHidden {
 		op.skipHiddenEnds() // where only hidden records remain, adds a batch that moves the client past them
 	}
-	if op.full && op.r.MaxRecordBytes() > 0 {
-		op.noteResumePoint() // the connection's next full fetch begins with a partition that did not fit in this response
+	if op.isFullFetch && op.r.MaxRecordBytes() > 0 {
+		// This is a full fetch, not an incremental one. Have the connection's next full fetch begin with a partition that
+		// did not fit in this response.
+		op.noteResumePoint()
 	}
 	// Update the session, the metrics and the quota. A session ID of 0 tells the client that it has no session.
 	sessionID := int32(0)
@@ -45,7 +48,7 @@ func (op *fetchOp) finish() {
 		sessionID = op.session.id
 		op.omitUnchanged()
 	}
-	op.s.fetched.bytes.Add(int64(op.bytes))
+	op.s.fetchStats.bytes.Add(int64(op.bytes))
 	op.r.ChargeRecordBytes(op.bytes)
 
 	buf := bytebufferpool.Get()
@@ -54,18 +57,18 @@ func (op *fetchOp) finish() {
 	op.resp.BeginTopics(op.countTopics())
 	var hints LeaderHints
 	for i := 0; i < len(op.entries); {
-		n, included := op.topicRun(i)
+		runLen, included := op.topicRun(i)
 		if included > 0 {
 			k := op.entries[i].key
 			op.resp.BeginTopic([]byte(k.name), k.id, included)
-			for j := i; j < i+n; j++ {
+			for j := i; j < i+runLen; j++ {
 				if e := op.entries[j]; !e.omitted {
-					op.encode(e, &hints)
+					op.encodePartition(e, &hints)
 				}
 			}
 			op.resp.EndTopic()
 		}
-		i += n
+		i += runLen
 	}
 	op.resp.End(hints.Nodes)
 	buf.B = op.resp.B
@@ -87,8 +90,8 @@ func (op *fetchOp) finish() {
 func (op *fetchOp) omitUnchanged() {
 	op.rotateSession()
 	for _, e := range op.entries {
-		e.omitted = !op.full && !e.mustReport()
-		e.sent = e.state()
+		e.omitted = !op.isFullFetch && !e.mustReport()
+		e.lastSent = e.state()
 	}
 }
 
@@ -117,11 +120,11 @@ func (op *fetchOp) countTopics() (topics int) {
 	return topics
 }
 
-// encode adds one partition to the response, without its records, and counts it in the metrics.
-func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
+// encodePartition adds one partition to the response, without its records, and counts it in the metrics.
+func (op *fetchOp) encodePartition(e *fetchEntry, hints *LeaderHints) {
 	p := wire.FetchPartitionResponse{
 		Index:                e.key.index,
-		ErrorCode:            e.err,
+		ErrorCode:            e.errorCode,
 		HighWatermark:        e.highWatermark,
 		LastStableOffset:     e.lastStable,
 		LogStartOffset:       e.logStart,
@@ -129,7 +132,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 		RecordsBytes:         e.bytes,
 	}
 	// For some errors, a client that reads from a follower gets no error code, and is sent back to the leader instead.
-	if leader := op.leaderInstead(e); leader >= 0 {
+	if leader := op.leaderInsteadOfError(e); leader >= 0 {
 		p.ErrorCode, p.PreferredReadReplica = 0, leader
 	}
 	if e.bytes > 0 {
@@ -158,7 +161,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *LeaderHints) {
 // read_committed consumers. At any isolation level, it also sends one with the errors that it detects before reading
 // the log.
 func (op *fetchOp) listsAborted(e *fetchEntry) bool {
-	switch e.err {
+	switch e.errorCode {
 	case 0:
 		return replication.Isolation(op.req.Isolation) == replication.ReadCommitted
 	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.TopicAuthorizationFailed.Code:
@@ -169,11 +172,12 @@ func (op *fetchOp) listsAborted(e *fetchEntry) bool {
 
 // leaderHint returns the leader of an entry's partition if its epoch is newer than the client's, and otherwise nil.
 func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHint {
-	if op.r.Header.APIVersion < fetchHintSince {
+	if op.r.Header.APIVersion < fetchHintMinVersion {
 		return nil
 	}
 	im := op.s.opts.Metadata.Image()
-	p := im.Source(im.TopicByID(e.key.id)).Partition(e.key.index) // Source resolves a view to the topic with its records
+	// The topic may be a view, which stores no records of its own. Source then returns the topic that stores them.
+	p := im.Source(im.TopicByID(e.key.id)).Partition(e.key.index)
 	if p == nil || p.LeaderEpoch <= e.fetch.currentLeaderEpoch {
 		return nil
 	}
@@ -184,19 +188,19 @@ func (op *fetchOp) leaderHint(hints *LeaderHints, e *fetchEntry) *wire.LeaderHin
 // partition that has records, it notes a split: the position in buf at which they belong. The splits are therefore in the
 // order of the entries with data, and interleave puts the ranges of such an entry at each split.
 func (op *fetchOp) interleave(buf *bytebufferpool.ByteBuffer) {
-	at := 0    // the bytes of buf before at are in op.parts
+	pos := 0   // buf.B[:pos] is in op.parts already
 	entry := 0 // the index of the next entry that may have data
-	for _, s := range op.resp.Splits {
-		op.parts = append(op.parts, server.Part{Bytes: buf.B[at:s.At]})
-		at = s.At
+	for _, split := range op.resp.Splits {
+		op.parts = append(op.parts, server.Part{Bytes: buf.B[pos:split.At]})
+		pos = split.At
 		for op.entries[entry].bytes == 0 {
 			entry++
 		}
 		e := op.entries[entry]
-		for _, x := range op.ranges[e.first : e.first+e.n] {
+		for _, x := range op.ranges[e.firstRange : e.firstRange+e.rangeCount] {
 			op.parts = append(op.parts, server.Part{Bytes: x.Mem, Fd: x.Fd, Off: x.Off, Len: x.Len, Ref: x.Ref})
 		}
 		entry++
 	}
-	op.parts = append(op.parts, server.PooledPart(buf, at))
+	op.parts = append(op.parts, server.PooledPart(buf, pos))
 }

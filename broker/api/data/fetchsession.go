@@ -26,137 +26,139 @@ const (
 	initialEpoch = 0  // a full fetch that may open a session
 )
 
-// continues reports whether the request is an incremental fetch.
-func (op *fetchOp) continues() bool {
+// isIncremental reports whether the request is an incremental fetch.
+func (op *fetchOp) isIncremental() bool {
 	return op.req.SessionEpoch != finalEpoch && op.req.SessionEpoch != initialEpoch
 }
 
 // openSession applies the request to the partitions of its session, if any. It returns a top-level error code, or 0.
 func (op *fetchOp) openSession() int16 {
-	if !op.continues() {
-		op.beginFull()
+	if !op.isIncremental() {
+		op.beginFullFetch()
 		return 0
 	}
 	if op.hasOverlongName() { // the client falls back to a full fetch, which reports the actual error
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	x := op.serving // set by beginFetch, if the session exists
-	if x == nil {
+	sess := op.serving // set by beginFetch, if the session exists
+	if sess == nil {
 		return kerr.FetchSessionIDNotFound.Code
 	}
-	if op.req.SessionEpoch != x.epoch {
+	if op.req.SessionEpoch != sess.epoch {
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	if x.byID != op.byID() {
+	if sess.usesTopicIDs != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
 	// Add, change and forget the entries that the request names.
-	op.fetchSet = &x.partitions
+	op.fetchSet = &sess.partitions
 	op.eachRequested(op.request)
-	size := op.sessionSize(x) // measured first, because forgetting entries does not shrink the map and the lists
+	size := op.sessionSize(sess) // measured first, because forgetting entries does not shrink the map and the lists
 	op.eachForgotten(op.forget)
 	// takeChanged activates the entries whose partitions have changed. Some may be forgotten, so remove those afterwards.
 	op.takeChanged()
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool { return e.forgotten })
 	for _, e := range op.entries {
-		e.hasRole = false // forget the replica's role at the previous fetch, so that only a later change ends this one
+		// A change of the local replica's role ends a fetch. Forget the role that the previous fetch saw, so that only a
+		// change during this fetch counts.
+		e.hasRole = false
 	}
-	x.epoch = nextEpoch(x.epoch)
-	if fits := op.s.sessions.resize(x, size); !fits { // x has outgrown its owner's share of the cache, and was closed
+	sess.epoch = nextEpoch(sess.epoch)
+	if fits := op.s.sessions.resize(sess, size); !fits { // sess has outgrown its owner's share of the cache, and was closed
 		return kerr.FetchSessionIDNotFound.Code
 	}
 	// Close a session that has no partitions left. The request then counts as an empty full fetch, which is answered at once.
 	if len(op.byKey) == 0 {
-		op.s.sessions.close(x.owner, x.id)
-		op.full = true
+		op.s.sessions.close(sess.owner, sess.id)
+		op.isFullFetch = true
 		return 0
 	}
-	op.session = x
+	op.session = sess
 	return 0
 }
 
-// beginFull adds the partitions of a full fetch, in a new session if the client wants one and there is room.
-func (op *fetchOp) beginFull() {
+// beginFullFetch adds the partitions of a full fetch, in a new session if the client wants one and there is room.
+func (op *fetchOp) beginFullFetch() {
 	// A full fetch ends the session that it names.
 	if op.req.SessionID != 0 {
 		op.s.sessions.close(op.sessionOwner(), op.req.SessionID)
 	}
-	op.full = true
+	op.isFullFetch = true
 	// The fetch uses its own set, unless it gets a session.
-	op.fetchSet = &op.own
+	op.fetchSet = &op.ownSet
 	if op.req.SessionEpoch == initialEpoch && !op.hasOverlongName() { // even without partitions, as in Kafka
 		op.serving = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.opts.Now())
 	}
-	x := op.serving
-	if x != nil {
-		op.fetchSet = &x.partitions
+	sess := op.serving
+	if sess != nil {
+		op.fetchSet = &sess.partitions
 	} else if op.byKey == nil { // a pooled op still has the empty map of an earlier fetch
-		op.byKey = make(map[partitionKey]*fetchEntry, op.requestedPartitions())
+		op.byKey = make(map[partitionKey]*fetchEntry, op.countRequestedPartitions())
 	}
 	op.eachRequested(op.request)
-	if x == nil {
+	if sess == nil {
 		return
 	}
 	// If the partitions do not fit in the cache, resize closes the session. The fetch is still served from its entries.
-	if fits := op.s.sessions.resize(x, op.sessionSize(x)); fits {
-		op.session = x
+	if fits := op.s.sessions.resize(sess, op.sessionSize(sess)); fits {
+		op.session = sess
 	}
 }
 
 // leaveSession hands the session to its next fetch. The op must not use its entries afterwards.
 func (op *fetchOp) leaveSession() {
-	if x := op.serving; x != nil {
-		for _, e := range x.partitions.entries {
+	if sess := op.serving; sess != nil {
+		for _, e := range sess.partitions.entries {
 			e.forgetResult()
 		}
-		op.s.sessions.leave(x)
+		op.s.sessions.leave(sess)
 	}
 	op.serving, op.fetchSet = nil, nil
 }
 
 // fetchConditions holds what can change the result of an entry although its partition has not changed. When any condition
 // changes, the session reads all its entries again. The principal's roles and the brokers near the client are conditions
-// too. They are in session.roles and session.nearby, because slices would make this struct incomparable.
+// too. They are in session.roles and session.nearbyBrokers, because slices would make this struct incomparable.
 type fetchConditions struct {
-	image     int64        // the version of the metadata, which includes the ACLs
-	replicas  uint64       // the generation of the replica manager, which applies the metadata later
-	standing  isr.Standing // whether the broker's lease lets its leaders serve
-	conn      uint64       // the ID of the connection, because the client's address and listener matter
-	version   int16        // this and the next two are from the request
-	replicaID int32
-	isolation int8
+	metadataVersion    int64        // the version of the metadata, which includes the ACLs
+	replicasGeneration uint64       // the generation of the replica manager, which applies the metadata later
+	standing           isr.Standing // whether the broker's metadata is known to be current, which decides if leaders serve
+	connID             uint64       // the ID of the connection, because the client's address and listener matter
+	apiVersion         int16        // this and the next two are from the request
+	replicaID          int32
+	isolation          int8
 }
 
-// refresh chooses the entries that the next pass over the partitions reads, and their order. It activates the entries
+// refreshEntries chooses the entries that the next pass over the partitions reads, and their order. It activates the entries
 // whose partitions have changed, or all entries if the fetchConditions have changed.
-func (op *fetchOp) refresh() {
+func (op *fetchOp) refreshEntries() {
 	op.takeChanged()
-	x := op.session
-	if x == nil {
+	sess := op.session
+	if sess == nil {
 		return
 	}
 	roles := op.r.Conn.Principal().Roles // re-authentication may change them
-	now := fetchConditions{
-		image:     op.s.opts.Metadata.Image().Version,
-		replicas:  op.s.opts.Replicas.Generation(),
-		standing:  op.s.opts.Replicas.Standing(),
-		conn:      op.r.Conn.ID(),
-		version:   op.r.Header.APIVersion,
-		replicaID: op.req.ReplicaID,
-		isolation: op.req.Isolation,
+	conditions := fetchConditions{
+		metadataVersion:    op.s.opts.Metadata.Image().Version,
+		replicasGeneration: op.s.opts.Replicas.Generation(),
+		standing:           op.s.opts.Replicas.Standing(),
+		connID:             op.r.Conn.ID(),
+		apiVersion:         op.r.Header.APIVersion,
+		replicaID:          op.req.ReplicaID,
+		isolation:          op.req.Isolation,
 	}
-	if now != x.conditions || !slices.Equal(roles, x.roles) || !slices.Equal(op.nearby.brokers, x.nearby) {
-		x.conditions = now
-		x.roles = roles
-		x.nearby = append(x.nearby[:0], op.nearby.brokers...)
+	if conditions != sess.conditions || !slices.Equal(roles, sess.roles) || !slices.Equal(op.nearby.brokers, sess.nearbyBrokers) {
+		sess.conditions = conditions
+		sess.roles = roles
+		sess.nearbyBrokers = append(sess.nearbyBrokers[:0], op.nearby.brokers...)
 		for _, e := range op.byKey {
 			op.activate(e)
 		}
 	}
-	slices.SortFunc(op.entries, func(a, b *fetchEntry) int { return cmp.Compare(a.order, b.order) })
+	slices.SortFunc(op.entries, func(a, b *fetchEntry) int { return cmp.Compare(a.readOrder, b.readOrder) })
 }
 
-func (op *fetchOp) requestedPartitions() (n int) {
+func (op *fetchOp) countRequestedPartitions() (n int) {
 	for i := range op.req.Topics {
 		n += len(op.req.Topics[i].Partitions)
 	}
@@ -167,15 +169,15 @@ func (op *fetchOp) sessionOwner() sessionOwner {
 	return sessionOwner{op.r.Conn.Principal().Name, op.r.Conn.User()}
 }
 
-// sessionSize returns the memory of x once the partitions of the request have been added to it.
-func (op *fetchOp) sessionSize(x *session) int64 {
+// sessionSize returns the memory of sess, in bytes, once the partitions of the request have been added to it.
+func (op *fetchOp) sessionSize(sess *session) int64 {
 	// The entries of a known topic share its name with the replica manager, but an unknown name is a copy (see
 	// topicName). Once a session has seen an unknown name, all its partitions are charged for one.
 	unknown := func(t wire.FetchTopic) bool { return op.s.opts.Replicas.Topic(t.Name) == nil }
-	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {
-		x.nameBytes = unknownNameBytes
+	if !sess.usesTopicIDs && slices.ContainsFunc(op.req.Topics, unknown) {
+		sess.extraPartitionBytes = unknownNameBytes
 	}
-	return sessionBytes + int64(len(op.byKey))*(sessionPartitionBytes+x.nameBytes)
+	return sessionBytes + int64(len(op.byKey))*(sessionPartitionBytes+sess.extraPartitionBytes)
 }
 
 // byID reports whether the request names topics by ID.
@@ -219,10 +221,16 @@ func (op *fetchOp) topicName(name []byte) string {
 // sentState is what the responses of a session have last said about a partition.
 type sentState struct {
 	highWatermark, logStart int64
-	failed                  bool
+	failed                  bool // the partition had an error code
 }
 
-func (e *fetchEntry) state() sentState { return sentState{e.highWatermark, e.logStart, e.err != 0} }
+// state returns what a response would say about the partition now.
+func (e *fetchEntry) state() sentState {
+	return sentState{e.highWatermark, e.logStart, e.errorCode != 0}
+}
 
-// mustReport reports whether an incremental response must include the partition.
-func (e *fetchEntry) mustReport() bool { return e.bytes > 0 || e.endsFetch() || e.sent != e.state() }
+// mustReport reports whether an incremental response must include the partition: it has records, a final result such as
+// an error, or a state that the client has not been sent.
+func (e *fetchEntry) mustReport() bool {
+	return e.bytes > 0 || e.endsFetch() || e.lastSent != e.state()
+}

@@ -8,8 +8,8 @@ import (
 	"millrace/replication"
 )
 
-// fetchSet holds the partitions of a session, or of one fetch without a session, with one fetchEntry for each. It belongs
-// to the fetch in progress, except for the fields under mu.
+// fetchSet holds the partitions of a fetch session (KIP-227), or of one fetch without a session, with one fetchEntry for
+// each. It belongs to the fetch in progress, except for the fields under mu.
 //
 // Its purpose is that a fetch reads only the partitions that may have something to report, which are the active entries.
 // An idle entry has armed a replication.Trigger, which fires once, at the next change of the partition. That puts the
@@ -18,12 +18,12 @@ import (
 // Invariant: every entry is in entries, is in changed, or is idle with its trigger armed.
 type fetchSet struct {
 	byKey     map[partitionKey]*fetchEntry
-	entries   []*fetchEntry // the active entries, which each pass reads; in a full fetch, all
-	taken     []*fetchEntry // the last result of takeChanged
-	lastOrder uint64        // the highest fetchEntry.order so far
+	entries   []*fetchEntry // the active entries; in a full fetch, all entries are active
+	lastTaken []*fetchEntry // the slice that takeChanged returned last
+	lastOrder uint64        // the highest fetchEntry.readOrder so far
 
-	mu      sync.Mutex    // taken under the locks of partitions
-	changed []*fetchEntry // their triggers have fired
+	mu      sync.Mutex    // guards the two fields below; locked while a partition's lock is held
+	changed []*fetchEntry // the entries whose triggers have fired
 	// parked is the fetch that waits for a change, or nil.
 	parked replication.Watcher
 }
@@ -34,13 +34,14 @@ func (s *fetchSet) request(k partitionKey, p *wire.FetchPartition) {
 	e := s.byKey[k]
 	if e == nil {
 		if n := len(s.entries); n < cap(s.entries) {
-			e = s.entries[:n+1][n] // reuse the entry that reset has left beyond the length, if any
+			// reset leaves zeroed entries in the array, beyond the length of the slice. Reuse the next one, which may be nil.
+			e = s.entries[:n+1][n]
 		}
 		if e == nil {
 			e = new(fetchEntry)
 		}
 		e.set, e.key = s, k
-		e.sent = sentState{highWatermark: -1, logStart: -1} // the client has been told nothing yet
+		e.lastSent = sentState{highWatermark: -1, logStart: -1} // the client has been told nothing yet
 		s.byKey[k] = e
 		s.moveToBack(e)
 	}
@@ -68,7 +69,7 @@ func (s *fetchSet) activate(e *fetchEntry) {
 // moveToBack makes an entry the last that incremental fetches read.
 func (s *fetchSet) moveToBack(e *fetchEntry) {
 	s.lastOrder++
-	e.order = s.lastOrder
+	e.readOrder = s.lastOrder
 }
 
 // Triggered implements replication.TriggerTarget. It runs under the partition's lock, and adds e to the changed entries.
@@ -90,15 +91,15 @@ func (e *fetchEntry) Triggered() replication.Watcher {
 
 // takeChanged activates the entries whose triggers have fired, and returns them. The result is valid until the next call.
 func (s *fetchSet) takeChanged() []*fetchEntry {
-	clear(s.taken) // the two slices swap their arrays below, so drop the references of the previous result
+	clear(s.lastTaken) // the two slices swap their arrays below, so drop the references of the previous result
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.taken, s.changed = s.changed, s.taken[:0]
-	for _, e := range s.taken {
+	s.lastTaken, s.changed = s.changed, s.lastTaken[:0]
+	for _, e := range s.lastTaken {
 		e.changed = false
 		s.activate(e)
 	}
-	return s.taken
+	return s.lastTaken
 }
 
 // setParked sets the fetch that a change wakes, or nil. It reports whether there are changes already.
@@ -122,7 +123,7 @@ func (e *fetchEntry) watch() {
 }
 
 // deactivateIdle deactivates the entries that have nothing to report. They are not read again until their partitions or
-// the session's fetchConditions change. It must follow a pass that has read all active entries.
+// the session's fetchConditions change. The fetch must have read all active entries before this call.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {
 		if op.staysActive(e) {
@@ -140,9 +141,9 @@ func (op *fetchOp) staysActive(e *fetchEntry) bool {
 	switch {
 	case e.mustReport(): // the response has to include it
 		return true
-	case e.fetch.fetchOffset < op.bound(e): // it has records, whatever has kept them out of the response
+	case e.fetch.fetchOffset < op.visibleEnd(e): // it has records, whatever has kept them out of the response
 		return true
-	case e.search.skippedBy > 0: // its fetch offset was raised past deleted records, which holds only for this fetch
+	case e.search.skippedOffsets > 0: // its fetch offset was raised past deleted records, which holds only for this fetch
 		return true
 	}
 	return e.awaitsFollower // a follower near the client may become the preferred replica, which fires no trigger

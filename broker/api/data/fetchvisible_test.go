@@ -82,9 +82,9 @@ func TestReadingATopicWithoutFeaturesDoesNotAllocate(t *testing.T) {
 		if err := op.collect(false); err != nil || op.bytes == 0 {
 			t.Fatalf("read %d bytes: %v", op.bytes, err)
 		}
-		op.release()
+		op.releaseRanges()
 	})
-	if allocs > 0 || op.entries[0].search.scanned {
+	if allocs > 0 || op.entries[0].search.wasScanned {
 		t.Errorf("%v allocations and %+v", allocs, op.scanned)
 	}
 }
@@ -113,7 +113,7 @@ func TestADelayedRecordIsHiddenBeforeTheBrokerKnowsOfTheFeature(t *testing.T) {
 				return nil
 			})
 		})
-		op.release()
+		op.releaseRanges()
 		if err != nil || !slices.Equal(values, []string{"now"}) {
 			t.Errorf("isolation level %d: got %q, %v", isolation, values, err)
 		}
@@ -122,7 +122,7 @@ func TestADelayedRecordIsHiddenBeforeTheBrokerKnowsOfTheFeature(t *testing.T) {
 
 func TestAClientThatDoesNotReadGetsNoFurtherCopiesButOthersDo(t *testing.T) {
 	f := newFixture(t, nil)
-	f.copies.limit = 1
+	f.copyBudget.limitBytes = 1
 	fillShards(t, f, true, 2, 100)
 	read := func(conn *server.Conn) *fetchOp {
 		op := fetchFromStart(f, conn, "t")
@@ -134,10 +134,10 @@ func TestAClientThatDoesNotReadGetsNoFurtherCopiesButOthersDo(t *testing.T) {
 	if first.bytes == 0 || second.bytes > 0 || other.bytes == 0 {
 		t.Errorf("the fetches have %d, %d and %d bytes", first.bytes, second.bytes, other.bytes)
 	}
-	first.release()
-	other.release()
-	if f.copies.total != 0 || len(f.copies.byConn) > 0 {
-		t.Errorf("%d bytes are still charged", f.copies.total)
+	first.releaseRanges()
+	other.releaseRanges()
+	if f.copyBudget.heldBytes != 0 || len(f.copyBudget.heldByConn) > 0 {
+		t.Errorf("%d bytes are still charged", f.copyBudget.heldBytes)
 	}
 }
 
@@ -149,7 +149,7 @@ func BenchmarkFilterThatKeepsOnePercent(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		_ = op.collect(true)
-		op.release()
+		op.releaseRanges()
 	}
 	b.ReportMetric(float64(b.N*batches*records)/b.Elapsed().Seconds(), "records/s")
 }

@@ -24,10 +24,10 @@ type fetchWait struct {
 	conn *server.Conn
 	op   *fetchOp // used only on the event loop; nil when the wait is over
 	// posted is set while the fetchWait is queued on the event loop, so that many wake-ups cause one Run.
-	posted      atomic.Bool
-	timer       *time.Timer
-	cancelClose func()
-	cancelAwait func() // nil unless the fetch waits for a schema; see watchAwaited
+	posted           atomic.Bool
+	timer            *time.Timer // wakes the fetch at its deadline
+	cancelCloseWake  func()      // cancels the wake-up for a closed connection
+	cancelSchemaWake func()      // cancels the wake-up of wakeAfterSchemaLookup; nil unless the fetch waits for a schema
 }
 
 // Advanced implements replication.Watcher.
@@ -51,10 +51,10 @@ func (w *fetchWait) Run() {
 // shutting down.
 func (op *fetchOp) park() bool {
 	left := time.Until(op.deadline)
-	if left <= 0 || op.s.parked.Closed() {
+	if left <= 0 || op.s.parkedFetches.Closed() {
 		return false
 	}
-	op.release() // drops the records that the last pass has found
+	op.releaseRanges() // drops the records that the last pass has found
 	// The timing statistics leave out the wait.
 	age := op.deadline.Sub(op.r.Arrived) - left // the time since the request arrived, without another clock read
 	op.r.EnterAt(server.PhaseIdle, age)
@@ -62,11 +62,11 @@ func (op *fetchOp) park() bool {
 	op.wait = w
 	op.hiding.hasParked = true
 	op.watchAll()
-	if awaitsSchema := op.scanned.awaitsVerdict; awaitsSchema {
-		w.watchAwaited(op.entries)
+	if op.scanned.awaitsSchema {
+		w.wakeAfterSchemaLookup(op.entries)
 	}
-	w.timer = op.s.parked.Park(left, w.wake)
-	w.cancelClose = w.conn.OnClose(w.wake)
+	w.timer = op.s.parkedFetches.Park(left, w.wake)
+	w.cancelCloseWake = w.conn.OnClose(w.wake)
 	op.awaitChange()
 	return true
 }
@@ -80,10 +80,10 @@ func (op *fetchOp) awaitChange() {
 }
 
 // watchAll arms the trigger of every active entry, so that a change of its partition is noticed. It must follow a
-// complete pass. An incremental fetch first makes the entries idle that have nothing to report, so that later passes skip
-// them.
+// complete pass. In an incremental fetch, the entries that have nothing to report become idle first, so that later
+// passes skip them.
 func (op *fetchOp) watchAll() {
-	if !op.full { // the fetch is incremental
+	if !op.isFullFetch { // an incremental fetch (KIP-227)
 		op.deactivateIdle()
 	}
 	for _, e := range op.entries {
@@ -95,11 +95,11 @@ func (op *fetchOp) watchAll() {
 func (w *fetchWait) end() {
 	w.op.r.Enter(server.PhaseQueue)
 	w.op.setParked(nil)
-	w.op.s.parked.Leave(w.timer)
+	w.op.s.parkedFetches.Leave(w.timer)
 	w.op.wait, w.op = nil, nil
-	w.cancelClose()
-	if w.cancelAwait != nil {
-		w.cancelAwait()
+	w.cancelCloseWake()
+	if w.cancelSchemaWake != nil {
+		w.cancelSchemaWake()
 	}
 }
 
@@ -110,9 +110,9 @@ func (op *fetchOp) resume() {
 		op.abandon()
 		return
 	}
-	if !time.Now().Before(op.deadline) || op.s.parked.Closed() { // respond with whatever is available
+	if !time.Now().Before(op.deadline) || op.s.parkedFetches.Closed() { // respond with whatever is available
 		op.wait.end()
-		op.deadline = time.Time{} // step reads and responds, and without a deadline cannot park again
+		op.deadline = time.Time{} // keeps op.step, which reads and responds, from parking again
 		op.step()
 		return
 	}
@@ -123,14 +123,14 @@ func (op *fetchOp) resume() {
 	}
 	err := op.collect(false /* block */)
 	switch {
-	case err != nil: // a partition needs the disk or a scan, which would block the event loop
+	case err != nil: // a partition needs the disk or a scan of its records, which would block the event loop
 		op.wait.end()
 		op.startColdRead() // continues the fetch off the event loop
 	case op.satisfied():
 		op.wait.end()
 		op.finish()
 	default: // still too little data
-		op.release()
+		op.releaseRanges()
 		op.watchAll()
 		op.awaitChange()
 	}
@@ -141,14 +141,16 @@ func (op *fetchOp) resume() {
 // and a complete pass each time would monopolize the event loop.
 func (op *fetchOp) mayComplete(changed []*fetchEntry) bool {
 	// The wake-up may have a cause other than new records, such as the arrival of a schema that a view's filter needs.
-	otherCause := len(changed) == 0 || op.scanned.awaitsVerdict
-	if otherCause || 2*len(changed) >= len(op.entries) { // with so many changes, a complete pass costs little more
+	otherCause := len(changed) == 0 || op.scanned.awaitsSchema
+	halfChanged := 2*len(changed) >= len(op.entries) // a complete pass then costs at most twice as much as the loop below
+	if otherCause || halfChanged {
 		return true
 	}
-	defer op.release()
-	// The previous pass has released its ranges, so its counts of open files and its limits no longer apply.
-	op.files, op.outOfFiles = 0, false
-	op.limited = false
+	defer op.releaseRanges()
+	// The previous pass has released the records that it found. Its count of open files, and the limits that it has
+	// reached, therefore no longer apply.
+	op.fileRanges, op.outOfFiles = 0, false
+	op.hasMoreData = false
 	for _, e := range changed {
 		op.bytes -= e.bytes
 		err := op.read(e, false /* block */)

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The first versions whose responses name the current leader and its address (KIP-951).
+// A leader hint tells a client that has asked the wrong broker which broker leads the partition (KIP-951). These are the
+// first versions of Produce and Fetch whose responses have the hint and the leader's address.
 const (
-	produceHintSince = 10
-	fetchHintSince   = 16
+	produceHintMinVersion = 10
+	fetchHintMinVersion   = 16
 )
 
 // LeaderHints collects the addresses of the leaders that one response names. A partition's hint has only the leader's ID
@@ -34,7 +35,8 @@ func (h *LeaderHints) Add(im *meta.Image, p *meta.Partition, l *server.Listener)
 	return &wire.LeaderHint{LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch}
 }
 
-// endpoint returns the address at which a client of the listener reaches a broker.
+// endpoint returns the address at which a client of the listener reaches the broker with the given ID. ok is false if the
+// broker is unknown, or has no such address.
 func endpoint(im *meta.Image, id int32, l *server.Listener) (node wire.NodeEndpoint, ok bool) {
 	b, ok := im.Broker(id)
 	if !ok {

@@ -35,8 +35,8 @@ var specialTimestampVersions = map[int64]int16{
 	latestTimestamp: 0, earliestTimestamp: 0, maxTimestamp: 7, earliestLocalTimestamp: 8, latestTieredTimestamp: 9, earliestPendingUpload: 11,
 }
 
-// offsetNotAvailableSince is the first ListOffsets version whose clients know OFFSET_NOT_AVAILABLE (KIP-207).
-const offsetNotAvailableSince = 5
+// offsetNotAvailableMinVersion is the first ListOffsets version whose clients know OFFSET_NOT_AVAILABLE (KIP-207).
+const offsetNotAvailableMinVersion = 5
 
 // noOffset is the result of a search that has found nothing.
 var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
@@ -44,9 +44,9 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	// A search by timestamp decompresses batches in a slot, which bounds their memory. With a NonBlocking slot, a search that
-	// needs tiered storage starts to load the records, and fails with ErrTierBusy instead of waiting. It is repeated below, so
-	// the records of all partitions load in parallel.
+	// A search by timestamp decompresses batches, and needs a slot for that, which bounds their memory. With a NonBlocking
+	// slot, a search that needs tiered storage starts to load the records, and fails with ErrTierBusy instead of waiting.
+	// Such searches are repeated at the end of this function, so the records of all partitions load in parallel.
 	var slot batch.Slot = replication.NonBlocking{Slot: new(s.opts.Slots.For(c.Context(), c))}
 	// Count how often the request names each partition, and then merge the repetitions.
 	mentions := map[meta.TopicPartition]int{}
@@ -83,7 +83,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	}
 	// Repeat the pending searches, within one time limit for all. A partition that is still pending at the end keeps the
 	// REQUEST_TIMED_OUT that answerOffset has set.
-	deadline := time.Now().Add(tierSearchWait)
+	deadline := time.Now().Add(tierSearchTimeout)
 	for round := 0; len(pending) > 0 && time.Now().Before(deadline); round++ {
 		if !wait.Sleep(c.Context().Done(), tierSearchBackoff.Delay(round)) {
 			break // the client has gone
@@ -96,8 +96,8 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	return resp
 }
 
-// tierSearchWait is how long a ListOffsets request waits for the remote store.
-const tierSearchWait = 5 * time.Second
+// tierSearchTimeout is how long a ListOffsets request waits for the remote store.
+const tierSearchTimeout = 5 * time.Second
 
 var tierSearchBackoff = wait.Backoff{First: time.Millisecond, Max: 25 * time.Millisecond}
 
@@ -108,7 +108,7 @@ func (s *Service) answerOffset(
 ) (awaitsTier bool) {
 	err := s.listOffset(slot, req, name, q, out)
 	out.ErrorCode = ErrorCode(err)
-	if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableSince {
+	if out.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableMinVersion {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 	}
 	return err == replication.ErrTierBusy
@@ -123,13 +123,14 @@ func (s *Service) listOffset(
 	if err != nil {
 		return err
 	}
-	since, special := specialTimestampVersions[q.Timestamp]
-	supportedSpecial := special && req.Version >= since
+	minVersion, special := specialTimestampVersions[q.Timestamp]
+	supportedSpecial := special && req.Version >= minVersion
 	if q.Timestamp < 0 && !supportedSpecial {
 		return kerr.UnsupportedVersion
 	}
-	// A partition without a leader still tells tools (replica ID -2) where its log ends, so that the operator can compare
-	// the replicas before an unclean election. The epoch is that of the last record, which the election compares too.
+	// A tool sends the replica ID debuggingReplica (-2). It is told where the log ends even if the partition has no leader, so
+	// that the operator can compare the replicas before an unclean election. The response has the leader epoch of the last
+	// record, because the election compares that epoch too.
 	if req.ReplicaID == debuggingReplica && q.Timestamp == latestTimestamp && p.State().Leader == isr.NoLeader {
 		if report, ok := p.LogReport(election.LogQuery{}); ok {
 			out.Offset, out.LeaderEpoch = report.EndOffset, int32(report.LastEpoch)
@@ -137,7 +138,8 @@ func (s *Service) listOffset(
 		}
 	}
 	epoch := p.LeaderEpoch()
-	// The request may see the offsets below bound. A new leader's bound is not settled until its high watermark has caught up.
+	// The request may see the offsets below bound. settled is false while a new leader's high watermark may still be below
+	// the one that an earlier leader has announced.
 	bound, settled, err := visibleEnd(p, req, q.CurrentLeaderEpoch)
 	if err != nil {
 		return err
@@ -195,11 +197,11 @@ func tieredOffset(p *replication.Partition, timestamp int64) segment.TimestampOf
 		return found
 	}
 	// The store has the offsets [t.Start, t.End). They count only if it serves consumers, and is not just a backup.
-	uploaded := t.Serves && t.Start < t.End
+	hasTieredRecords := t.Serves && t.Start < t.End
 	switch {
-	case timestamp == latestTieredTimestamp && uploaded:
+	case timestamp == latestTieredTimestamp && hasTieredRecords:
 		found.Offset, found.LeaderEpoch = t.End-1, int32(t.LastEpoch)
-	case timestamp == earliestPendingUpload && uploaded:
+	case timestamp == earliestPendingUpload && hasTieredRecords:
 		found.Offset, found.LeaderEpoch = t.End, p.Log().EpochForOffset(t.End)
 	case timestamp == earliestPendingUpload && o.LogStart < o.LogEnd: // the whole log counts as pending
 		found.Offset, found.LeaderEpoch = o.LogStart, p.Log().EpochForOffset(o.LogStart)
@@ -245,8 +247,8 @@ func (s *Service) searchTimestamp(
 	if err != nil || found.Offset < p.HighWatermark() || req.ReplicaID == debuggingReplica {
 		return found, p.ReadError(err)
 	}
-	// The record with the largest timestamp is often still being written. Without the wait, a busy partition would
-	// appear to have no such record.
+	// The record with the largest timestamp is often not committed yet. Wait until the high watermark has passed it, or a
+	// busy partition would appear to have no such record.
 	ctx, cancel := context.WithTimeout(s.serving, maxCommitWait)
 	defer cancel()
 	if err = p.AwaitHighWatermark(ctx, epoch, found.Offset+1); errors.Is(err, context.DeadlineExceeded) {

@@ -24,7 +24,7 @@ func TestAUserWhoInventsProducersDoesNotKeepOutThoseOfAnother(t *testing.T) {
 		}
 		r := &server.Request{Conn: &server.Conn{}, Header: wire.RequestHeader{APIVersion: 9}, Arrived: time.Now()}
 		r.Conn.SetPrincipal(server.Principal{Name: user, Mechanism: "PLAIN"})
-		op := &produceOp{s: f.Service, checker: f.newChecker(), r: r, mayBlock: true}
+		op := &produceOp{s: f.Service, checker: f.newCheckSession(), r: r, mayBlock: true}
 		op.req = wire.ProduceRequest{Acks: 1, TimeoutMs: 60_000, Topics: []wire.ProduceTopic{
 			{Name: []byte("t"), Partitions: []wire.ProducePartition{{Records: b}}},
 		}}

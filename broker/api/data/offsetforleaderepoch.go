@@ -27,9 +27,9 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 				err = checkEpochLookup(partition, req.ReplicaID, p.CurrentLeaderEpoch, p.LeaderEpoch)
 			}
 			if err == nil {
-				rp.LeaderEpoch, rp.EndOffset = endOfEpoch(partition, p.LeaderEpoch)
-				// endOfEpoch knows only the local log, but an old epoch may end in tiered storage.
-				// Partition.EndOffsetForEpoch looks there too.
+				rp.LeaderEpoch, rp.EndOffset = localEndOfEpoch(partition, p.LeaderEpoch)
+				// An old epoch may end in tiered storage. If the partition has any, repeat the lookup with
+				// Partition.EndOffsetForEpoch, which looks there too.
 				if rp.LeaderEpoch >= 0 && partition.Tier() != nil && time.Now().Before(deadline) {
 					rp.LeaderEpoch, rp.EndOffset = partition.EndOffsetForEpoch(p.LeaderEpoch)
 				}
@@ -42,20 +42,20 @@ func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeade
 	return resp
 }
 
-// checkEpochLookup returns nil if this replica may tell a client where the requested epoch ends. current is the leader
-// epoch that the client believes the partition to have.
-func checkEpochLookup(p *replication.Partition, replicaID, current, requested int32) error {
+// checkEpochLookup returns nil if this replica may tell a client where the requested epoch ends. currentEpoch is the
+// leader epoch that the client believes the partition to have.
+func checkEpochLookup(p *replication.Partition, replicaID, currentEpoch, requestedEpoch int32) error {
 	// A tool that compares replicas may ask a follower. Everybody else needs the leader.
 	var err error
 	if replicaID == wire.VerifyingReplica {
-		err = p.CheckInspection(current)
+		err = p.CheckInspection(currentEpoch)
 	} else {
-		err = p.CheckLeaderEpoch(current)
+		err = p.CheckLeaderEpoch(currentEpoch)
 	}
 	if err != nil {
 		return err
 	}
-	if requested > p.LeaderEpoch() {
+	if requestedEpoch > p.LeaderEpoch() {
 		// The client has seen a newer epoch than this replica. CheckLogEnd fails if another broker may have taken over, so
 		// that the client looks for the new leader.
 		return p.CheckLogEnd()
@@ -63,10 +63,10 @@ func checkEpochLookup(p *replication.Partition, replicaID, current, requested in
 	return nil
 }
 
-// endOfEpoch returns the largest epoch that is not above the requested one, and its end offset. The current epoch ends
+// localEndOfEpoch returns the largest epoch that is not above the requested one, and its end offset. The current epoch ends
 // at the log end offset. The result is -1, -1 if the log has no such epoch, or if the requested epoch is newer than all
 // that the log knows.
-func endOfEpoch(p *replication.Partition, requested int32) (epoch int32, end int64) {
+func localEndOfEpoch(p *replication.Partition, requested int32) (epoch int32, end int64) {
 	if requested > p.Log().LeaderEpoch() {
 		return -1, -1
 	}

@@ -34,16 +34,16 @@ type produceCounters struct {
 type produceOp struct {
 	wait.Links[produceOp] // the op's place in ackWait.list while it waits for acknowledgements; guarded by that list's lock
 
-	s         *Service
-	r         *server.Request
-	req       wire.ProduceRequest
-	results   []produceResult // one for each partition of the request, in request order
-	appended  int             // the number of results whose batch has been appended or refused, and so the next slot
-	explained int             // the number of per-record errors so far, of which a response explains at most maxExplained
-	checker   *checkSession   // validates the batches; stays with the op in the pool
-	checked   checkedBatch    // the batch at which the call on the event loop has stopped, if it was validated there
-	current   producedTopic   // the topic that was last looked up and authorized
-	names     []byte          // backs the topic names after the frame has been freed
+	s            *Service
+	r            *server.Request
+	req          wire.ProduceRequest
+	results      []produceResult // one for each partition of the request, in request order
+	nextSlot     int             // the batches of all lower slots have been appended or refused
+	recordErrors int             // counts the errors of single records; a response lists at most maxRecordErrors
+	checker      *checkSession   // validates the batches; stays with the op in the pool
+	checked      checkedBatch    // the batch that was validated on the event loop but could not be appended there
+	current      producedTopic   // the topic that was last looked up and authorized
+	topicNames   []byte          // holds the topic names once the request's buffer has been freed
 
 	refusal       error          // why no batch of the request is appended, or nil
 	verifications []verification // indexed like results; nil until the transaction coordinator is asked
@@ -65,8 +65,8 @@ type checkedBatch struct {
 	batch batch.Batch
 }
 
-// of returns the batch if it belongs to the slot, and otherwise nil.
-func (c *checkedBatch) of(slot int) batch.Batch {
+// forSlot returns the batch if it belongs to the slot, and otherwise nil.
+func (c *checkedBatch) forSlot(slot int) batch.Batch {
 	if c.slot != slot {
 		return nil
 	}
@@ -76,15 +76,15 @@ func (c *checkedBatch) of(slot int) batch.Batch {
 // produceResult is the outcome for one partition. Appended writes ackErr, Stored writes storedAt, and appendAll writes
 // the other fields, possibly at the same time. finish reads them only once produceOp.pending is zero, so no lock is needed.
 type produceResult struct {
-	err          int16
+	err          int16 // the error code for the response
 	baseOffset   int64
 	appendTimeMs int64
 	logStart     int64
 	message      string
-	records      []batch.RecordError
+	recordErrors []batch.RecordError
 	partition    *replication.Partition // nil unless the batch was appended
 	ackErr       error                  // why the appended batch was not acknowledged
-	cause        error                  // why the batch was not appended, if its log was known
+	cause        error                  // why the validation or the log refused the batch
 	storedAt     time.Duration          // the request's age when the batch began to wait only for followers, or 0
 }
 
@@ -92,7 +92,7 @@ type produceResult struct {
 // when every batch has been acknowledged or has timed out.
 //
 // With mayBlock set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
-// that must be decompressed, recompressed or checked by slow Rules, or that has to wait for memory, its log or the
+// that is slow to validate, for example because it must be decompressed, or that has to wait for memory, its log or the
 // transaction coordinator. The caller must then call it again on another goroutine with mayBlock set to true, and it
 // continues with that batch.
 func (s *Service) BeginProduce(r *server.Request, mayBlock bool) bool {
@@ -111,15 +111,15 @@ func (s *Service) BeginProduce(r *server.Request, mayBlock bool) bool {
 	op.mayBlock = mayBlock
 	// Off the event loop, validation may be expensive. Its work is charged to the client.
 	if mayBlock {
-		op.chargeChecks()
+		op.chargeChecksToClient()
 	}
 	if !op.appendAll() {
 		return false
 	}
 	// The logs have copied the batches, so the request's buffer (its frame) can be freed before the wait for the disk.
-	op.keepNames()
+	op.keepTopicNames()
 	r.FreeFrame()
-	// One count of pending is this goroutine's. Any further one is an outstanding acknowledgement, which needs a timeout.
+	// op.pending includes 1 for this goroutine. A higher value means outstanding acknowledgements, which need a timeout.
 	if op.pending.Load() > 1 {
 		r.Enter(server.PhaseDisk)
 		s.ackWaits.add(op)
@@ -156,14 +156,14 @@ func (op *produceOp) requestedPartitions() (n int) {
 
 // begin prepares the results, and makes the checks that can refuse all batches of the request.
 func (op *produceOp) begin() {
-	op.s.produced.requests.Add(1)
+	op.s.produceStats.requests.Add(1)
 	n := op.requestedPartitions()
 	if cap(op.results) < n {
 		op.results = make([]produceResult, n)
 	}
 	op.results = op.results[:n]
-	op.appended, op.explained = 0, 0
-	op.pending.Store(1) // the count of the goroutine that appends
+	op.nextSlot, op.recordErrors = 0, 0
+	op.pending.Store(1) // for the goroutine that appends
 	op.refusal = op.checkTransactional()
 	invalidAcks := op.req.Acks < -1 || op.req.Acks > 1
 	if op.refusal == nil && invalidAcks {
@@ -171,17 +171,17 @@ func (op *produceOp) begin() {
 	}
 }
 
-// keepNames copies the topic names, which the response repeats, and drops all other references to the frame.
-func (op *produceOp) keepNames() {
-	op.names = op.names[:0]
+// keepTopicNames copies the topic names, which the response repeats, and drops all other references to the frame.
+func (op *produceOp) keepTopicNames() {
+	op.topicNames = op.topicNames[:0]
 	for i := range op.req.Topics {
-		op.names = append(op.names, op.req.Topics[i].Name...)
+		op.topicNames = append(op.topicNames, op.req.Topics[i].Name...)
 	}
 	at := 0
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]
 		n := len(t.Name)
-		t.Name = op.names[at : at+n]
+		t.Name = op.topicNames[at : at+n]
 		at += n
 		for j := range t.Partitions {
 			t.Partitions[j].Records = nil
@@ -197,11 +197,11 @@ func (op *produceOp) appendAll() bool {
 	for i := range op.req.Topics {
 		requested := &op.req.Topics[i]
 		for j := range requested.Partitions {
-			if slot == op.appended { // earlier slots were done by the call on the event loop
+			if slot == op.nextSlot { // earlier slots were done by the call on the event loop
 				if !op.appendOne(requested, &requested.Partitions[j], slot) {
 					return false
 				}
-				op.appended++
+				op.nextSlot++
 			}
 			slot++
 		}
@@ -218,7 +218,7 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	if op.refusal != nil {
 		err = op.refusal
 	}
-	if err == kerr.InvalidProducerIDMapping { // from checkTransactional, by way of op.refusal
+	if err == kerr.InvalidProducerIDMapping { // op.refusal has this error from checkTransactional
 		res.message = "the transactional batches of one request must have the same producer ID and epoch"
 	}
 	if err == replica.ErrOpening {
@@ -229,13 +229,13 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		}
 		t, p, err = op.awaitOpen(requested, in.Index)
 	}
-	// A view has no partitions of its own, so the lookup fails for it.
+	// A view is a read-only topic that shows the records of another. It has no partitions of its own, so the lookup fails.
 	if err == replica.ErrUnknownPartition && t.Config().ViewSource != "" {
 		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
 	}
 	if err == nil {
 		err = op.checkWritable(t)
-		if err != nil && err != kerr.InvalidTopicException { // the refusal of an internal topic is only a code
+		if err != nil && err != kerr.InvalidTopicException { // a write to an internal topic gets a code but no message
 			res.message = err.Error()
 		}
 	}
@@ -250,12 +250,12 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	}
 
 	// The batch was refused. If it is out of order only because the producer's previous batch got a transient error,
-	// review replaces res.err with that error.
+	// refusals.recordOrRewrite replaces the error code with that transient error, which the producer retries.
 	if p != nil {
-		op.s.refusals.review(p.ID(), in.Records, res)
+		op.s.refusals.recordOrRewrite(p.ID(), in.Records, res)
 	}
 	if res.err != 0 {
-		op.s.produced.rejected.add(res.err, res.cause)
+		op.s.produceStats.rejected.add(res.err, res.cause)
 		op.logRejected(t, requested, in.Index, res)
 	}
 	mayAcceptSoon := res.err == kerr.NotLeaderForPartition.Code || res.err == kerr.NotEnoughReplicas.Code
@@ -287,8 +287,10 @@ func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 // returns replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil
 // despite an error.
 func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
-	t, err = op.current.topic, op.current.ifUnknown // this error remains only if t is nil
-	if t != nil {
+	t = op.current.topic
+	if t == nil {
+		err = op.current.unknownErr
+	} else {
 		p, err = t.Lookup(index)
 	}
 	if err == nil && p.IsLeader() {
@@ -298,8 +300,8 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 	// the manager applies it, so the client may know more than the manager. If the image has the partition, it decides.
 	im := op.s.opts.Metadata.Image()
 	if listed := op.partitionIn(im, op.current.requested, index); listed != nil {
-		isNew := t == nil || err == replica.ErrUnknownPartition
-		if isNew || (err == nil && op.willLeadInNewEpoch(p, im, listed)) {
+		unknownToManager := t == nil || err == replica.ErrUnknownPartition
+		if unknownToManager || (err == nil && op.willLeadInNewEpoch(p, im, listed)) {
 			err = replica.ErrOpening
 		}
 		if err == replica.ErrOpening && listed.Leader != im.NodeID {
@@ -348,7 +350,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	defer op.checker.Release() // ends the checks that checkWritable has begun
 	res := &op.results[slot]
 	// Validate the batch, unless the call on the event loop has done so.
-	b := op.checked.of(slot)
+	b := op.checked.forSlot(slot)
 	if b == nil {
 		var err error
 		b, err = op.check(t, in, res)
@@ -385,9 +387,9 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	if b.IsLogAppendTime() {
 		res.appendTimeMs = b.MaxTimestamp()
 	}
-	op.s.produced.batches.Add(1)
-	op.s.produced.records.Add(int64(b.Count()))
-	op.s.produced.bytes.Add(int64(len(b)))
+	op.s.produceStats.batches.Add(1)
+	op.s.produceStats.records.Add(int64(b.Count()))
+	op.s.produceStats.bytes.Add(int64(len(b)))
 	op.s.opts.Traffic.Produced(p.Topic, &t.Produced, int(b.Count()), len(b))
 	op.r.NoteTopic(p.Topic)
 	return true
@@ -401,14 +403,15 @@ func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (
 	return op.appendWithRules(p, b, segment.TxnRules{}, slot)
 }
 
-// checkWritable refuses writes to mirrored topics and to internal topics, and then has op.checker begin the checks of a
-// batch. Kafka lets the client ID __admin_client write to internal topics. This broker does not, because any client can
-// claim that ID.
+// checkWritable refuses writes to internal topics, and to mirrored topics, which are copies from another cluster. For any other
+// topic it has op.checker begin the checks of a batch.
+//
+// Kafka lets the client ID __admin_client write to internal topics. This broker does not, because any client can claim that ID.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
 	cfg := t.Config()
-	// The log of a mirrored topic refuses the append too, but a transactional batch is verified before the append. The
-	// verification would compare the batch's producer with the producers that were copied from the source cluster. So the
-	// batch is refused here already.
+	// The log of a mirrored topic would refuse the append too, but that is too late for a transactional batch, which is
+	// verified first. The verification would compare the batch's producer with unrelated producers, which were copied from
+	// the source cluster.
 	if refusal := t.Refusal(); refusal.RefusesAll() {
 		return refusal.Err
 	}
@@ -448,23 +451,23 @@ func (op *produceOp) Run() { op.finish() }
 // replicated.
 func (op *produceOp) Stored(slot int) { op.results[slot].storedAt = time.Since(op.r.Arrived) }
 
-// splitWait divides the wait for acknowledgements into a disk phase and a replication phase, for the request's timing
+// splitWaitPhases divides the wait for acknowledgements into a disk phase and a replication phase, for the request's timing
 // statistics. The replication phase begins when this broker has stored the last batch.
-func (op *produceOp) splitWait() {
-	var last time.Duration
+func (op *produceOp) splitWaitPhases() {
+	var lastStoredAt time.Duration
 	for i := range op.results {
 		res := &op.results[i]
 		if res.ackErr != nil && res.storedAt == 0 {
 			return // the batch was never stored
 		}
-		last = max(last, res.storedAt)
+		lastStoredAt = max(lastStoredAt, res.storedAt)
 	}
-	if last > 0 {
-		op.r.EnterAt(server.PhaseReplication, last)
+	if lastStoredAt > 0 {
+		op.r.EnterAt(server.PhaseReplication, lastStoredAt)
 	}
 }
 
-// release drops one count of pending, and sends the response if that was the last. The op must not be used afterwards.
+// release decrements op.pending, and sends the response if that brings it to zero. The op must not be used afterwards.
 func (op *produceOp) release() {
 	if op.pending.Add(-1) == 0 {
 		op.endedAt = time.Since(op.r.Arrived)
@@ -475,9 +478,10 @@ func (op *produceOp) release() {
 // finish sends the response. With acks=0 there is none, and closing the connection is the only way to report an error.
 func (op *produceOp) finish() {
 	op.s.ackWaits.remove(op)
-	op.splitWait()
+	op.splitWaitPhases()
 	op.r.EnterAt(server.PhaseQueue, op.endedAt) // for the timing statistics: since then the op has only waited for this call
-	r, failed := op.r, false
+	r := op.r                                   // op.free clears the field
+	failed := false
 	for i := range op.results {
 		res := &op.results[i]
 		// With acks=0 a slow acknowledgement is not an error: the batch is in the log, and nothing more was promised.

@@ -36,7 +36,7 @@ func TestABatchForAPartitionThatIsBeingAddedWaitsForIt(t *testing.T) {
 // waitsForCreation sends a batch for a partition that is in the metadata but has not been opened.
 func waitsForCreation(t *testing.T, f *fixture) {
 	apply := f.publish(t, "t", 2)
-	op := &produceOp{s: f.Service, checker: f.newChecker(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}, Arrived: time.Now().Add(time.Hour)}}
+	op := &produceOp{s: f.Service, checker: f.newCheckSession(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}, Arrived: time.Now().Add(time.Hour)}}
 	op.req = wire.ProduceRequest{Acks: -1, TimeoutMs: 60_000, Topics: []wire.ProduceTopic{
 		{Name: []byte("t"), Partitions: []wire.ProducePartition{{Index: 1, Records: oneRecord(t, "first")}}},
 	}}
@@ -73,7 +73,7 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 	}
 	f := newFixture(t, nil)
 	f.publish(t, "t", 1)()
-	op := &produceOp{s: f.Service, checker: f.newChecker(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}}
+	op := &produceOp{s: f.Service, checker: f.newCheckSession(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}}
 	if err := op.checkWritable(f.opts.Replicas.Topic([]byte("t"))); err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +83,9 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 		if _, err := op.check(f.opts.Replicas.Topic([]byte("t")), &wire.ProducePartition{Records: b}, &res); err == nil {
 			t.Fatal("accepted")
 		}
-		told += len(res.records)
+		told += len(res.recordErrors)
 	}
-	if told == 0 || told > maxExplained {
+	if told == 0 || told > maxRecordErrors {
 		t.Errorf("%d records are told of", told)
 	}
 }
@@ -99,7 +99,7 @@ func TestABatchThatWaitedForMemoryIsNotAppendedToAnotherPartition(t *testing.T) 
 	one := func(topic, value string) wire.ProduceTopic {
 		return wire.ProduceTopic{Name: []byte(topic), Partitions: []wire.ProducePartition{{Records: oneRecord(t, value)}}}
 	}
-	op := &produceOp{s: s, checker: s.newChecker(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}, mayBlock: true}
+	op := &produceOp{s: s, checker: s.newCheckSession(), r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}, mayBlock: true}
 	op.req = wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceTopic{one("deleted", "lost"), one("there", "own")}}
 	op.begin()
 	op.checked = checkedBatch{0, batch.Batch(op.req.Topics[0].Partitions[0].Records)}

@@ -39,16 +39,17 @@ type sequenceSpace struct {
 // refusal is the last transient error in one sequenceSpace, with the base sequence of the batch that got it.
 type refusal struct {
 	sequenceSpace
-	sequence int32
-	code     int16
-	at       time.Time
+	sequence  int32
+	code      int16
+	refusedAt time.Time
 }
 
 var refusalSeed = maphash.MakeSeed()
 
-// review is called with the result of each refused batch b, which may be malformed. It remembers a transient error. It
-// replaces OUT_OF_ORDER_SEQUENCE_NUMBER in res if an earlier batch of the producer has just had a transient error.
-func (r *recentRefusals) review(partition election.PartitionID, b batch.Batch, res *produceResult) {
+// recordOrRewrite is called with the result of each refused batch b, which may be malformed. If res has a transient error,
+// it records that error. If res has OUT_OF_ORDER_SEQUENCE_NUMBER, and an earlier batch of the producer has just had a
+// transient error, it rewrites res to the transient error.
+func (r *recentRefusals) recordOrRewrite(partition election.PartitionID, b batch.Batch, res *produceResult) {
 	if len(b) < batch.HeaderSize || b.Magic() != 2 || b.ProducerID() < 0 { // no readable header, or not idempotent
 		return
 	}
@@ -60,7 +61,8 @@ func (r *recentRefusals) review(partition election.PartitionID, b batch.Batch, r
 	case kerr.NotLeaderForPartition.Code, kerr.NotEnoughReplicas.Code, kerr.RequestTimedOut.Code, kerr.KafkaStorageError.Code:
 		*slot = refusal{space, b.BaseSequence(), res.err, time.Now()}
 	case kerr.OutOfOrderSequenceNumber.Code:
-		if slot.sequenceSpace == space && slot.sequence < b.BaseSequence() && time.Since(slot.at) < refusalTimeout {
+		followsRefusedBatch := slot.sequenceSpace == space && slot.sequence < b.BaseSequence()
+		if followsRefusedBatch && time.Since(slot.refusedAt) < refusalTimeout {
 			res.err, res.message = slot.code, "an earlier batch of the producer was refused, and must be sent again first"
 		}
 	}

@@ -21,7 +21,7 @@ func TestABatchBehindARefusedOneGetsThatRefusal(t *testing.T) {
 			builder.Add(1, nil, nil)
 			b, _ := builder.Build(nil)
 			res := produceResult{err: err.Code}
-			r.review(election.PartitionID{}, b, &res)
+			r.recordOrRewrite(election.PartitionID{}, b, &res)
 			if res.err != want.Code {
 				t.Errorf("%s: %v, want %v", what, kerr.ErrorForCode(res.err), want)
 			}
@@ -39,6 +39,6 @@ func TestABatchBehindARefusedOneGetsThatRefusal(t *testing.T) {
 		want("the end of the pipeline", 7, 0, 14, gap, tooFew)
 		time.Sleep(time.Millisecond)
 		want("a gap that stays", 7, 0, 11, gap, gap)
-		r.review(election.PartitionID{}, batch.Batch("short"), &produceResult{err: tooFew.Code})
+		r.recordOrRewrite(election.PartitionID{}, batch.Batch("short"), &produceResult{err: tooFew.Code})
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/valyala/bytebufferpool"
 )
 
-// produceWaitsSince is the first version whose clients wait for throttle_time_ms themselves (KIP-219).
-const produceWaitsSince = 6
+// produceThrottleVersion is the first version of Produce whose clients wait for throttle_time_ms themselves (KIP-219).
+const produceThrottleVersion = 6
 
 // encode builds the Produce response from the results.
 func (op *produceOp) encode() server.Part {
@@ -39,9 +39,9 @@ func (op *produceOp) encode() server.Part {
 				LogStartOffset:  res.logStart,
 			}
 			if res.err != 0 {
-				res.explain(&p)
+				res.addErrorDetails(&p)
 			}
-			if res.err == kerr.NotLeaderForPartition.Code && op.r.Header.APIVersion >= produceHintSince {
+			if res.err == kerr.NotLeaderForPartition.Code && op.r.Header.APIVersion >= produceHintMinVersion {
 				p.CurrentLeader = op.leaderHint(&hints, t, p.Index)
 			}
 			w.Partition(&p)
@@ -49,12 +49,13 @@ func (op *produceOp) encode() server.Part {
 		}
 		w.EndTopic()
 	}
-	clientWaits := op.r.Header.APIVersion >= produceWaitsSince
+	clientWaits := op.r.Header.APIVersion >= produceThrottleVersion
 	buf.B = w.End(op.r.ThrottleMs(clientWaits), hints.Nodes)
 	return server.PooledPart(buf, 0 /* from */)
 }
 
-// leaderHint returns the leader of a partition if that is another broker, and otherwise nil.
+// leaderHint returns the leader to which the client should send instead (KIP-951), and adds its address to hints. It returns
+// nil if the partition is unknown, if the client cannot reach its leader, or if the metadata names this broker as the leader.
 func (op *produceOp) leaderHint(hints *LeaderHints, requested *wire.ProduceTopic, index int32) *wire.LeaderHint {
 	im := op.s.opts.Metadata.Image()
 	p := op.partitionIn(im, requested, index)
@@ -66,18 +67,18 @@ func (op *produceOp) leaderHint(hints *LeaderHints, requested *wire.ProduceTopic
 
 // refuse records that a batch for p was not appended because of err.
 //
-// Whether the response has the log start offset follows Kafka, which includes it only for errors that it detects during
-// the append itself, and not for storage errors.
+// For some errors it also records the log start offset, as Kafka does. Kafka returns that offset only with errors that it
+// detects during the append itself, and not with storage errors.
 func (res *produceResult) refuse(p *replication.Partition, err error) {
 	res.err, res.cause = ErrorCode(err), err
 	if res.message == "" {
 		res.message = err.Error()
 	}
-	// Kafka detects these errors before the append, so they get no log start offset. They must be picked out by their
-	// cause, because their codes are in the list below.
+	// Kafka detects the following errors before the append, so they get no log start offset. They share their codes with
+	// errors that do get one, so this switch tests the error itself instead of its code.
 	switch {
 	case err == kerr.UnsupportedCompressionType, // the request version is too old for the codec
-		err == kerr.InvalidProducerEpoch, err == kerr.InvalidTxnState, // from verification
+		err == kerr.InvalidProducerEpoch, err == kerr.InvalidTxnState, // from the verification of a transaction (producetxn.go)
 		errors.Is(err, batch.ErrNotOneBatch), errors.Is(err, batch.ErrUnsupportedMagic):
 		return
 	}
@@ -89,13 +90,13 @@ func (res *produceResult) refuse(p *replication.Partition, err error) {
 	}
 }
 
-// explain adds the error message and the per-record errors (KIP-467).
-func (res *produceResult) explain(p *wire.ProducePartitionResponse) {
+// addErrorDetails copies the error message and the per-record errors (KIP-467) into the partition's response.
+func (res *produceResult) addErrorDetails(p *wire.ProducePartitionResponse) {
 	if res.message != "" {
 		p.ErrorMessage = &res.message
 	}
-	for i := range res.records {
-		e := &res.records[i]
+	for i := range res.recordErrors {
+		e := &res.recordErrors[i]
 		p.RecordErrors = append(p.RecordErrors, wire.RecordError{BatchIndex: int32(e.Index), Message: &e.Message})
 	}
 }

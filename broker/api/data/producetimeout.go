@@ -19,19 +19,22 @@ import (
 
 // A Produce request can wait for a partition to be opened, for a log to accept appends, for write buffers, and for its
 // acknowledgement. A wait that times out gives REQUEST_TIMED_OUT for that partition. The limit is the request's timeout_ms,
-// adjusted by minWait and maxMemoryWait.
+// adjusted by minWait and maxWriteBufferWait.
 //
-// A waiting request holds request memory, which all log dirs share. The requests for one stalled log dir could thus take
-// all of that memory. When it runs short, they are therefore timed out early (shouldShed).
+// A waiting request holds request memory, which all log dirs share. The requests for one stalled log dir, whose disk completes
+// no writes, could take all of that memory. Those requests are therefore timed out early when request memory runs short
+// (mustTimeOutEarly).
+//
+// A slot is the index of a partition within the request, and of its outcome in produceOp.results.
 const (
 	// minWait is how long a request may wait for a log dir that is not stalled, even if its timeout has passed. The
 	// request may have used up its time on another partition, or may have a timeout that is shorter than a flush.
 	minWait = time.Second
-	// maxMemoryWait limits the wait for write buffers, counted from the request's arrival. It is well below the 30 s
+	// maxWriteBufferWait limits the wait for write buffers, counted from the request's arrival. It is well below the 30 s
 	// after which clients give up on a connection and resend everything.
-	maxMemoryWait = 10 * time.Second
-	// checkInterval is how often waiting requests are checked.
-	checkInterval = 100 * time.Millisecond
+	maxWriteBufferWait = 10 * time.Second
+	// timeoutCheckInterval is how often waiting requests are checked.
+	timeoutCheckInterval = 100 * time.Millisecond
 )
 
 // deadline returns the time at which the request's timeout_ms has passed.
@@ -39,18 +42,22 @@ func (op *produceOp) deadline() time.Time {
 	return op.r.Arrived.Add(time.Duration(op.req.TimeoutMs) * time.Millisecond)
 }
 
-// memoryContended reports whether the server's request memory is short, and there are other log dirs whose requests need it.
-func (op *produceOp) memoryContended() bool { return op.s.opts.LogDirs > 1 && op.r.Conn.InputShort() }
+// requestMemoryContended reports whether the server's request memory is short, and there are other log dirs whose requests need it.
+func (op *produceOp) requestMemoryContended() bool {
+	return op.s.opts.LogDirs > 1 && op.r.Conn.InputShort()
+}
 
 // mayTimeOut reports whether there is a reason to end the request's waits: its deadline has passed, or others need its memory.
 func (op *produceOp) mayTimeOut(now time.Time) bool {
-	return now.After(op.deadline()) || op.memoryContended()
+	return now.After(op.deadline()) || op.requestMemoryContended()
 }
 
-// shouldShed reports whether a wait for dir must end before the deadline.
-func (op *produceOp) shouldShed(dir *segment.Dir) bool { return dir.Stalled() && op.memoryContended() }
+// mustTimeOutEarly reports whether a wait for dir must end before the deadline, to free request memory for other log dirs.
+func (op *produceOp) mustTimeOutEarly(dir *segment.Dir) bool {
+	return dir.Stalled() && op.requestMemoryContended()
+}
 
-// awaitOpen repeats lookup until the partition is no longer being opened, or the request times out. It does not time out
+// awaitOpen repeats op.lookup until the partition is no longer being opened, or the request times out. It does not time out
 // before the request is minWait old.
 func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*replica.Topic, *replication.Partition, error) {
 	for {
@@ -63,7 +70,7 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 		if time.Since(op.r.Arrived) > minWait && op.mayTimeOut(time.Now()) {
 			return t, nil, kerr.RequestTimedOut
 		}
-		wait.Sleep(changed, checkInterval) // ends early on a change
+		wait.Sleep(changed, timeoutCheckInterval) // ends early on a change
 	}
 }
 
@@ -71,12 +78,14 @@ func (op *produceOp) awaitOpen(requested *wire.ProduceTopic, index int32) (*repl
 // After a timeout it returns the error of the last attempt, which ErrorCode turns into REQUEST_TIMED_OUT.
 func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch, slot int, err error) (info segment.AppendInfo, _ error) {
 	began := time.Now()
-	op.r.Enter(server.PhaseDisk) // memory and files become free when the disk catches up
+	// The wait counts as time spent on the disk, because write buffers and files become free when the disk catches up.
+	op.r.Enter(server.PhaseDisk)
 	defer op.r.Enter(server.PhaseQueue)
 	for replication.MustWait(err) {
 		if !op.awaitLog(p, err, began) {
 			op.timedOutDir = p.Log().Dir()
-			p.Log().ExpectRetry(b) // keeps a new producer's later batches from overtaking the retry of b
+			// The client will send b again. If the log does not know the producer yet, its later batches must not overtake b.
+			p.Log().ExpectRetry(b)
 			break
 		}
 		if b.IsLogAppendTime() { // the timestamp is from before the wait
@@ -96,7 +105,7 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 		if hasStoppedLeading(p) {
 			return true // the next attempt fails with ErrNotLeader
 		}
-		if op.shouldShed(dir) {
+		if op.mustTimeOutEarly(dir) {
 			return false
 		}
 		// Adjust the time that is left by the kind of wait.
@@ -104,9 +113,9 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 			if op.r.Conn.Closed() {
 				return false
 			}
-			// Whatever the request's timeout, this wait ends between minWait and maxMemoryWait after the request's arrival.
+			// Whatever the request's timeout, this wait ends between minWait and maxWriteBufferWait after the request's arrival.
 			left = max(left, minWait-time.Since(op.r.Arrived))
-			left = min(left, maxMemoryWait-time.Since(op.r.Arrived))
+			left = min(left, maxWriteBufferWait-time.Since(op.r.Arrived))
 		} else if dir != op.timedOutDir && !dir.Stalled() {
 			// The dir works, and no earlier batch of the request has just timed out in it. The batch gets at least minWait.
 			left = max(left, minWait-time.Since(began))
@@ -115,7 +124,7 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 			return false
 		}
 		// Wait in short steps, so that the conditions above are checked again.
-		step := min(left, checkInterval)
+		step := min(left, timeoutCheckInterval)
 		start := time.Now()
 		if p.Await(err, step) {
 			return true
@@ -137,14 +146,15 @@ func hasStoppedLeading(p *replication.Partition) bool {
 // empty, so a request costs two list operations and no timer or allocation of its own.
 type ackWaits struct {
 	// A request is in the list that the ID of its connection selects, so that event loops rarely wait for each other.
-	lists    [64]ackWaitList
-	scanning atomic.Bool // the timer is set
+	lists         [64]ackWaitList
+	scanScheduled atomic.Bool // a call of scan is scheduled
 }
 
+// ackWaitList is one shard of ackWaits.
 type ackWaitList struct {
 	mu  sync.Mutex
 	ops wait.List[produceOp, *produceOp]
-	_   [40]byte // fills the cache line
+	_   [40]byte // pads the struct to a cache line, to avoid false sharing
 }
 
 // ackWait is the entry of a produceOp in ackWaits.
@@ -158,7 +168,7 @@ type ackWait struct {
 }
 
 // add starts the timeout of an op whose batches have all been appended or refused. An op is answered and reused when its
-// reference count, op.pending, reaches zero, so the caller must hold one count.
+// reference count, op.pending, reaches zero, so the caller must hold a reference.
 func (w *ackWaits) add(op *produceOp) {
 	l := &w.lists[op.r.Conn.ID()%uint64(len(w.lists))]
 	l.mu.Lock()
@@ -168,10 +178,10 @@ func (w *ackWaits) add(op *produceOp) {
 	w.schedule()
 }
 
-// schedule sets the timer, unless it is set.
+// schedule arranges for scan to run after timeoutCheckInterval, unless a scan is already scheduled.
 func (w *ackWaits) schedule() {
-	if !w.scanning.Load() && w.scanning.CompareAndSwap(false, true) {
-		time.AfterFunc(checkInterval, w.scan)
+	if !w.scanScheduled.Load() && w.scanScheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(timeoutCheckInterval, w.scan)
 	}
 }
 
@@ -190,8 +200,8 @@ func (w *ackWaits) remove(op *produceOp) {
 // scan times out the acknowledgements that are overdue, in the order of each connection's requests.
 func (w *ackWaits) scan() {
 	now := time.Now()
-	for _, due := range w.collect(now) {
-		op := due.op
+	for _, candidate := range w.collect(now) {
+		op := candidate.op
 		expired := now.After(op.deadline())
 		for slot := range op.results {
 			p := op.results[slot].partition
@@ -199,29 +209,32 @@ func (w *ackWaits) scan() {
 				continue
 			}
 			dir := p.Log().Dir()
-			overdue := expired && due.waitedEnoughFor(dir)
-			if overdue || op.shouldShed(dir) {
+			overdue := expired && candidate.waitedEnoughFor(dir)
+			if overdue || op.mustTimeOutEarly(dir) {
 				p.TimeOutAck(op, slot) // does nothing if the batch has been acknowledged
 			}
 		}
-		op.release() // the count that collect took
+		op.release() // the reference that collect took
 	}
 }
 
-// dueOp is an op that may have to be timed out, with the time for which it has waited for acknowledgements.
-type dueOp struct {
+// timeoutCandidate is an op that may have to be timed out, with the time for which it has waited for acknowledgements.
+type timeoutCandidate struct {
 	op     *produceOp
 	waited time.Duration
 }
 
-// waitedEnoughFor reports whether the op has waited long enough to time out in dir: for minWait, unless dir is stalled.
-func (d dueOp) waitedEnoughFor(dir *segment.Dir) bool { return d.waited >= minWait || dir.Stalled() }
+// waitedEnoughFor reports whether the op has waited long enough to be timed out for a partition in dir. It must have waited
+// for minWait, unless dir is stalled.
+func (c timeoutCandidate) waitedEnoughFor(dir *segment.Dir) bool {
+	return c.waited >= minWait || dir.Stalled()
+}
 
-// collect returns the ops that may have to be timed out. It takes a count of pending for each, which the caller must
+// collect returns the ops that may have to be timed out. It takes a reference to each (retain), which the caller must
 // release. The ops of one connection are oldest first.
-func (w *ackWaits) collect(now time.Time) (due []dueOp) {
+func (w *ackWaits) collect(now time.Time) (candidates []timeoutCandidate) {
 	// Clear the flag first. An op that is added to a list after the loop has passed that list then sets the timer itself.
-	w.scanning.Store(false)
+	w.scanScheduled.Store(false)
 	for i := range w.lists {
 		l := &w.lists[i]
 		l.mu.Lock()
@@ -231,17 +244,18 @@ func (w *ackWaits) collect(now time.Time) (due []dueOp) {
 			}
 			if op.mayTimeOut(now) {
 				if retained := op.retain(); retained {
-					due = append(due, dueOp{op, now.Sub(op.ackWait.firstSeen)})
+					candidates = append(candidates, timeoutCandidate{op, now.Sub(op.ackWait.firstSeen)})
 				}
 			}
 			w.schedule() // the set is not empty, so another scan is needed
 		}
 		l.mu.Unlock()
 	}
-	return due
+	return candidates
 }
 
-// retain adds a count to pending, and returns false if the op is already finishing.
+// retain takes a reference to the op by incrementing op.pending. It returns false if the count is already zero, which means
+// that the op is being answered.
 func (op *produceOp) retain() bool {
 	for n := op.pending.Load(); n > 0; n = op.pending.Load() {
 		if op.pending.CompareAndSwap(n, n+1) {

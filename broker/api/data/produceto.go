@@ -16,7 +16,7 @@ type Caller = func(broker int32, req kmsg.Request, done func(kmsg.Response, erro
 
 // ProduceTo sends a batch that this broker has made, such as dead letters or audit events, to the leader of a partition.
 // It returns nil when the batch is committed. An error code in the response is returned as a *kerr.Error. If ctx ends
-// first, the request may still be in flight, so the caller must not modify b.
+// before the response arrives, the request may still be in flight, so the caller must not modify b afterwards.
 func ProduceTo(ctx context.Context, call Caller, t *meta.Topic, partition int32, b batch.Batch) error {
 	// Version 13 names the topic by its ID, and acks=-1 waits for all in-sync replicas.
 	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{

@@ -14,8 +14,8 @@ import (
 )
 
 // A batch that opens a transaction in its partition is appended only after the coordinator has confirmed that the
-// partition belongs to the transaction (KIP-890). The request waits for that on the connection's goroutine, so later
-// requests of the connection cannot overtake it.
+// partition belongs to the transaction (KIP-890). This is called verification. The request waits for it on the
+// connection's goroutine, so later requests of the connection cannot overtake the batch.
 //
 // The transaction could end between the confirmation and the append. To detect that, the log issues a segment.Guard before
 // the coordinator is asked, and revokes the guard when a marker may have ended the transaction. An append with a revoked
@@ -25,23 +25,24 @@ import (
 // produceOp.verifications.
 
 const (
-	// abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE.
-	abortableSince = 11
-	// implicitAddSince is the first version of Produce that adds its partitions to the transaction. Its clients use
-	// transaction version 2.
-	implicitAddSince = 12
-	// maxVerifications limits how often a batch is verified because its guard was revoked.
+	// firstAbortableVersion is the first version of Produce whose clients know TRANSACTION_ABORTABLE.
+	firstAbortableVersion = 11
+	// firstImplicitAddVersion is the first version of Produce that adds its partitions to the transaction, instead of only
+	// verifying them. Its clients use transaction version 2.
+	firstImplicitAddVersion = 12
+	// maxVerifications limits the attempts to append a batch. Each revoked guard causes another verification and attempt.
 	maxVerifications = 3
 )
 
 // verification is the coordinator's answer for one batch. The zero value means that it has not been asked.
 type verification struct {
-	log   *segment.Log // that issued the guard
-	guard *segment.Guard
-	code  int16
+	log       *segment.Log // the log that issued the guard
+	guard     *segment.Guard
+	errorCode int16 // the coordinator's error code; 0 if it has confirmed the partition
 }
 
-// transactionalHeader returns the first batch of the records if it is transactional. It has not been validated.
+// transactionalHeader returns the first batch in records, and reports whether it is transactional. The batch has not been
+// validated.
 func transactionalHeader(records []byte) (batch.Batch, bool) {
 	b, _, err := batch.Next(records)
 	return b, err == nil && b.IsTransactional()
@@ -59,8 +60,8 @@ func (op *produceOp) eachPartition(f func(slot int, requested *wire.ProduceTopic
 	}
 }
 
-// checkTransactional checks that the transactional batches of the request, if any, belong to one transaction, which
-// the client may write.
+// checkTransactional checks the transactional batches of the request, if there are any. The client must be authorized for
+// the transactional ID, and all of these batches must have the same producer ID and epoch.
 func (op *produceOp) checkTransactional() (err error) {
 	var first batch.Batch
 	op.eachPartition(func(_ int, _ *wire.ProduceTopic, in *wire.ProducePartition) {
@@ -87,9 +88,9 @@ func (op *produceOp) checkTransactional() (err error) {
 // appendInTxn appends a transactional batch, after its verification if it needs one. On an event loop, it returns
 // segment.ErrWouldBlock instead of asking the coordinator. The request then continues on another goroutine (BeginProduce).
 func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
-	usesTransactionV2 := op.r.Header.APIVersion >= implicitAddSince
+	usesTransactionV2 := op.r.Header.APIVersion >= firstImplicitAddVersion
 	rules := segment.TxnRules{BumpsEpoch: usesTransactionV2}
-	// A guard is lost when a marker is appended, but also when the log moves to another log dir. ErrUnverified therefore does
+	// A guard is revoked when a marker is appended, but also when the log moves to another log dir. ErrUnverified therefore does
 	// not prove that the transaction has ended. Only the coordinator can tell, so the loop verifies the batch again.
 	for range maxVerifications {
 		rules.Guard, err = op.guardFor(p, b, slot)
@@ -107,15 +108,15 @@ func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot i
 	return info, err
 }
 
-// askedAbout reports whether op.verifications has the coordinator's answer for the batch in slot.
-func (op *produceOp) askedAbout(slot int) bool {
+// hasVerification reports whether op.verifications has the coordinator's answer for the batch in slot.
+func (op *produceOp) hasVerification(slot int) bool {
 	return op.verifications != nil && op.verifications[slot].guard != nil
 }
 
 // guardFor returns the guard with which a batch may be appended. It asks the coordinator, unless the transaction is
 // already open in the partition, or the batch was verified together with an earlier one of the request.
 func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int) (*segment.Guard, error) {
-	if !op.askedAbout(slot) {
+	if !op.hasVerification(slot) {
 		guard, needed, err := p.Log().BeginVerification(b.ProducerID(), b.ProducerEpoch())
 		switch {
 		case err != nil: // the log knows a later epoch, so the coordinator would refuse the batch too
@@ -135,9 +136,9 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 		return nil, replication.ErrNotLeader
 	}
 	v := op.verifications[slot]
-	err := op.verificationError(v.code, &op.results[slot])
-	// After these errors the producer sends b again. A log accepts any sequence from a producer that it does not know, so a
-	// later batch could overtake b. ExpectRetry makes the log refuse such a batch.
+	err := op.verificationError(v.errorCode, &op.results[slot])
+	// After a retriable error the producer sends b again, but its next batch may already be on the way. A log accepts any
+	// sequence number from a producer that it does not know, so that batch could overtake b. ExpectRetry makes the log refuse it.
 	if kerr.IsRetriable(err) || err == kerr.ConcurrentTransactions {
 		p.Log().ExpectRetry(b)
 	}
@@ -145,35 +146,36 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 }
 
 // verify asks the coordinator about batch b, which is in firstSlot, and in the same call about all later batches of the
-// request that need a verification. It blocks, and stores the answers in op.verifications.
+// request that need a verification. guard is the one that p's log has issued for b. verify blocks, and stores the answers
+// in op.verifications.
 func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b batch.Batch, firstSlot int) {
 	if op.verifications == nil {
 		op.verifications = make([]verification, len(op.results))
 	}
-	t := kmsg.AddPartitionsToTxnRequestTransaction{
+	txn := kmsg.AddPartitionsToTxnRequestTransaction{
 		TransactionalID: string(op.req.TransactionalID), ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		VerifyOnly: op.r.Header.APIVersion < implicitAddSince,
+		VerifyOnly: op.r.Header.APIVersion < firstImplicitAddVersion,
 	}
 	// Build the coordinator's request. A Produce request may name a partition several times, but the coordinator is asked
 	// about it once. Each code starts as COORDINATOR_NOT_AVAILABLE, which remains if the response lacks the partition.
 	slots := map[meta.TopicPartition][]int{}
 	add := func(p *replication.Partition, guard *segment.Guard, slot int) {
-		op.verifications[slot] = verification{log: p.Log(), guard: guard, code: kerr.CoordinatorNotAvailable.Code}
+		op.verifications[slot] = verification{log: p.Log(), guard: guard, errorCode: kerr.CoordinatorNotAvailable.Code}
 		tp := meta.TopicPartition{Topic: p.Topic, Partition: p.Index}
 		slots[tp] = append(slots[tp], slot)
-		if len(slots[tp]) > 1 { // the partition is already in t
+		if len(slots[tp]) > 1 { // the partition is already in txn
 			return
 		}
-		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
-			t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic})
+		if n := len(txn.Topics); n == 0 || txn.Topics[n-1].Topic != p.Topic {
+			txn.Topics = append(txn.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic})
 		}
-		last := &t.Topics[len(t.Topics)-1]
+		last := &txn.Topics[len(txn.Topics)-1]
 		last.Partitions = append(last.Partitions, p.Index)
 	}
 	add(p, guard, firstSlot)
 	op.eachPartition(func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition) {
 		_, isTransactional := transactionalHeader(in.Records)
-		if !isTransactional || slot <= firstSlot || op.askedAbout(slot) {
+		if !isTransactional || slot <= firstSlot || op.hasVerification(slot) {
 			return
 		}
 		// A batch that fails these checks or BeginVerification is left out. It gets its error when its own turn to be
@@ -182,23 +184,23 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		if err != nil || op.checkWritable(topic) != nil {
 			return
 		}
-		if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
+		if guard, needed, _ := p.Log().BeginVerification(txn.ProducerID, txn.ProducerEpoch); needed {
 			add(p, guard, slot)
 		}
 	})
 	// Ask the coordinator, and give its answer for each partition to all slots of that partition.
-	for _, rt := range op.s.addToTransaction(t).Topics {
+	for _, rt := range op.s.addToTransaction(txn).Topics {
 		for _, rp := range rt.Partitions {
 			for _, slot := range slots[meta.TopicPartition{Topic: rt.Topic, Partition: rp.Partition}] {
-				op.verifications[slot].code = rp.ErrorCode
+				op.verifications[slot].errorCode = rp.ErrorCode
 			}
 		}
 	}
 	// Free the guards that were not confirmed. No marker will come to free them.
-	for _, same := range slots {
-		for _, slot := range same {
-			if v := op.verifications[slot]; v.code != 0 {
-				v.log.AbandonVerification(t.ProducerID, v.guard)
+	for _, partitionSlots := range slots {
+		for _, slot := range partitionSlots {
+			if v := op.verifications[slot]; v.errorCode != 0 {
+				v.log.AbandonVerification(txn.ProducerID, v.guard)
 			}
 		}
 	}
@@ -206,7 +208,7 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 
 // addToTransaction waits for the coordinator's response. It returns an empty one if the broker shuts down first.
 func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) (resp kmsg.AddPartitionsToTxnResponseTransaction) {
-	s.produced.verifications.Add(1)
+	s.produceStats.verifications.Add(1)
 	answered := make(chan kmsg.AddPartitionsToTxnResponseTransaction, 1)
 	s.opts.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
 	select {
@@ -221,9 +223,9 @@ func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) 
 func (op *produceOp) verificationError(code int16, res *produceResult) error {
 	err := kerr.ErrorForCode(code)
 	version := op.r.Header.APIVersion
-	// Two errors are passed on only to the versions that handle them.
-	abortableForOldClient := err == kerr.TransactionAbortable && version < abortableSince
-	concurrentForOldClient := err == kerr.ConcurrentTransactions && version < implicitAddSince
+	// Older clients do not handle TRANSACTION_ABORTABLE and CONCURRENT_TRANSACTIONS, so they get other errors instead.
+	abortableForOldClient := err == kerr.TransactionAbortable && version < firstAbortableVersion
+	concurrentForOldClient := err == kerr.ConcurrentTransactions && version < firstImplicitAddVersion
 	noAnswer := err == kerr.OperationNotAttempted || err == kerr.NetworkException ||
 		err == kerr.CoordinatorLoadInProgress || err == kerr.CoordinatorNotAvailable || err == kerr.NotCoordinator
 	switch {

@@ -36,14 +36,15 @@ func (p *purgatory) Close() {
 	}
 }
 
-// Park starts a wait. wake is called on another goroutine after d, unless the result is passed to Leave first.
-func (p *purgatory) Park(d time.Duration, wake func()) *time.Timer {
+// Park starts a request's wait and returns its timer. wake is called on another goroutine after the timeout, unless the
+// timer is passed to Leave first.
+func (p *purgatory) Park(timeout time.Duration, wake func()) *time.Timer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed.Load() {
-		d = 0
+		timeout = 0
 	}
-	timer := time.AfterFunc(d, wake)
+	timer := time.AfterFunc(timeout, wake)
 	p.timers[timer] = struct{}{}
 	return timer
 }

@@ -11,16 +11,16 @@ import (
 	"millrace/segment"
 )
 
-// rejectionReason is one value of the label "reason" of the metric rejected_batches_total. A row matches a batch either
-// by cause, the Go error that refused it, or by the protocol error code that the producer got. Causes tell apart the
-// failures that share a code but not a remedy, such as a full disk and a failed one.
+// rejectionReason is one value of the label "reason" of the metric rejected_batches_total. A reason matches a rejected
+// batch either by cause, the Go error of the append, or by the protocol error code that the producer got. Causes tell apart
+// the failures that share a code but not a remedy, such as a full disk and a failed one.
 type rejectionReason struct {
 	name  string
 	cause error
 	codes []*kerr.Error
 }
 
-// rejectionReasons is searched in order. The last row takes what no other matches.
+// rejectionReasons is searched in order. The last reason is for the batches that no other reason matches.
 var rejectionReasons = [...]rejectionReason{
 	{name: "disk full", cause: segment.ErrNoSpace},
 	{name: "queue full", cause: replica.ErrQueueFull},
@@ -41,7 +41,7 @@ var rejectionReasons = [...]rejectionReason{
 	{name: "other"},
 }
 
-// rejectionCounts is indexed like rejectionReasons.
+// rejectionCounts counts the rejected batches by reason. It is indexed like rejectionReasons.
 type rejectionCounts [len(rejectionReasons)]atomic.Int64
 
 // add counts a batch that was refused with an error code. cause may be nil.

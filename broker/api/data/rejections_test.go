@@ -19,9 +19,9 @@ func TestRejectionsWithOneErrorCodeAreDistinguished(t *testing.T) {
 		"other": kerr.InvalidRequiredAcks,
 	} {
 		s := new(Service)
-		s.produced.rejected.add(ErrorCode(cause), fmt.Errorf("append: %w", cause))
+		s.produceStats.rejected.add(ErrorCode(cause), fmt.Errorf("append: %w", cause))
 		got := map[string]float64{}
-		s.produced.rejected.emit(func(n float64, labels ...string) { got[labels[0]] = n })
+		s.produceStats.rejected.emit(func(n float64, labels ...string) { got[labels[0]] = n })
 		if got[reason] != 1 {
 			t.Errorf("%v does not count as %q: %v", cause, reason, got)
 		}

@@ -46,7 +46,7 @@ func codeOf(err *kerr.Error) int16 {
 // beginProduce appends one record to t-0 as a request with the given acks does. The request is never answered.
 func (f *fixture) beginProduce(t *testing.T, acks int16, mayBlock bool) (op *produceOp, done bool) {
 	op = &produceOp{
-		s: f.Service, checker: f.newChecker(), mayBlock: mayBlock,
+		s: f.Service, checker: f.newCheckSession(), mayBlock: mayBlock,
 		r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}, Arrived: time.Now()},
 	}
 	op.req = wire.ProduceRequest{Acks: acks, TimeoutMs: 60_000, Topics: []wire.ProduceTopic{
@@ -145,7 +145,7 @@ func (f *fixture) newFetch(version int16, replicaID int32, offset int64, knownEp
 	op.req.ReplicaID = replicaID
 	op.fetchSet = setOf("t", offset, knownEpoch)
 	_ = op.collect(true) // a blocking collect does not fail
-	op.release()
+	op.releaseRanges()
 	return op
 }
 
@@ -170,8 +170,8 @@ func TestFetchFromAFollower(t *testing.T) {
 		{"the debugging replica", 4, debuggingReplica, -1, 0, true, nil},
 		{"a broker", 12, 3, -1, 0, false, kerr.NotLeaderForPartition},
 	} {
-		if e := f.newFetch(c.version, c.replicaID, c.offset, c.epoch).entries[0]; e.err != codeOf(c.want) || e.bytes > 0 != c.data {
-			t.Errorf("%s: error %d, %d bytes; want %v", c.name, e.err, e.bytes, c.want)
+		if e := f.newFetch(c.version, c.replicaID, c.offset, c.epoch).entries[0]; e.errorCode != codeOf(c.want) || e.bytes > 0 != c.data {
+			t.Errorf("%s: error %d, %d bytes; want %v", c.name, e.errorCode, e.bytes, c.want)
 		}
 	}
 }
@@ -186,8 +186,8 @@ func TestAWaitingFetchEndsWhenTheRoleChanges(t *testing.T) {
 	}
 	f.elect(t, 2, 1, 2)()
 	_ = op.collect(true)
-	if !op.roleChanged || op.failed {
-		t.Errorf("ends %v, error %d", op.roleChanged, op.entries[0].err)
+	if !op.roleChanged || op.hasFinalResult {
+		t.Errorf("ends %v, error %d", op.roleChanged, op.entries[0].errorCode)
 	}
 }
 

@@ -27,9 +27,9 @@ type Service struct {
 	serving    context.Context
 	endServing context.CancelFunc
 
-	produceOps sync.Pool
-	ackWaits   ackWaits // times out the Produce requests that wait for acknowledgements
-	produced   produceCounters
+	produceOps   sync.Pool // of *produceOp, the state of one Produce request
+	ackWaits     ackWaits  // times out the Produce requests that wait for acknowledgements
+	produceStats produceCounters
 
 	// newProducers lets each user start a few producers even while the logs refuse new ones for lack of memory.
 	newProducers producerAllowance
@@ -39,16 +39,16 @@ type Service struct {
 	refusals recentRefusals
 
 	fetchBudget      *fair.Semaphore // limits the request bytes of large fetches in progress
-	fetchBudgetShare int64           // the part of it that one user may hold
+	fetchBudgetShare int64           // the bytes of fetchBudget that one user may hold
 	resumePoints     resumePoints    // the partition that the next full fetch of each connection reads first
-	// filesPerFetch is the number of open files after which a fetch reads no further partitions.
-	filesPerFetch int
-	sessions      *sessionCache
-	parked        purgatory // the fetches that wait for data
-	cold          coldReads // the fetches that have left their event loops to wait for the disk
-	fetched       fetchCounters
-	visible       readfilter.Reader // scans partitions that have hidden records
-	copies        CopyBudget        // bounds the memory of batches that Fetch must copy, for example to leave out hidden records
+	// maxFilesPerFetch is the number of open files after which a fetch reads no further partitions.
+	maxFilesPerFetch int
+	sessions         *sessionCache
+	parkedFetches    purgatory // the fetches that wait for data
+	coldFetches      coldReads // the fetches that have left their event loops to wait for the disk
+	fetchStats       fetchCounters
+	filteredReader   readfilter.Reader // scans partitions in which Options.Filter hides records from consumers
+	copyBudget       CopyBudget        // bounds the memory of batches that Fetch must copy, for example to leave out hidden records
 }
 
 // Metadata provides the current cluster image.
@@ -69,13 +69,13 @@ type Options struct {
 	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
 	// done within a time limit, with a code for each partition.
 	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
-	// RaiseHold, if not nil, serves DeleteRecords on queues with delays. Such a partition has a hold: an offset that
+	// RaiseHold, if not nil, serves DeleteRecords on queues with delayed messages. Such a partition has a hold: an offset that
 	// keeps the messages that are still delayed from being deleted. RaiseHold moves the hold as close to the given offset
 	// as it can without losing such a message. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// Slots bound how many batches Fetch and ListOffsets decompress at a time. nil means no limit.
 	Slots  *decompress.Slots
-	Filter Filter // nil hides nothing
+	Filter Filter // decides which records are hidden from consumers; nil hides nothing
 	// FetchBudgetBytes limits the total request size of the large fetches in progress, which are those whose requests
 	// exceed largeFetchBytes. The default is 8 MiB.
 	FetchBudgetBytes int64
@@ -92,14 +92,14 @@ type Options struct {
 func New(o Options) *Service {
 	o.Filter = cmp.Or[Filter](o.Filter, noFilter{})
 	s := &Service{
-		opts:          o,
-		parked:        purgatory{timers: map[*time.Timer]struct{}{}},
-		visible:       readfilter.Reader{Slots: o.Slots},
-		filesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
-		sessions:      newSessionCache(o.SessionSlots, o.SessionBytes),
+		opts:             o,
+		parkedFetches:    purgatory{timers: map[*time.Timer]struct{}{}},
+		filteredReader:   readfilter.Reader{Slots: o.Slots},
+		maxFilesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
+		sessions:         newSessionCache(o.SessionSlots, o.SessionBytes),
 	}
-	s.produceOps.New = func() any { return &produceOp{s: s, checker: s.newChecker()} }
-	s.copies = CopyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}
+	s.produceOps.New = func() any { return &produceOp{s: s, checker: s.newCheckSession()} }
+	s.copyBudget = CopyBudget{limitBytes: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), heldByConn: map[*server.Conn]int{}}
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	fetchBudgetBytes := cmp.Or(o.FetchBudgetBytes, 8<<20)
 	s.fetchBudgetShare = fetchBudgetBytes - fetchBudgetBytes/4 // one user always leaves a quarter for the others
@@ -111,7 +111,7 @@ func New(o Options) *Service {
 // waits of DeleteRecords and ListOffsets, and those of Produce for a transaction coordinator. Call it before draining
 // connections: clients may be willing to wait much longer than a shutdown may take.
 func (s *Service) EndWaits() {
-	s.parked.Close()
+	s.parkedFetches.Close()
 	s.endServing()
 }
 
@@ -120,4 +120,4 @@ func (s *Service) Serving() context.Context { return s.serving }
 
 // Close waits for the fetches that read from disk (cold reads) to end. All requests must have been answered or dropped with
 // their connections.
-func (s *Service) Close() { s.cold.running.Wait() }
+func (s *Service) Close() { s.coldFetches.running.Wait() }

@@ -34,17 +34,17 @@ type sessionOwner struct {
 
 // session is one fetch session. Only one fetch uses it at a time, however many the client sends on however many connections.
 type session struct {
-	id    int32
-	owner sessionOwner
-	byID  bool // its requests name topics by ID
+	id           int32
+	owner        sessionOwner
+	usesTopicIDs bool // its requests name topics by ID
 
-	// Only the fetch in progress uses these. While there is none, mu guards them.
-	epoch      int32 // the epoch the next request must carry
-	nameBytes  int64 // extra memory counted for each partition: 0 or unknownNameBytes
-	partitions fetchSet
-	conditions fetchConditions // the metadata version and other state under which the idle entries were read
-	roles      []string        // of the principal, at that time
-	nearby     []int32         // the brokers near the client, at that time
+	// Only the fetch in progress uses the next six fields. While no fetch is in progress, mu guards them.
+	epoch               int32 // the epoch the next request must carry
+	extraPartitionBytes int64 // extra memory counted for each partition: 0 or unknownNameBytes
+	partitions          fetchSet
+	conditions          fetchConditions // the metadata version and other state under which the idle entries were read
+	roles               []string        // the principal's roles when the idle entries were read
+	nearbyBrokers       []int32         // the brokers near the client when the idle entries were read
 
 	mu      sync.Mutex
 	busy    bool       // a fetch is using the session
@@ -52,21 +52,21 @@ type session struct {
 	waiting []*fetchOp // the fetches that wait for the session, oldest first
 
 	// Guarded by sessionCache.mu.
-	lastUsed time.Time
-	lruEntry *list.Element
-	counted  int64 // the session's part of sessionCache.usedBytes: the largest size passed to resize
+	lastUsed     time.Time
+	lruEntry     *list.Element
+	chargedBytes int64 // the session's part of sessionCache.usedBytes: the largest size passed to resize
 }
 
 // enter tries to give op exclusive use of the session. There are three outcomes:
 //   - The session is free. enter sets op.serving and returns true.
 //   - The session is busy. enter sets op.serving, queues op and returns false. The op starts when the earlier fetches are
 //     answered, as in Kafka, which processes the requests of a connection one at a time.
-//   - The session is busy, and op is a large fetch, which holds part of Service.fetchBudget and so must not wait. enter
-//     returns false and leaves op.serving nil, and the caller refuses the fetch.
+//   - The session is busy, and op is a large fetch. Such a fetch holds part of Service.fetchBudget, which other large
+//     fetches need, and so must not wait. enter returns false and leaves op.serving nil, and the caller refuses the fetch.
 func (s *session) enter(op *fetchOp) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy && op.budget > 0 { // op is a large fetch
+	if s.busy && op.budgetBytes > 0 { // op is a large fetch
 		return false
 	}
 	op.serving = s
@@ -100,7 +100,7 @@ func (c *sessionCache) leave(s *session) {
 	next.r.Conn.Post(server.TaskFunc(next.resumeSession)) // runs the task on this goroutine if the event loops have stopped
 }
 
-// nextEpoch wraps from 2^31-1 to 1: 0 opens a session and -1 closes it.
+// nextEpoch returns the session epoch after e. It wraps from 2^31-1 to 1, because epoch 0 opens a session and -1 closes it.
 func nextEpoch(e int32) int32 { return e%math.MaxInt32 + 1 }
 
 // minEvictionAge is how long a session must have been unused before a new one may
@@ -115,9 +115,9 @@ const (
 	unknownNameBytes = 256
 )
 
-// sessionCache holds the sessions. Each user gets a share of its slots and of its memory.
+// sessionCache holds the sessions. Each session takes one slot. Each user gets a share of the slots and of the memory.
 type sessionCache struct {
-	slots, maxBytes int64
+	maxSlots, maxBytes int64
 
 	mu                   sync.Mutex
 	usedSlots, usedBytes fair.Limit
@@ -127,23 +127,26 @@ type sessionCache struct {
 
 // newSessionCache returns an empty cache. A maxBytes of 0 means no limit.
 func newSessionCache(slots int, maxBytes int64) *sessionCache {
-	return &sessionCache{slots: int64(slots), maxBytes: cmp.Or(maxBytes, math.MaxInt64), byID: map[int32]*session{}}
+	return &sessionCache{maxSlots: int64(slots), maxBytes: cmp.Or(maxBytes, math.MaxInt64), byID: map[int32]*session{}}
 }
 
 // open creates a session that is already in use by the caller, who must call leave. It returns nil if the owner's share
 // of the slots is used up and no session is old enough to be evicted. The fetch is then served without a session.
-func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *session {
+func (c *sessionCache) open(owner sessionOwner, usesTopicIDs bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		if c.usedSlots.Take(owner.user, 1, c.slots) == fair.Granted {
+		if c.usedSlots.Take(owner.user, 1, c.maxSlots) == fair.Granted {
 			break
 		}
 		if evicted := c.evictIdle(now); !evicted {
 			return nil
 		}
 	}
-	s := &session{owner: owner, epoch: 1, byID: byID, busy: true, partitions: fetchSet{byKey: map[partitionKey]*fetchEntry{}}, lastUsed: now}
+	s := &session{
+		owner: owner, epoch: 1, usesTopicIDs: usesTopicIDs, busy: true, lastUsed: now,
+		partitions: fetchSet{byKey: map[partitionKey]*fetchEntry{}},
+	}
 	for s.id == 0 || c.byID[s.id] != nil { // choose an unused positive ID; 0 means no session
 		s.id = rand.Int32N(1<<31-2) + 1
 	}
@@ -162,7 +165,7 @@ func (c *sessionCache) evictIdle(now time.Time) bool {
 	return true
 }
 
-// find returns nil for an unknown ID, and for the session of another principal. The caller holds c.mu.
+// find returns the session with the given ID, or nil if there is none or it belongs to another principal. The caller holds c.mu.
 func (c *sessionCache) find(owner sessionOwner, id int32) *session {
 	s := c.byID[id]
 	if s == nil || s.owner.principal != owner.principal {
@@ -196,8 +199,8 @@ func (c *sessionCache) close(owner sessionOwner, id int32) {
 func (c *sessionCache) resize(s *session, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for n > s.counted {
-		if c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) == fair.Granted {
+	for n > s.chargedBytes {
+		if c.usedBytes.Take(s.owner.user, n-s.chargedBytes, c.maxBytes) == fair.Granted {
 			break
 		}
 		now := s.lastUsed // the current request has just set it
@@ -208,7 +211,7 @@ func (c *sessionCache) resize(s *session, n int64) bool {
 			return false
 		}
 	}
-	s.counted = max(s.counted, n) // never lowered, because the session's map and lists do not shrink
+	s.chargedBytes = max(s.chargedBytes, n) // never lowered, because the session's map and lists do not shrink
 	return true
 }
 
@@ -226,8 +229,8 @@ func (c *sessionCache) remove(s *session) {
 	if s.busy {
 		return
 	}
-	c.usedBytes.Release(s.owner.user, s.counted)
-	s.counted = 0
+	c.usedBytes.Release(s.owner.user, s.chargedBytes)
+	s.chargedBytes = 0
 	for _, e := range s.partitions.byKey {
 		e.trigger.Disarm()
 	}

@@ -82,8 +82,8 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 		{"log start moved", func() { e.logStart = 1 }, true},
 		{"data", func() { e.bytes = 10 }, true},
 		{"data again", func() {}, true},
-		{"an error", func() { e.bytes, e.err = 0, 6 }, true},
-		{"the error is over", func() { e.err = 0 }, true},
+		{"an error", func() { e.bytes, e.errorCode = 0, 6 }, true},
+		{"the error is over", func() { e.errorCode = 0 }, true},
 		{"quiet again", func() {}, false},
 	} {
 		step.change()
@@ -105,7 +105,7 @@ func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
 	if small := new(fetchOp); x.enter(small) || small.serving != x {
 		t.Error("a second one does not wait for its turn")
 	}
-	if large := (&fetchOp{budget: 1 << 20}); x.enter(large) || large.serving != nil {
+	if large := (&fetchOp{budgetBytes: 1 << 20}); x.enter(large) || large.serving != nil {
 		t.Error("one that holds memory waits for its turn")
 	}
 }

@@ -23,8 +23,8 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		done(ErrorCode(err))
 		return
 	}
-	// The log of a mirrored topic refuses all local writes, so it has no transaction of this cluster to end. Report
-	// success, because the coordinator would repeat a refused marker forever.
+	// A mirrored topic is a copy of a topic in another cluster. Its log refuses all local writes, so it has no transaction of
+	// this cluster to end. Report success, because the coordinator would repeat a refused marker forever.
 	if p.IsLeader() && p.Log().Config().Refusal.RefusesAll() {
 		done(0)
 		return

@@ -21,16 +21,17 @@ func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGr
 		}
 		reply(resp)
 	}
-	// With this tagged field, which only nodes can send, the request has another meaning: the leader of a partition asks
-	// for share state to be created. It does so for the group of a queue, or because the state was lost.
+	// With the tagged field nodeTag, which only nodes can send, the request has another meaning: the leader of a partition
+	// asks for share state to be created. It does so because the state was lost, or for the share group of a queue. A queue
+	// is a topic that deletes its records once they are consumed.
 	if field := nodeField(c, &req.UnknownTags, nodeTag); len(field) > 0 {
 		s.startShareGroup(req, field, func(err *kerr.Error) { answer(refusalOf(err)) })
 		return
 	}
 	im := s.opts.Image()
 	// A topic that names this group in retention.consumed.groups deletes the records below the group's start offset.
-	// targets has the requested start offsets in such topics.
-	targets := keptTargets(im, req)
+	// Raising the start offset there could delete unprocessed records. targets has the requested start offsets in such topics.
+	targets := targetsThatDelete(im, req)
 	if len(targets) == 0 {
 		s.alterShareGroup(c, req, resp, answer)
 		return
@@ -56,7 +57,7 @@ func (s *Service) alterShareGroup(c server.Client, req *kmsg.AlterShareGroupOffs
 		var growth int64
 		for _, t := range req.Topics {
 			if topic := g.image().Topic(t.Topic); topic != nil {
-				growth += min(g.newStatesBytes(topic), g.statesBytes(len(t.Partitions)))
+				growth += min(g.newShareStateBytes(topic), g.shareStateBytes(len(t.Partitions)))
 			}
 		}
 		if g.grow(c.User(), growth, 0 /* expectedBytes */) != nil {
@@ -84,7 +85,7 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 		if err == nil {
 			// List the partitions that now have state, and report the errors of the others.
 			for _, t := range topics {
-				g.stored.complete(t.topic.ID, t.succeeded())
+				g.stored.markInitialized(t.topic.ID, t.partitionsWithoutError())
 			}
 			for entry, call := range results {
 				if call.err != nil {
@@ -97,6 +98,7 @@ func (g *shareGroup) alterOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp 
 	})
 }
 
+// alteredSharePartition is the entry of one partition in the response.
 type alteredSharePartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
 // planAlteration adds an entry for each requested partition to resp, and sets the error of those that it refuses. For the
@@ -106,8 +108,8 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 	topics []*topicCalls, results map[*alteredSharePartition]*stateCall,
 ) {
 	im := g.image()
-	// g.stored is written as a single record. room is the number of bytes that further topics may add to that record.
-	room := g.stored.room(im)
+	// g.stored is written as a single record, whose size is limited. A topic that does not fit in the rest is refused.
+	roomBytes := g.stored.freeBytes(im)
 	results = map[*alteredSharePartition]*stateCall{}
 	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 	for _, asked := range req.Topics {
@@ -116,7 +118,7 @@ func (g *shareGroup) planAlteration(req *kmsg.AlterShareGroupOffsetsRequest, res
 		fits := false
 		if t.topic != nil {
 			out.TopicID = t.topic.ID
-			fits = g.stored.reserve(t.topic, &room)
+			fits = g.stored.reserve(t.topic, &roomBytes)
 		}
 		for i, p := range asked.Partitions {
 			entry := &out.Partitions[i]

@@ -14,8 +14,9 @@ import (
 )
 
 // classicGroup is the membership of a group whose members use JoinGroup and SyncGroup. This file has its state and its
-// rules for offsets. The requests and the rebalance are in join.go, sync.go and rebalance.go. The shard's lock guards all
-// fields.
+// rules for offsets. The requests and the rebalance are in join.go, sync.go and rebalance.go.
+//
+// The lock of the group's shard (g.sh) guards all fields. A shard holds the groups of one partition of __consumer_offsets.
 type classicGroup struct {
 	*group
 	state State
@@ -24,30 +25,32 @@ type classicGroup struct {
 	stateSinceMs int64
 
 	generation   int32
-	protocolType string  // "" if the group has never had a member
-	protocol     string  // "" while none is chosen
-	leader       string  // member id, "" if none
-	sharing      sharing // whether all members of the generation get partitions, or some are standbys (exclusiveclassic.go)
+	protocolType string // "" if the group has never had a member
+	protocol     string // "" while none is chosen
+	leader       string // member id, "" if none
+	// sharing says whether this generation has standbys. In a group with the config "exclusive", only the oldest member
+	// consumes. The others are standbys, and get no partitions (exclusiveclassic.go).
+	sharing sharing
 
-	members map[string]*member
-	static  map[string]string // group.instance.id -> member id
-	pending map[string]*pendingMember
-	nextSeq uint64 // member.seq of the next member that joins
+	members map[string]*member        // by member id
+	static  map[string]string         // group.instance.id -> member id
+	pending map[string]*pendingMember // by member id
+	nextSeq uint64                    // member.seq of the next member that joins
 
-	supported    counts // protocol -> number of members that support it
-	awaitingJoin int    // number of members with a waiting JoinGroup
+	protocolSupport counts // protocol -> number of members that support it
+	awaitingJoin    int    // number of members with a waiting JoinGroup
 
 	// inInitialDelay is set when PreparingRebalance was entered from Empty. That rebalance lasts for the initial
 	// rebalance delay, even if all members have joined.
 	inInitialDelay bool
 	// newMemberAdded is set when a member joins during the initial delay, which extends the delay.
-	newMemberAdded bool
-	initialLeft    time.Duration // how much further the initial delay can be extended
-	joinTimer      coordinator.Timer
+	newMemberAdded   bool
+	initialDelayLeft time.Duration     // how much further the initial delay can be extended
+	joinTimer        coordinator.Timer // ends the initial delay or the join phase
 
 	// unsynced holds the members that have not sent SyncGroup in this generation.
 	unsynced  map[string]struct{}
-	syncTimer coordinator.Timer
+	syncTimer coordinator.Timer // removes the members in unsynced when it fires
 	// generationPending is set until the current generation is on disk. No member may learn of it before then.
 	generationPending bool
 	// writingGeneration is set while any generation is being written. Unlike generationPending, it also covers a generation
@@ -57,12 +60,12 @@ type classicGroup struct {
 	// writingAssignment is set while the leader's assignment is being written.
 	writingAssignment bool
 
-	// assignmentRoom is the size of the latest assignment of all members. That memory stays charged during a
-	// rebalance, so that the group can always get an assignment of that size again.
-	assignmentRoom int64
+	// assignmentBytes is the total size of the members' latest assignments. It counts against the memory limit for
+	// groups even during a rebalance, so that the group can always get assignments of that size again.
+	assignmentBytes int64
 
 	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
-	subscribed map[string]struct{}
+	subscribedTopics map[string]struct{}
 }
 
 // pendingMember is a client that was given a member ID and has not yet joined with it.
@@ -89,7 +92,7 @@ func newClassicGroup(base *group) *classicGroup {
 func (g *classicGroup) kind() Type { return ClassicType }
 
 func (g *classicGroup) summary() summary {
-	return summary{state: g.state, protocolType: g.protocolType, members: len(g.members), pending: len(g.pending)}
+	return summary{state: g.state, protocolType: g.protocolType, memberCount: len(g.members), pendingMemberCount: len(g.pending)}
 }
 
 func (g *classicGroup) tombstones() []coordinator.Record {
@@ -99,7 +102,8 @@ func (g *classicGroup) tombstones() []coordinator.Record {
 // checkCommit returns the error that rejects an OffsetCommit or TxnOffsetCommit, or nil. A member's accepted OffsetCommit
 // also counts as a heartbeat.
 func (g *classicGroup) checkCommit(c *commit) *kerr.Error {
-	req, transactional := c.req, c.producer != nil
+	req := c.req
+	transactional := c.producer != nil
 	if req.Generation < 0 && g.state == Empty {
 		return nil // a non-member may commit when no member's progress can be overwritten
 	}
@@ -136,9 +140,11 @@ func (g *classicGroup) checkOffsetDelete() *kerr.Error {
 	return nil
 }
 
-// retention reports whether offsets can expire now. Only those of topics to which no member subscribes ever do, so the group
-// must be empty, or stable with known subscriptions. The retention time of an offset counts from fromMs or from its commit,
-// whichever is later. fromMs is -1 if only the commit counts.
+// retention reports whether the group's offsets can expire now. An offset expires only if no member subscribes to its topic.
+// The group must therefore be empty, or be stable and have known subscriptions.
+//
+// The retention time of an offset counts from fromMs or from its commit, whichever is later. fromMs is -1 if only the commit
+// counts.
 func (g *classicGroup) retention() (fromMs int64, expires bool) {
 	switch {
 	case g.protocolType == "": // the group has never had a member
@@ -146,7 +152,7 @@ func (g *classicGroup) retention() (fromMs int64, expires bool) {
 	case g.state == Empty:
 		return g.stateSinceMs, true
 	}
-	return -1, g.state == Stable && g.subscribed != nil
+	return -1, g.state == Stable && g.subscribedTopics != nil
 }
 
 // transitionTo changes the group's state.
@@ -179,7 +185,7 @@ func (g *classicGroup) add(m *member) {
 	g.nextSeq++
 	m.session = coordinator.Timer{Fire: func() { g.expireSession(m) }}
 	g.members[m.id] = m
-	g.resized() // schedules a new measurement of the group's memory
+	g.scheduleMeasurement() // schedules a new measurement of the group's memory
 	g.countProtocols(m, 1)
 	if m.instance != nil {
 		g.static[*m.instance] = m.id
@@ -195,7 +201,7 @@ func (g *classicGroup) remove(m *member) {
 	g.answerSyncError(m, kerr.UnknownMemberID)
 	g.sh.Disarm(&m.session)
 	delete(g.members, m.id)
-	g.resized()
+	g.scheduleMeasurement()
 	g.countProtocols(m, -1)
 	delete(g.unsynced, m.id)
 	if m.instance != nil && g.static[*m.instance] == m.id {
@@ -210,7 +216,7 @@ func (g *classicGroup) remove(m *member) {
 func (g *classicGroup) removePending(p *pendingMember) {
 	g.sh.Disarm(&p.session)
 	delete(g.pending, p.id)
-	g.resized()
+	g.scheduleMeasurement()
 	g.sh.untrackPending(p)
 }
 
@@ -224,7 +230,7 @@ func (g *classicGroup) membersInJoinOrder() []*member {
 // countProtocols adds n to the count of each protocol that m supports.
 func (g *classicGroup) countProtocols(m *member, n int) {
 	for _, p := range m.protocols {
-		g.supported.add(p.name, n)
+		g.protocolSupport.add(p.name, n)
 	}
 }
 
@@ -232,7 +238,7 @@ func (g *classicGroup) countProtocols(m *member, n int) {
 func (g *classicGroup) rebalanceTimeout() time.Duration {
 	var longest int32
 	for _, m := range g.members {
-		longest = max(longest, m.rebalanceMs)
+		longest = max(longest, m.rebalanceTimeoutMs)
 	}
 	return ms(longest)
 }

@@ -7,9 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// install sets a new group to the state in a metadata record, while its partition is being loaded. It starts no timers. A
-// group with members becomes Stable even if the record was written during a rebalance. Such a record has a null leader,
-// and the method start then begins the rebalance again.
+// install fills a new group from its metadata record, while the coordinator loads the group's partition of the offsets topic.
+// It starts no timers.
+//
+// A group with members becomes Stable even if the record was written during a rebalance. Such a record has a null leader,
+// so g.leader stays empty, which tells classicGroup.start to begin the rebalance again.
 func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	g.persisted = true
 	g.generation = v.Generation
@@ -17,16 +19,18 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 	for _, x := range v.Members {
 		m := &member{
 			id: x.MemberID, instance: x.InstanceID, clientID: x.ClientID, clientHost: x.ClientHost,
-			sessionMs: x.SessionTimeoutMillis, rebalanceMs: x.RebalanceTimeoutMillis,
+			sessionTimeoutMs: x.SessionTimeoutMillis, rebalanceTimeoutMs: x.RebalanceTimeoutMillis,
 			// The record has the member's metadata only for the protocol that the group chose.
 			protocols:  []protocol{{g.protocol, bytes.Clone(x.Subscription)}},
 			assignment: bytes.Clone(x.Assignment),
 		}
-		if v.Version == 0 || m.rebalanceMs < 0 { // the record has no rebalance timeout
-			m.rebalanceMs = m.sessionMs
+		if v.Version == 0 || m.rebalanceTimeoutMs < 0 { // the record has no rebalance timeout
+			m.rebalanceTimeoutMs = m.sessionTimeoutMs
 		}
-		g.restoreStandby(m) // recognizes a standby of an exclusive group (exclusive.go) by its special assignment
-		g.assignmentRoom += int64(len(m.assignment))
+		// In an exclusive group (exclusive.go), one member consumes and the others are standbys. A standby is recognized
+		// by its special assignment.
+		g.restoreStandby(m)
+		g.assignmentBytes += int64(len(m.assignment))
 		g.add(m)
 	}
 	g.state = Empty
@@ -41,8 +45,8 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 // heartbeats while the partition had no coordinator. An interrupted rebalance starts again.
 func (g *classicGroup) resume() { g.start("the coordinator was loaded during a rebalance") }
 
-// start starts the timers of a group that was loaded, or converted from another protocol. It begins a rebalance, with the
-// given reason, if one was interrupted or the group has more members than group.max.size allows.
+// start starts the timers of a group that was loaded, or converted from a consumer group. It begins a rebalance if one was
+// interrupted, or if the group has more members than group.max.size allows. reason is the reason for that rebalance.
 func (g *classicGroup) start(reason string) {
 	if g.state != Stable { // the group is empty
 		return
@@ -51,7 +55,7 @@ func (g *classicGroup) start(reason string) {
 	for _, m := range g.members {
 		g.resetSession(m)
 	}
-	interrupted := g.leader == "" // see install
+	interrupted := g.leader == "" // the record was written during a rebalance; see install
 	if interrupted {
 		g.leader = g.membersInJoinOrder()[0].id
 	}

@@ -7,15 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// commitQueue holds the unanswered commits of a shard, oldest first. A commit that is not written within
+// commitQueue holds the unanswered offset commits of a shard, oldest first. A commit that is not written within
 // offsets.commit.timeout.ms gets COORDINATOR_NOT_AVAILABLE, although it may still take effect. All commits have the
 // same timeout, so one timer is enough.
+//
+// The shard's lock must be held for all functions in this file.
 type commitQueue struct {
 	waiting wait.List[commit, *commit]
 	timer   coordinator.Timer // runs expireCommits, at or before the deadline of the oldest commit
 }
 
-// push adds c to the queue and starts its timeout. Like all functions in this file, it needs the shard's lock.
+// push adds c to the queue and starts its timeout.
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
 	c.deadline = sh.svc.Timers().Now() + timeout
@@ -46,8 +48,8 @@ func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 }
 
 // endCommit takes c off the queue and answers it with err, which is nil for a success. It does nothing if c was already
-// answered, for example after a timeout. Once the shard's lock is released, it sends the reply and then runs c.afterReply.
-// Those functions release the OffsetFetch requests that wait for c.
+// answered, for example after a timeout. The reply is sent once the shard's lock is released. The functions in
+// c.afterReply run after that, and release the OffsetFetch requests that wait for c.
 func (sh *shard) endCommit(c *commit, err *kerr.Error) {
 	if c.answered {
 		return

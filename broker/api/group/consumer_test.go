@@ -53,7 +53,7 @@ func TestRefusedConsumerHeartbeatsChangeNothing(t *testing.T) {
 		"invalid epoch":   {func(r *request) { r.MemberEpoch = -3 }, kerr.InvalidRequest},
 		"unknown member":  {func(r *request) { r.MemberID = "c" }, kerr.UnknownMemberID},
 		"unknown group":   {func(r *request) { r.Group = "other" }, kerr.GroupIDNotFound},
-		"long member ID":  {func(r *request) { join(r); r.MemberID = strings.Repeat("m", maxString+1) }, kerr.InvalidRequest},
+		"long member ID":  {func(r *request) { join(r); r.MemberID = strings.Repeat("m", maxStringBytes+1) }, kerr.InvalidRequest},
 		"assignor":        {func(r *request) { r.ServerAssignor = kmsg.StringPtr("x") }, kerr.UnsupportedAssignor},
 		"bad regex":       {func(r *request) { r.SubscribedTopicRegex = kmsg.StringPtr("(") }, kerr.InvalidRegularExpression},
 		"many topics":     {func(r *request) { r.SubscribedTopicNames = slices.Repeat([]string{"topic"}, 200_000) }, kerr.UnknownServerError},

@@ -1,8 +1,8 @@
 package group
 
-// This file serves the members of a consumer group that use the classic protocol. Such a member is given its member epoch
-// as the generation, and is never made the leader. It moves towards its target assignment in steps (consumerreconcile.go),
-// and sees each step as a rebalance:
+// A group of the consumer protocol (KIP-848) may also have members that use the classic protocol, as during a migration.
+// This file serves those members. Such a member is given its member epoch as the generation, and is never made the leader.
+// It moves towards its target assignment in steps (consumerreconcile.go), and sees each step as a rebalance:
 //
 //  1. Heartbeat tells the member to rejoin.
 //  2. The member's JoinGroup reports the partitions that it owns.
@@ -29,7 +29,8 @@ type classicSubscription struct {
 	claimed claim // the partitions that the member says it consumes
 }
 
-// decodeClassicSubscription decodes the metadata of the preferred protocol. All protocols name the same topics.
+// decodeClassicSubscription decodes the metadata of the first of a JoinGroup's protocols, which is the member's preferred
+// assignor. The others need not be decoded, because they name the same topics.
 func decodeClassicSubscription(im *meta.Image, protocols []protocol) (s classicSubscription, ok bool) {
 	var v kmsg.ConsumerMemberMetadata
 	if len(protocols) == 0 || v.ReadFrom(protocols[0].metadata) != nil || v.Version < 0 {
@@ -63,13 +64,14 @@ func (s classicSubscription) checkSize() *refusal {
 	return checkSubscription(s.topics, size)
 }
 
-// checkClassicJoin makes the checks that come before a member gets its ID, in Kafka's order. They ignore the subscription.
+// checkClassicJoin makes the checks that come before a member gets its ID, in Kafka's order. The subscription is checked
+// later.
 func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequest) *kerr.Error {
 	_, maxSize := g.limits(im)
-	knownInstance := req.InstanceID != nil && g.static[*req.InstanceID] != nil
+	knownInstance := req.InstanceID != nil && g.staticMembers[*req.InstanceID] != nil
 	isNew := g.members[req.MemberID] == nil && !knownInstance
-	// shared reports whether all classic members of the group support p.
-	shared := func(p kmsg.JoinGroupRequestProtocol) bool { return g.classicProtocols[p.Name] == g.classicMembers }
+	// supportedByAll reports whether all classic members of the group support p.
+	supportedByAll := func(p kmsg.JoinGroupRequestProtocol) bool { return g.classicProtocols[p.Name] == g.classicMemberCount }
 	switch {
 	case !im.Config.Groups.MigrationUpgrade && !im.Config.Groups.MigrationDowngrade: // migration is disabled
 		return kerr.InconsistentGroupProtocol
@@ -77,7 +79,7 @@ func (g *consumerGroup) checkClassicJoin(im *meta.Image, req *kmsg.JoinGroupRequ
 		return kerr.GroupMaxSizeReached
 	case req.ProtocolType != consumerProtocol:
 		return kerr.InconsistentGroupProtocol
-	case g.classicMembers > 0 && !slices.ContainsFunc(req.Protocols, shared): // no protocol in common with the others
+	case g.classicMemberCount > 0 && !slices.ContainsFunc(req.Protocols, supportedByAll): // no protocol in common with the others
 		return kerr.InconsistentGroupProtocol
 	}
 	return nil
@@ -93,9 +95,9 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 	}
 	// A malformed subscription leaves s empty. It is refused further down, once the client has got its member ID.
 	s, wellFormed := decodeClassicSubscription(im, cloneProtocols(req.Protocols))
-	// Translate the request into a heartbeat. classicSession is at least 1 ms, because 0 marks a member that is not classic.
+	// Translate the request into a heartbeat. The session timeout is at least 1 ms, because 0 marks a member that is not classic.
 	h := &heartbeat{client: j.client, group: g.id, memberID: req.MemberID, instance: req.InstanceID, rack: s.rack,
-		rebalanceMs: rebalanceTimeout(req), classicSession: ms(max(req.SessionTimeoutMillis, 1))}
+		rebalanceTimeoutMs: rebalanceTimeout(req), classicSessionTimeout: ms(max(req.SessionTimeoutMillis, 1))}
 	if req.MemberID == "" {
 		h.memberID = newMemberID(j.client.ID, req.InstanceID)
 		// The client must join again with this ID (KIP-394). The group accepts any ID then, so it need not remember this
@@ -116,9 +118,10 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 	}
 	// Answer with the member's state as of now, once that state is written. admitClassic may have converted the group to
 	// a classic one, which has then chosen the protocol.
-	id, epoch, name := m.id, m.epoch, s.protocols[0].name
+	id, epoch := m.id, m.epoch
+	protocolName := s.protocols[0].name
 	if classic, downgraded := g.membership.(*classicGroup); downgraded {
-		name = classic.protocol
+		protocolName = classic.protocol
 	}
 	g.whenWritten(func(err *kerr.Error) {
 		if err != nil {
@@ -126,7 +129,7 @@ func (g *consumerGroup) joinClassic(j *joinOp) {
 			return
 		}
 		j.resp.MemberID, j.resp.Generation = id, epoch
-		j.resp.ProtocolType, j.resp.Protocol = kmsg.StringPtr(consumerProtocol), &name
+		j.resp.ProtocolType, j.resp.Protocol = kmsg.StringPtr(consumerProtocol), &protocolName
 		j.send(g.sh)
 	})
 }
@@ -136,8 +139,8 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	if r := cmp.Or(h.validate(), s.checkSize()); r != nil {
 		return nil, r.err
 	}
-	// A request with a member ID is a rejoin, unless it comes from a dynamic member whose ID the group does not know. Any
-	// other request leaves h.epoch at joinEpoch, and is treated like a heartbeat that joins.
+	// A request is a rejoin if it has a member ID, and comes from a static member or one that the group knows. Any other
+	// request leaves h.epoch at joinEpoch, and is treated like the first heartbeat of a new member.
 	rejoins := hasID && (h.instance != nil || g.members[h.memberID] != nil)
 	if rejoins {
 		m, err := g.findClassic(h.memberID, h.instance)
@@ -148,7 +151,8 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	}
 	// The steps of a heartbeat follow: charge the memory, find or add the member, apply its subscription, refresh the
 	// group's target assignment, and move the member one step towards its target.
-	r := g.reserve(h, s.topics, func(m *consumerMember) int64 { return s.size() - m.subscription.size() })
+	growthBytes := func(m *consumerMember) int64 { return s.size() - m.subscription.size() }
+	r := g.reserve(h, s.topics, growthBytes)
 	if r != nil {
 		return nil, r.err
 	}
@@ -161,7 +165,7 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 	g.refresh()
 	g.reconcile(m, s.claimed, topicsChanged)
 	// Restart the rebalance timeout, within which the member must send its SyncGroup.
-	g.sh.Disarm(m.rebalance)
+	g.sh.Disarm(m.rebalanceTimer)
 	g.armRebalance(m)
 	// A static member may have rejoined with the classic protocol, in place of the last member that used the consumer
 	// protocol. The group then becomes a classic one, which rebalances unless all members have reached their targets.
@@ -183,8 +187,8 @@ func (g *consumerGroup) findClassic(id string, instance *string) (*consumerMembe
 	return m, nil
 }
 
-// syncClassic handles a SyncGroup. It either returns an error, or answers parked with the member's assignment once the
-// group's changes are written.
+// syncClassic handles a SyncGroup. If it returns an error, the caller must answer the request. Otherwise syncClassic
+// sends the response in parked, with the member's assignment, once the group's changes are written.
 func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSync) *kerr.Error {
 	m, err := g.findClassic(req.MemberID, req.InstanceID)
 	switch {
@@ -203,7 +207,7 @@ func (g *consumerGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSy
 		g.armRebalance(m)
 		return kerr.RebalanceInProgress
 	}
-	g.sh.Disarm(m.rebalance)
+	g.sh.Disarm(m.rebalanceTimer)
 	g.resetSession(m)
 	assignment := m.classicAssignment(g.image())
 	g.whenWritten(func(err *kerr.Error) {
@@ -244,16 +248,16 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 		return kerr.IllegalGeneration
 	}
 	g.resetSession(m)
-	// Refresh the target assignment here too. There may be no ConsumerGroupHeartbeat to do it, because the other members
-	// may all be classic ones, or be gone for a restart.
+	// Refresh the target assignment, and start to write the change. There may be no ConsumerGroupHeartbeat to do that,
+	// because the other members may all be classic ones, or be gone for a restart.
 	g.refresh()
 	g.flush()
 	// The member must rejoin if there is a newer target assignment, or if it has partitions to give up. A member that
 	// waits for partitions of others (memberUnreleased) rejoins once all of them are free.
 	rejoin := m.epoch < g.assignmentEpoch || m.state == memberUnrevoked
 	if !rejoin && m.state == memberUnreleased {
-		_, waiting := g.missingPartitions(m)
-		rejoin = !waiting
+		_, someStillHeld := g.missingPartitions(m)
+		rejoin = !someStillHeld
 	}
 	if !rejoin {
 		return nil
@@ -262,11 +266,12 @@ func (g *consumerGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error
 	return kerr.RebalanceInProgress
 }
 
-// leaveClassic removes a member of either protocol, because LeaveGroup is also the request of administrators.
+// leaveClassic handles a LeaveGroup for one member. The member may use either protocol, because administrators also
+// remove members with this request.
 func (g *consumerGroup) leaveClassic(memberID string, instance *string) *kerr.Error {
 	// An administrator names a static member by its instance ID alone.
 	if memberID == "" && instance != nil {
-		if m := g.static[*instance]; m != nil {
+		if m := g.staticMembers[*instance]; m != nil {
 			memberID = m.id
 		}
 	}

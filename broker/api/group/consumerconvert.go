@@ -11,9 +11,9 @@ import (
 	"millrace/replication/election"
 )
 
-// upgrade converts a classic group to a consumer group, because heartbeat h asks to join with the consumer protocol. The
-// existing members go on using the classic protocol. upgrade does not add the new member. If it refuses, the group stays
-// classic.
+// upgrade converts a classic group to a consumer group, because a new member asks to join with the consumer protocol. h is
+// that member's heartbeat. The existing members go on using the classic protocol. upgrade does not add the new member. If
+// it refuses, the group stays classic.
 func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	im := g.image()
 	next := newConsumerGroup(g.group)
@@ -32,8 +32,8 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	case len(g.members) == maxSize && !replaces:
 		return next.refuseFull(int32(maxSize))
 	}
-	// Charge the user for the memory that the conversion adds, and build the new membership beside the old one. If a
-	// member cannot be adopted, the next measurement of the group releases the charge.
+	// Charge the user for the memory that the conversion adds, and copy the members into next, which is not in use yet. If a
+	// member cannot be copied, the charge is released when the group's memory is next measured.
 	r := g.grow(h.client.User(), g.upgradeBytes(), 0 /* expectedBytes */)
 	if r != nil {
 		return r
@@ -44,11 +44,11 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 			return cannot(reason)
 		}
 	}
-	next.stale = g.state != Stable // during a rebalance some partitions have no owner, so a new assignment is needed
-	next.size()                    // called for its side effect: it sets next.assignmentBytes
+	next.epochStale = g.state != Stable // during a rebalance some partitions have no owner, so a new assignment is needed
+	next.size()                         // called for its side effect: it sets next.assignmentBytes
 
-	// Nothing can fail from here on. Replace the membership, and mark all records of the new one to be written. The
-	// members' current partitions become the target assignment of the group epoch.
+	// Nothing can fail from here on. Put next in the place of the classic group, and mark all its records to be written.
+	// The members' current partitions become the target assignment of the group epoch.
 	g.convert(next)
 	next.metadataHash = g.sh.topicHashes.sum(im, next.topics)
 	next.mark(groupPart)
@@ -62,7 +62,8 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	return nil
 }
 
-// adopt adds a member of a classic group, or returns the reason why that is impossible. It changes nothing outside g.
+// adopt adds a copy of old, a member of a classic group in the given generation. It returns "" on success, and otherwise the
+// reason why the member cannot be converted. It changes nothing outside g.
 func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (reason string) {
 	s, ok := decodeClassicSubscription(im, old.protocols)
 	if !ok {
@@ -93,12 +94,12 @@ func (g *consumerGroup) adopt(im *meta.Image, old *member, generation int32) (re
 	m := g.add(old.id)
 	m.rack = s.rack
 	m.clientID, m.clientHost = old.clientID, old.clientHost
-	m.rebalanceMs = old.rebalanceMs
-	m.classicSession = ms(max(old.sessionMs, 1)) // 0 would mean that the member does not use the classic protocol
+	m.rebalanceMs = old.rebalanceTimeoutMs
+	m.classicSessionTimeout = ms(max(old.sessionTimeoutMs, 1)) // 0 would mean that the member does not use the classic protocol
 	m.epoch, m.previousEpoch = generation, generation
 	g.setInstance(m, old.instance)
 	g.setSubscription(m, s.subscription)
-	g.hold(m, assigned.sorted(), nil /* revoking */)
+	g.setHoldings(m, assigned.sorted(), nil /* revoking */)
 	m.target = m.assigned.assignment()
 	return ""
 }
@@ -116,7 +117,8 @@ func (g *consumerGroup) membersLeft() {
 // migration policy that allows the conversion.
 func (g *consumerGroup) mayDowngrade() bool {
 	n := len(g.members)
-	return n > 0 && n == g.classicMembers && n <= int(g.sh.svc.opts.Config.MaxSize) && g.image().Config.Groups.MigrationDowngrade
+	allClassic := n > 0 && n == g.classicMemberCount
+	return allClassic && n <= int(g.sh.svc.opts.Config.MaxSize) && g.image().Config.Groups.MigrationDowngrade
 }
 
 // downgrade converts the group to a classic group whose generation is the group epoch. If rebalance is true, the classic
@@ -130,11 +132,11 @@ func (g *consumerGroup) downgrade(rebalance bool) {
 	for _, m := range g.membersInJoinOrder() {
 		next.add(&member{
 			id: m.id, instance: m.instance, clientID: m.clientID, clientHost: m.clientHost, protocols: m.protocols,
-			sessionMs: int32(m.classicSession.Milliseconds()), rebalanceMs: m.rebalanceMs, assignment: m.classicAssignment(im),
+			sessionTimeoutMs: int32(m.classicSessionTimeout.Milliseconds()), rebalanceTimeoutMs: m.rebalanceMs, assignment: m.classicAssignment(im),
 		})
 	}
 	for _, m := range next.members {
-		next.assignmentRoom += int64(len(m.assignment)) // the memory that stays charged for assignments
+		next.assignmentBytes += int64(len(m.assignment)) // the memory that stays charged for assignments
 	}
 	next.protocol = next.selectProtocol()
 	if rebalance {

@@ -17,10 +17,11 @@ func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroup
 	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.ConsumerGroupDescribeResponseGroup {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = name
-		if r := describeAs(s, name, ConsumerType, func(g *consumerGroup) { g.describe(&out) }); r != nil {
-			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		refused := describeAs(s, name, ConsumerType, func(g *consumerGroup) { g.describe(&out) })
+		if refused != nil {
+			out.ErrorCode, out.ErrorMessage = refused.err.Code, refused.message
 		} else if req.IncludeAuthorizedOperations {
-			out.AuthorizedOperations = allGroupOperations // package access reduces them to those of the client
+			out.AuthorizedOperations = allGroupOperations // package access later removes those that the client may not perform
 		}
 		return out
 	})
@@ -52,7 +53,8 @@ func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResp
 	x.ClientID, x.ClientHost = m.clientID, m.clientHost
 	x.SubscribedTopics, x.SubscribedTopicRegex = m.topics, kmsg.StringPtr(m.regex)
 	owned := slices.Concat(m.assigned, m.revoking).sorted() // the member consumes a partition until it has revoked it
-	x.Assignment, x.TargetAssignment = describeAssignment(im, owned.assignment()), describeAssignment(im, m.target)
+	x.Assignment = describeAssignment(im, owned.assignment())
+	x.TargetAssignment = describeAssignment(im, m.target)
 	x.MemberType = consumerMemberType
 	if m.isClassic() {
 		x.MemberType = classicMemberType

@@ -17,18 +17,18 @@ import (
 //
 // This file keeps track of the members' subscriptions and computes the target assignment from them. consumerreconcile.go
 // moves each member to its target. The embedded heartbeatGroup has what consumer, share and streams groups have in common.
-// It calls limits, newMember, removed and computeTarget through the interface heartbeatRules.
+// heartbeatGroup calls limits, newMember, removed and computeTarget through the interface heartbeatRules.
 type consumerGroup struct {
 	heartbeatGroup[*consumerMember]
 
-	// owners counts the members that hold or still revoke each partition. A count exceeds 1 only during a load, or if
-	// the assignor of a converted classic group gave a partition to several members.
-	owners    map[election.PartitionID]int32
-	assignors counts // for each assignor, the number of members that ask for it
-	regexes   regexes
+	// owners has, for each partition, the number of members that have it assigned or are still revoking it. A count exceeds 1
+	// only while the group is being loaded, or if the assignor of a converted classic group gave a partition to several members.
+	owners        map[election.PartitionID]int32
+	assignorVotes counts  // for each assignor, the number of members that ask for it
+	regexes       regexes // the regular expressions to which members subscribe, with the topics that match them
 
-	classicMembers   int
-	classicProtocols counts // for each protocol, the number of classic members that support it
+	classicMemberCount int
+	classicProtocols   counts // for each protocol, the number of classic members that support it
 }
 
 // consumerMember is a member of a consumer group.
@@ -43,9 +43,9 @@ type consumerMember struct {
 
 // subscription is what a member of a consumer group asks for.
 type subscription struct {
-	topics    []string // sorted
-	regex     string   // "" if none
-	assignor  *string
+	topics    []string   // sorted
+	regex     string     // "" if none
+	assignor  *string    // the server-side assignor that the member asks for, or nil
 	protocols []protocol // those of a classic member's JoinGroup; empty for a member of the consumer protocol
 }
 
@@ -55,6 +55,7 @@ func newConsumerGroup(base *group) *consumerGroup {
 	return g
 }
 
+// limits returns the group's heartbeat settings and its maximum number of members.
 func (g *consumerGroup) limits(im *meta.Image) (config.Heartbeats, int32) {
 	return im.GroupConfig(g.id).Consumer, im.Config.Groups.ConsumerMaxSize
 }
@@ -64,24 +65,24 @@ func (g *consumerGroup) newMember() *consumerMember { return &consumerMember{} }
 // removed releases the subscription and the partitions of a member that is no longer in the group.
 func (g *consumerGroup) removed(m *consumerMember) {
 	g.countSubscription(m.subscription, -1)
-	g.hold(m, nil /* assigned */, nil /* revoking */)
+	g.setHoldings(m, nil /* assigned */, nil /* revoking */)
 	if len(g.members) == 0 {
-		g.owners = map[election.PartitionID]int32{} // a map does not shrink
+		g.owners = map[election.PartitionID]int32{} // frees the memory of the old map, which never shrinks
 	}
 }
 
-// countSubscription adds n to each of the group's counts that s is part of. n is 1 when a member takes on s, and -1 when a
-// member drops it.
+// countSubscription adds n to the group's member counts for the topics, regular expression, assignor and classic protocols
+// of a subscription. n is 1 when a member takes on the subscription, and -1 when a member drops it.
 func (g *consumerGroup) countSubscription(s subscription, n int) {
 	g.watch(s.topics, n) // counts the subscriptions of each topic in g.topics
 	if s.regex != "" {
-		g.countRegex(s.regex, n)
+		g.adjustSubscribers(s.regex, n)
 	}
 	if s.assignor != nil {
-		g.assignors.add(*s.assignor, n)
+		g.assignorVotes.add(*s.assignor, n)
 	}
 	if len(s.protocols) > 0 {
-		g.classicMembers += n
+		g.classicMemberCount += n
 	}
 	for _, p := range s.protocols {
 		g.classicProtocols.add(p.name, n)
@@ -95,7 +96,7 @@ func (g *consumerGroup) setSubscription(m *consumerMember, s subscription) {
 }
 
 // subscribe changes a member's subscription, and reports whether its topic names or its regular expression have changed. If
-// the change can affect the target assignment, the next refresh raises the group epoch.
+// the change can affect the target assignment, the next heartbeatGroup.refresh raises the group epoch.
 func (g *consumerGroup) subscribe(m *consumerMember, s subscription) (topicsChanged bool) {
 	namesChanged, regexChanged := !slices.Equal(s.topics, m.topics), s.regex != m.regex
 	sameAssignor := !differs(s.assignor, m.assignor) // also true if s names no assignor
@@ -129,13 +130,13 @@ func (g *consumerGroup) isSubscribed(im *meta.Image, m *consumerMember, id assig
 // assignorName returns the assignor that most members ask for. A tie goes to the first in group.consumer.assignors.
 func (g *consumerGroup) assignorName(im *meta.Image) string {
 	names := im.Config.Groups.ConsumerAssignors
-	return slices.MaxFunc(names, func(a, b string) int { return g.assignors[a] - g.assignors[b] })
+	return slices.MaxFunc(names, func(a, b string) int { return g.assignorVotes[a] - g.assignorVotes[b] })
 }
 
 // computeTarget runs the group's assignor, and sets the target of each member.
 func (g *consumerGroup) computeTarget(im *meta.Image) {
-	// Describe the members to the assignor; specs[i] stands for members[i]. In an exclusive group only the oldest member
-	// consumes. The others are standbys, which are left out and get an empty target.
+	// Describe the members to the assignor; specs[i] stands for members[i]. In an exclusive group (exclusive.go) only the oldest
+	// member consumes. The others are standbys, which are left out and get an empty target.
 	members := make([]*consumerMember, 0, len(g.members))
 	specs := make([]assign.Member, 0, len(g.members))
 	var previous *consumerMember
@@ -200,15 +201,15 @@ func orEmpty(s *string) string {
 	return *s
 }
 
-// checkCommit returns the error that rejects an offset commit, or nil. A member may commit with an older epoch for the
-// partitions that it has held since that epoch, including those that it is revoking.
+// checkCommit returns the error that rejects an offset commit, or nil. A member may commit with an older member epoch, but
+// only for the partitions that it has held since that epoch, including those that it is revoking.
 func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 	err := g.checkMemberCommit(c, func(m *consumerMember, o commitOffset) (sinceEpoch int32, held bool) {
 		id := election.PartitionID{Topic: o.topicID, Index: o.partition}
-		if since, ok := m.assigned.since(id); ok {
+		if since, ok := m.assigned.epochOf(id); ok {
 			return since, true
 		}
-		return m.revoking.since(id)
+		return m.revoking.epochOf(id)
 	})
 	if err != nil {
 		return err
@@ -226,6 +227,7 @@ func (g *consumerGroup) checkCommit(c *commit) *kerr.Error {
 	return kerr.StaleMemberEpoch
 }
 
+// tombstones returns the records that delete the group's regular expressions and its membership.
 func (g *consumerGroup) tombstones() (records []coordinator.Record) {
 	for text := range g.regexes.byText {
 		records = append(records, g.record(regexPart, text, nil /* value */))
@@ -238,6 +240,6 @@ func (g *consumerGroup) tombstones() (records []coordinator.Record) {
 func (g *consumerGroup) resume() {
 	g.heartbeatGroup.resume()
 	for text := range g.regexes.byText {
-		g.countRegex(text, 0) // changes no count, but drops the expression if its count is 0
+		g.adjustSubscribers(text, 0) // changes no count, but drops the expression if its count is 0
 	}
 }

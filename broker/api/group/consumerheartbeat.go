@@ -18,7 +18,7 @@ import (
 // reports is written. It retains the request's strings.
 func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGroupHeartbeatRequest, reply func(*kmsg.ConsumerGroupHeartbeatResponse)) {
 	h := &heartbeat{client: c, group: req.Group, memberID: req.MemberID, epoch: req.MemberEpoch,
-		instance: req.InstanceID, rack: req.RackID, rebalanceMs: req.RebalanceTimeoutMillis}
+		instance: req.InstanceID, rack: req.RackID, rebalanceTimeoutMs: req.RebalanceTimeoutMillis}
 	if req.Version == 0 && h.memberID == "" && h.epoch == joinEpoch {
 		h.memberID = meta.NewID().String()
 	}
@@ -33,11 +33,12 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 		done(r)
 		return
 	}
-	// serveHeartbeat runs the function under the shard's lock, and calls done when the group's changes are written.
+	// serveHeartbeat runs the callback under the lock of the group's shard, and calls done when the group's changes are written.
 	serveHeartbeat(s, ConsumerType, h, func(g *consumerGroup) *refusal {
 		resp.MemberID, resp.MemberEpoch = &h.memberID, h.epoch
 		if h.epoch < 0 {
-			// The member leaves. If it is a static member that leaves for a restart, leave suspends it and keeps it.
+			// A negative epoch means that the member leaves. A static member that leaves for a restart stays in the group,
+			// and is only suspended.
 			return g.leave(h, g.suspend)
 		}
 		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
@@ -50,15 +51,15 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 	if r := cmp.Or(ConsumerType.checkEnabled(im), h.validate()); r != nil {
 		return r
 	}
-	joins := h.epoch == joinEpoch
+	joining := h.epoch == joinEpoch
 	sendsEmptyPartitions := req.Topics != nil && len(req.Topics) == 0
 	assignors := im.Config.Groups.ConsumerAssignors
 	switch {
-	case joins && h.rebalanceMs < 0:
+	case joining && h.rebalanceTimeoutMs < 0:
 		return refuse(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
-	case joins && !sendsEmptyPartitions:
+	case joining && !sendsEmptyPartitions:
 		return refuse(kerr.InvalidRequest, "TopicPartitions must be empty when (re-)joining.")
-	case joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
+	case joining && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
 		return refuse(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case req.ServerAssignor != nil && !slices.Contains(assignors, *req.ServerAssignor):
 		return refuse(kerr.UnsupportedAssignor, "ServerAssignor %.100s is not supported. Supported assignors: %s.", *req.ServerAssignor, strings.Join(assignors, ", "))
@@ -77,13 +78,13 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	claimed := claim(req.Topics) // the partitions that the member says it consumes; nil if the field is null
 
 	// Reserve the memory by which the subscription grows, before anything changes.
-	growth := func(m *consumerMember) int64 {
+	growthBytes := func(m *consumerMember) int64 {
 		if req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil {
 			return 0
 		}
 		return g.subscriptionBytes(m.subscription.updatedBy(req)) - g.subscriptionBytes(m.subscription)
 	}
-	if r := g.reserve(h, req.SubscribedTopicNames, growth); r != nil {
+	if r := g.reserve(h, req.SubscribedTopicNames, growthBytes); r != nil {
 		return r
 	}
 
@@ -110,19 +111,19 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	// The response has the assignment if it has changed, or if the request has all fields. A client sends all fields after
 	// an error or a timeout, when it may have missed an assignment.
 	hasSubscription := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
-	hasAllFields := h.rebalanceMs >= 0 && claimed != nil && hasSubscription
+	hasAllFields := h.rebalanceTimeoutMs >= 0 && claimed != nil && hasSubscription
 	if assignmentChanged || hasAllFields {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for _, ofTopic := range m.assigned.byTopic() {
 			resp.Assignment.Topics = append(resp.Assignment.Topics,
-				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: ofTopic[0].Topic, Partitions: ofTopic.numbers()})
+				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: ofTopic[0].Topic, Partitions: ofTopic.partitionNumbers()})
 		}
 	}
 	return nil
 }
 
-// updatedBy returns s with the fields of the request that are not null. req.SubscribedTopicNames must be sorted and free of
-// duplicates.
+// updatedBy returns a copy of the subscription in which the request's non-null fields replace the old values.
+// req.SubscribedTopicNames must be sorted and free of duplicates.
 func (s subscription) updatedBy(req *kmsg.ConsumerGroupHeartbeatRequest) subscription {
 	if req.SubscribedTopicNames != nil {
 		s.topics = req.SubscribedTopicNames

@@ -29,8 +29,8 @@ func (hs holdings) sorted() holdings {
 	return slices.CompactFunc(hs, func(a, b holding) bool { return a.PartitionID == b.PartitionID })
 }
 
-// since returns the epoch of a partition, and whether hs has it.
-func (hs holdings) since(id election.PartitionID) (epoch int32, ok bool) {
+// epochOf returns the member epoch in which the member got a partition. ok is false if hs lacks the partition.
+func (hs holdings) epochOf(id election.PartitionID) (epoch int32, ok bool) {
 	i, ok := slices.BinarySearchFunc(hs, id, holding.Compare)
 	if !ok {
 		return 0, false
@@ -39,7 +39,7 @@ func (hs holdings) since(id election.PartitionID) (epoch int32, ok bool) {
 }
 
 func (hs holdings) has(id election.PartitionID) bool {
-	_, ok := hs.since(id)
+	_, ok := hs.epochOf(id)
 	return ok
 }
 
@@ -55,7 +55,7 @@ func (hs holdings) split(keep func(election.PartitionID) bool) (kept, others hol
 	return kept, others
 }
 
-// byTopic returns the runs of hs that belong to one topic.
+// byTopic splits hs into runs: one subslice for each topic.
 func (hs holdings) byTopic() (runs []holdings) {
 	start := 0
 	for i := range hs {
@@ -67,8 +67,8 @@ func (hs holdings) byTopic() (runs []holdings) {
 	return runs
 }
 
-// numbers returns the partition numbers. It is meant for one run of byTopic.
-func (hs holdings) numbers() []int32 {
+// partitionNumbers returns the number of each partition. It is meant for one run of byTopic.
+func (hs holdings) partitionNumbers() []int32 {
 	numbers := make([]int32, len(hs))
 	for i, h := range hs {
 		numbers[i] = h.Index
@@ -79,7 +79,7 @@ func (hs holdings) numbers() []int32 {
 func (hs holdings) assignment() assign.Assignment {
 	a := assign.Assignment{}
 	for _, run := range hs.byTopic() {
-		a[run[0].Topic] = run.numbers()
+		a[run[0].Topic] = run.partitionNumbers()
 	}
 	return a
 }
@@ -103,9 +103,9 @@ func (c claim) mayInclude(match func(election.PartitionID) bool) bool {
 	return false
 }
 
-// hold replaces the partitions that a member holds: those assigned to it, and those that it has been told to give up
+// setHoldings replaces the partitions that a member holds: those assigned to it, and those that it has been told to give up
 // (revoking). It updates g.owners, which counts for each partition the members that hold it in either way.
-func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
+func (g *consumerGroup) setHoldings(m *consumerMember, assigned, revoking holdings) {
 	for _, hs := range [...]holdings{assigned, revoking} {
 		for _, h := range hs {
 			g.owners[h.PartitionID]++
@@ -122,8 +122,8 @@ func (g *consumerGroup) hold(m *consumerMember, assigned, revoking holdings) {
 	m.assigned, m.revoking = assigned, revoking
 }
 
-// reconcile moves a member one step towards its target, and reports whether its assignment has changed. topicsChanged says
-// that the member has just changed its subscription.
+// reconcile moves a member one step towards its target, and reports whether its assignment has changed. claimed has the
+// partitions that the member's request lists. topicsChanged says that the member has just changed its subscription.
 //
 // A member first gives up the partitions that its target lacks (state memberUnrevoked). Its epoch rises once it no longer
 // claims them. It then gets each partition of its target as soon as no other member holds that partition (memberUnreleased),
@@ -155,7 +155,7 @@ func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	})
 	// If the member may still consume a lost partition, it must revoke that partition first, and stays in its epoch.
 	if len(lost) > 0 && claimed.mayInclude(lost.has) {
-		g.hold(m, kept, lost)
+		g.setHoldings(m, kept, lost)
 		g.advance(m, m.epoch, memberUnrevoked) // sets the member's epoch and state, and marks its record to be written
 		return
 	}
@@ -169,7 +169,7 @@ func (g *consumerGroup) approachTarget(m *consumerMember, claimed claim) {
 	}
 	partitionsChange := len(lost) > 0 || len(free) > 0
 	if partitionsChange || state != m.state || m.epoch != g.assignmentEpoch {
-		g.hold(m, append(kept, free...).sorted(), nil)
+		g.setHoldings(m, append(kept, free...).sorted(), nil)
 		g.advance(m, g.assignmentEpoch, state)
 	}
 }
@@ -206,11 +206,11 @@ func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 	}
 	lost = append(lost, m.revoking...).sorted()
 	if claimed.mayInclude(lost.has) {
-		g.hold(m, kept, lost)
+		g.setHoldings(m, kept, lost)
 		g.advance(m, m.epoch, memberUnrevoked)
 		return
 	}
-	g.hold(m, kept, nil)
+	g.setHoldings(m, kept, nil)
 	g.advance(m, m.epoch, memberStable)
 }
 
@@ -218,7 +218,7 @@ func (g *consumerGroup) revokeUnsubscribed(m *consumerMember, claimed claim) {
 // the partitions that it was revoking are released. The restarted process will join with epoch 0, so the kept partitions
 // count as held since epoch 0.
 func (g *consumerGroup) suspend(m *consumerMember) {
-	g.hold(m, m.assigned, nil)
+	g.setHoldings(m, m.assigned, nil)
 	for i := range m.assigned {
 		m.assigned[i].epoch = 0
 	}

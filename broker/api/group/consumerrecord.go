@@ -1,14 +1,15 @@
 package group
 
-// This file encodes the values of a consumer group's records. The fields follow the order of Kafka's schemas:
+// This file encodes the values of a consumer group's records. A recordPart says which part of the group's state a record
+// holds. Each part has one of Kafka's schemas, whose order the fields follow:
 //
 //	groupPart    ConsumerGroupMetadata
 //	memberPart   ConsumerGroupMemberMetadata
 //	targetPart   ConsumerGroupTargetAssignmentMember
 //	currentPart  ConsumerGroupCurrentMemberAssignment
 //
-// Every struct in a value ends with its tagged fields. noTags stands for none, and the helpers appendTag, appendInt64Tag
-// and readTag handle the tagged field 0 (recordvalue.go).
+// Every struct in a value ends with its tagged fields. noTags stands for none, and the helpers appendTagZero, appendInt64Tag
+// and readTagZero handle the tagged field 0 (recordvalue.go).
 
 import (
 	"bytes"
@@ -43,7 +44,7 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 	switch {
 	case part == groupPart:
 		g.epoch = r.Int32()
-		g.metadataHash = readTag(r).Int64()
+		g.metadataHash = readTagZero(r).Int64()
 	case part == memberPart:
 		g.readMetadata(r, m)
 	case part == targetPart && r == nil:
@@ -51,13 +52,13 @@ func (g *consumerGroup) decode(r *kbin.Reader, part recordPart, m *consumerMembe
 	case part == targetPart:
 		m.target = readAssignment(r)
 	case r == nil: // the tombstone of the currentPart
-		g.hold(m, nil /* assigned */, nil /* revoking */)
+		g.setHoldings(m, nil /* assigned */, nil /* revoking */)
 	default: // the currentPart, which ends with the assigned and the revoking partitions
 		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
 		m.state = memberState(r.Int8())
 		assigned := readHoldings(r, m.epoch)
 		revoking := readHoldings(r, m.epoch)
-		g.hold(m, assigned, revoking)
+		g.setHoldings(m, assigned, revoking)
 	}
 }
 
@@ -73,7 +74,8 @@ func (g *consumerGroup) replay(k recordKey, value []byte) error {
 //
 //   - Field 0 is a nullable struct with the session timeout and the protocols of a member that uses the classic protocol.
 //     Its first byte is 0 for null, and otherwise 1.
-//   - Field rankTag has the member's rank in an exclusive group, which is its place in the order of joining.
+//   - Field rankTag has the member's rank, which is its place in the order of joining. Only an exclusive group
+//     (exclusive.go) uses ranks.
 func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(b, m.instance)
 	b = kbin.AppendCompactNullableString(b, m.rack)
@@ -84,10 +86,11 @@ func (m *consumerMember) appendMetadata(b []byte) []byte {
 	b = kbin.AppendInt32(b, m.rebalanceMs)
 	b = kbin.AppendCompactNullableString(b, m.assignor)
 	if len(m.protocols) == 0 {
-		// This is not a classic member. The null is written out, because Kafka reads a missing tag as an empty struct.
+		// This is not a classic member, so field 0 is null. It cannot be omitted, because Kafka reads a missing field as an
+		// empty struct.
 		return appendMemberTags(b, []byte{0}, m.rank)
 	}
-	classic := kbin.AppendInt32([]byte{1}, int32(m.classicSession.Milliseconds()))
+	classic := kbin.AppendInt32([]byte{1}, int32(m.classicSessionTimeout.Milliseconds()))
 	classic = appendArray(classic, m.protocols, func(b []byte, p protocol) []byte {
 		b = kbin.AppendCompactString(b, p.name)
 		b = kbin.AppendCompactBytes(b, p.metadata)
@@ -107,11 +110,11 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	s.regex = orEmpty(r.CompactNullableString())
 	m.rebalanceMs = r.Int32()
 	s.assignor = r.CompactNullableString()
-	m.classicSession = 0
+	m.classicSessionTimeout = 0
 	tags := kmsg.ReadTags(r)
 	m.rank = tagReader(tags, rankTag).Int64()
 	if classic := tagReader(tags, classicTag); classic.Int8() > 0 { // the struct of a classic member is not null
-		m.classicSession = ms(classic.Int32())
+		m.classicSessionTimeout = ms(classic.Int32())
 		s.protocols = readArray(classic, func(r *kbin.Reader) protocol {
 			p := protocol{r.CompactString(), bytes.Clone(r.CompactBytes())}
 			kmsg.SkipTags(r)
@@ -121,15 +124,15 @@ func (g *consumerGroup) readMetadata(r *kbin.Reader, m *consumerMember) {
 	g.setSubscription(m, s)
 }
 
-// appendHoldings appends an array with one struct for each topic: the topic ID, the partitions and, in the tagged field 0,
-// the epoch in which the member got each partition.
+// appendHoldings appends the partitions that a member holds. The encoding is an array with one struct for each topic: the
+// topic ID, the partitions and, in the tagged field 0, the epoch in which the member got each partition.
 func appendHoldings(b []byte, hs holdings) []byte {
 	appendIndex := func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.Index) }
 	appendEpoch := func(b []byte, h holding) []byte { return kbin.AppendInt32(b, h.epoch) }
 	return appendArray(b, hs.byTopic(), func(b []byte, ofTopic holdings) []byte {
 		b = kbin.AppendUuid(b, ofTopic[0].Topic)
 		b = appendArray(b, ofTopic, appendIndex)
-		return appendTag(b, appendArray(nil, ofTopic, appendEpoch))
+		return appendTagZero(b, appendArray(nil, ofTopic, appendEpoch))
 	})
 }
 
@@ -137,8 +140,9 @@ func appendHoldings(b []byte, hs holdings) []byte {
 // memberEpoch, or 0 if memberEpoch is negative, as it is for a static member that has left for a restart.
 func readHoldings(r *kbin.Reader, memberEpoch int32) (hs holdings) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		topic, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
-		epochs := readArray(readTag(r), (*kbin.Reader).Int32)
+		topic := r.Uuid()
+		partitions := readArray(r, (*kbin.Reader).Int32)
+		epochs := readArray(readTagZero(r), (*kbin.Reader).Int32)
 		for i, p := range partitions {
 			h := holding{PartitionID: election.PartitionID{Topic: topic, Index: p}, epoch: max(memberEpoch, 0)}
 			if len(epochs) == len(partitions) {

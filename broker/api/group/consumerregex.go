@@ -26,23 +26,23 @@ type regexes struct {
 	resolving bool // the goroutine is running
 
 	// These fields decide when the next resolution is due; see refreshRegexes.
-	resolvedAt   time.Duration // when the last resolution began, on the clock of the service's timers
-	topicChanges uint64        // the service's count of created and deleted topics at that time
-	upToDate     bool          // false after a load, a new expression or a failed resolution, until a resolution begins
+	resolvedAt       time.Duration // when the last resolution began, on the clock of the service's timers
+	topicChangesSeen uint64        // the service's count of topic creations and deletions at that time
+	upToDate         bool          // false after a load, a new expression or a failed resolution, until a resolution begins
 }
 
 // regex is the state of one regular expression.
 type regex struct {
-	members  int      // the number of members that subscribe to it
-	resolved bool     // topics is the result of a resolution, and is stored in a record
-	topics   []string // sorted; the group watches them, so a change of one raises the group epoch
+	subscribers int      // the number of members that subscribe to it
+	resolved    bool     // whether topics holds the result of a resolution, which is also stored in a record
+	topics      []string // the matching topics, sorted; the group watches them, so a change to one raises the group epoch
 }
 
 // minResolveInterval bounds how often new topics make a group match its regular expressions again.
 const minResolveInterval = time.Second
 
 // TopicsCreated tells the service that Options.Image has new topics, which regular expressions may match.
-func (s *Service) TopicsCreated() { s.creations.Add(1) }
+func (s *Service) TopicsCreated() { s.topicCreationCount.Add(1) }
 
 // checkRegex refuses a regular expression that has invalid syntax or exceeds the limits of package pattern.
 func checkRegex(text string) *refusal {
@@ -72,16 +72,16 @@ func (rs *regexes) ensure(text string) *regex {
 	return rs.byText[text]
 }
 
-// countRegex adds n to the number of members of a regular expression. It drops an expression that has no members left, and
-// queues the tombstone of its record.
-func (g *consumerGroup) countRegex(text string, n int) {
+// adjustSubscribers adds delta, which may be negative, to the number of members that subscribe to a regular expression. It
+// drops an expression that has no subscribers left, and queues the tombstone of its record.
+func (g *consumerGroup) adjustSubscribers(text string, delta int) {
 	r := g.regexes.ensure(text)
-	r.members += n
-	if r.members > 0 {
+	r.subscribers += delta
+	if r.subscribers > 0 {
 		return
 	}
-	// During a load, the records of other members with this expression may follow, so its topics are kept. After the
-	// load, resume drops the expression if it still has no members.
+	// While the shard loads its log, the records of other members with this expression may follow, so its topics are kept.
+	// After the load, the method resume drops the expression if it still has no subscribers.
 	if loading := g.sh.State() != coordinator.Active; loading && r.resolved {
 		return
 	}
@@ -112,18 +112,18 @@ func (g *consumerGroup) setMatches(r *regex, topics []string) {
 
 // refreshRegexes starts a resolution if an expression is new, topics were created or deleted, or
 // group.consumer.regex.refresh.interval.ms has passed. As in Kafka, the expressions of all members match only the topics
-// that c, the sender of the heartbeat, may describe.
-func (g *consumerGroup) refreshRegexes(c server.Client) {
+// that client, the sender of the heartbeat, may describe.
+func (g *consumerGroup) refreshRegexes(client server.Client) {
 	rs, s := &g.regexes, g.sh.svc
 	if len(rs.byText) == 0 || rs.resolving {
 		return
 	}
 	// The counters are read before the metadata image, so that the image includes every change that they count.
-	changes := s.creations.Load() + s.deletions.Load()
+	changes := s.topicCreationCount.Load() + s.topicDeletionCount.Load()
 	im, now := g.image(), s.Timers().Now()
 	age := now - rs.resolvedAt
 	intervalPassed := age >= im.Config.Groups.RegexRefreshInterval
-	dueForTopics := changes != rs.topicChanges && age >= minResolveInterval
+	dueForTopics := changes != rs.topicChangesSeen && age >= minResolveInterval
 	due := !rs.upToDate || intervalPassed || dueForTopics
 	if !due {
 		return
@@ -133,13 +133,13 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	rs.resolving = true
 	rs.upToDate = true
 	rs.resolvedAt = now
-	rs.topicChanges = changes
+	rs.topicChangesSeen = changes
 	matches := make(map[string][]string, len(rs.byText))
 	for text, r := range rs.byText {
 		matches[text] = r.topics // the previous result, which matchAll replaces
 	}
 	s.spawn(func() {
-		err := s.matchAll(c, im, matches)
+		err := s.matchAll(client, im, matches)
 		g.sh.Lock()
 		defer g.sh.Unlock()
 		rs.resolving = false
@@ -152,28 +152,28 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	})
 }
 
-// matchAll resolves each regular expression in matches, and replaces its topics there. Topics that c may not describe are
-// left out. matchAll fails if the client has gone or the service is closed.
+// matchAll updates matches, which maps each regular expression to its topics, by resolving the expressions. Topics that the
+// client may not describe are left out. matchAll fails if the client has gone or the service is closed.
 //
 // An expression that exceeds a limit of package pattern keeps its previous topics, because it may have been accepted before
 // the limit existed, or when there were fewer topics.
-func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
-	ctx, cancel := context.WithCancel(c.Context())
+func (s *Service) matchAll(client server.Client, im *meta.Image, matches map[string][]string) error {
+	ctx, cancel := context.WithCancel(client.Context())
 	defer cancel()
-	stop := context.AfterFunc(s.open, cancel) // s.open ends when the service is closed, which then cancels ctx too
+	stop := context.AfterFunc(s.lifetime, cancel) // s.lifetime ends when the service is closed, which then cancels ctx too
 	defer stop()
 	for text := range matches {
-		names, err := matchTopics(ctx, c.User(), im, text)
+		names, err := matchTopics(ctx, client.User(), im, text)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.As(err, new(pattern.LimitError)):
-			pattern.LogRefusal(s.log, c.User(), err)
+			pattern.LogRefusal(s.log, client.User(), err)
 			names = slices.Clone(matches[text]) // keep the previous topics
 		case err != nil: // checkRegex refuses an invalid expression, so this one was loaded from a record that Kafka wrote
 			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
 		}
-		forbidden := func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) }
+		forbidden := func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(client, topic) }
 		matches[text] = slices.DeleteFunc(names, forbidden)
 	}
 	return nil
@@ -194,9 +194,10 @@ func matchTopics(ctx context.Context, user fair.User, im *meta.Image, text strin
 }
 
 // applyMatches stores the result of a resolution that used the image im. It writes a record for each expression whose
-// topics have changed, and raises the group epoch if the targets may change. It does nothing once the service is closed.
+// topics have changed, and raises the group epoch if the target assignment may change. It does nothing once the service
+// is closed.
 func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string) {
-	if g.sh.svc.open.Err() != nil {
+	if g.sh.svc.lifetime.Err() != nil {
 		return
 	}
 	for text, topics := range matches {
@@ -208,12 +209,12 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 			continue
 		}
 		// The topics count against the memory limit of the user who owns the group.
-		growth := matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)
+		growth := regexMatchesBytes(topics, r.subscribers) - regexMatchesBytes(r.topics, r.subscribers)
 		if !g.growAsOwner(growth) {
 			continue // no memory is left; the next resolution tries again
 		}
-		// The group needs a new target assignment, unless this is the first resolution, it matches nothing, and no member
-		// has a target from its previous expression.
+		// The group needs a new target assignment if an earlier result has changed, or if the first result has topics. An
+		// empty first result matters only if a subscriber still has partitions from its previous expression.
 		if r.resolved || len(topics) > 0 || g.hasTargetForRegex(text) {
 			g.invalidate() // refreshEpoch below then raises the epoch
 		}
@@ -228,8 +229,9 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 	g.flush()
 }
 
-// hasTargetForRegex reports whether a member with the regular expression has a target. The target may stem from the
-// member's previous expression, and must then be computed again even if the new expression matches nothing.
+// hasTargetForRegex reports whether a subscriber of the regular expression has partitions in the target assignment. They may
+// stem from the member's previous expression. The assignment must then be computed again, even if the new expression
+// matches nothing.
 func (g *consumerGroup) hasTargetForRegex(text string) bool {
 	for _, m := range g.members {
 		if m.regex == text && len(m.target) > 0 {
@@ -239,13 +241,14 @@ func (g *consumerGroup) hasTargetForRegex(text string) bool {
 	return false
 }
 
-// replayRegex applies a record of the regexPart. The first heartbeat after the load resolves the expression again.
+// replayRegex applies the stored record of a regular expression while the shard loads its log. The first heartbeat after the
+// load resolves the expression again.
 func (g *consumerGroup) replayRegex(text string, value []byte) error {
 	r := g.regexes.ensure(text)
 	if value == nil { // a tombstone: forget the topics, and the expression too if it has no members
 		g.setMatches(r, nil)
 		r.resolved = false
-		g.countRegex(text, 0) // changes no count, but drops the expression if its count is 0
+		g.adjustSubscribers(text, 0) // changes no count, but drops the expression if its count is 0
 		return nil
 	}
 	return readValue(value, func(b *kbin.Reader) { g.setMatches(r, sortedSet(readArray(b, (*kbin.Reader).CompactString))) })

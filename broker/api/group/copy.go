@@ -8,12 +8,15 @@ import (
 	"millrace/net/wire"
 )
 
-// This file has the request with which a mirror (the "copier") stores the positions of its source cluster's groups, and the
-// rules for replacing a local position. A position is a committed offset, or the start offset of a share partition.
-// copycommit.go serves the request.
+// A mirror copies topics, and the positions of their groups, from a source cluster. This file has the request with which a
+// mirror stores those positions, and the rules for replacing a local position. copycommit.go serves the request.
 //
-// A failback turns a local topic into a mirrored one again, and first removes the records that the source does not have. The
-// offset at which the log is truncated is the "cut".
+// The file uses these terms:
+//
+//   - A position is a committed offset, or the start offset of a share partition.
+//   - A failback turns a local topic into a mirrored one again. It first truncates the log, to remove the records that the
+//     source does not have.
+//   - The cut is the offset at which a failback has truncated the log.
 
 // copyTag is the tagged field that marks the requests of a mirror, and the positions that they have stored. Kafka skips it.
 const copyTag = 10101
@@ -36,7 +39,7 @@ const (
 //	INVALID_TOPIC_EXCEPTION      if the mirror no longer copies the topic
 //	NON_EMPTY_GROUP              if the group has members
 //	INCONSISTENT_GROUP_PROTOCOL  if Share does not match the type of the existing group
-//	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the position comes from a later read of the source
+//	UNSTABLE_OFFSET_COMMIT       if another commit is under way, or the stored position comes from a later read of the source
 //
 // A partition that keeps its position for any other reason succeeds.
 type Copy struct {
@@ -57,9 +60,9 @@ type CopiedPosition struct {
 	// Capped means that the source's position is higher than Offset. The mirror has lowered it, because the local log does
 	// not reach that far yet.
 	Capped bool
-	// SinceMs is the time at which a failback made the topic a mirrored one, or 0 if there was no failback. A position
+	// FailbackMs is the time at which a failback made the topic a mirrored one, or 0 if there was no failback. A position
 	// stored before that time refers to the log as it was before the cut.
-	SinceMs int64
+	FailbackMs int64
 	// CutEpoch, for RewindPosition, is the first leader epoch of the records after the cut.
 	CutEpoch int32
 }
@@ -80,9 +83,9 @@ func (c *Copy) Request() *kmsg.OffsetCommitRequest {
 		// The leader epoch is sent as unknown. The source's leader epochs mean nothing here, and a consumer whose offset
 		// has a higher epoch than the local partition receives no records.
 		out := kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: &p.Metadata}
-		if p.Capped || p.SinceMs != 0 { // otherwise the field is left out, and its values read as zeros
+		if p.Capped || p.FailbackMs != 0 { // otherwise the field is left out, and its values read as zeros
 			field := kbin.AppendBool(nil, p.Capped)
-			field = kbin.AppendInt64(field, p.SinceMs)
+			field = kbin.AppendInt64(field, p.FailbackMs)
 			field = kbin.AppendInt32(field, p.CutEpoch)
 			out.UnknownTags.Set(copyTag, field)
 		}
@@ -105,13 +108,14 @@ func decodeCopy(field []byte) (c Copy, ok bool) {
 	return c, r.Ok() && c.Copier != "" && validAction
 }
 
-// copiedPosition returns what the request of a Copy says about one of its offsets.
+// copiedPosition decodes the CopiedPosition for o, which is one of the commit's offsets. The commit must come from
+// Copy.Request.
 func (c *commit) copiedPosition(o commitOffset) CopiedPosition {
-	// o.topic and o.part are the indexes of the partition in the request.
-	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topic].Partitions[o.part].UnknownTags, copyTag)}
+	// o.topicIndex and o.partitionIndex are the indexes of the partition in the request.
+	r := kbin.Reader{Src: wire.TaggedField(&c.req.Topics[o.topicIndex].Partitions[o.partitionIndex].UnknownTags, copyTag)}
 	return CopiedPosition{
 		Topic: o.topicID, Partition: o.partition, Offset: o.offset.offset, Metadata: o.metadata,
-		Capped: r.Bool(), SinceMs: r.Int64(), CutEpoch: r.Int32(), // zeros without the field
+		Capped: r.Bool(), FailbackMs: r.Int64(), CutEpoch: r.Int32(), // all zero if the partition has no copyTag
 	}
 }
 
@@ -136,6 +140,7 @@ func (o *offset) position(partition int32) StoredPosition {
 	}
 }
 
+// hashMetadata returns the hash of a committed offset's metadata, or 0 if the metadata is empty.
 func hashMetadata(metadata string) uint64 {
 	if metadata == "" {
 		return 0
@@ -143,26 +148,26 @@ func hashMetadata(metadata string) uint64 {
 	return hash64([]byte(metadata))
 }
 
-// Equals reports whether p already has the values of c.
+// Equals reports whether p already has the offset and the metadata of c.
 func (p StoredPosition) Equals(c CopiedPosition) bool {
 	return p.Offset == c.Offset && p.MetadataHash == hashMetadata(c.Metadata)
 }
 
-// YieldsTo reports whether c, the source's position, may replace p. The first case that applies decides:
+// YieldsTo reports whether the source's position may replace the stored position p. The first case that applies decides:
 //
-//   - p was stored before a failback: c replaces it.
-//   - p was set locally: c replaces it only if c is higher.
-//   - p was stored by the mirror: c replaces it, unless c is both lower and Capped.
-func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
+//   - If p was stored before a failback, it is replaced.
+//   - If p was set locally, it is replaced only by a higher position.
+//   - If p was stored by the mirror, it is replaced, unless the source's position is both lower and Capped.
+func (p StoredPosition) YieldsTo(source CopiedPosition) bool {
 	switch {
-	case p.StoredMs < c.SinceMs: // p refers to the log before a failback
+	case p.StoredMs < source.FailbackMs: // p refers to the log before a failback
 		return true
 	case !p.Copied: // the progress of local consumers is never undone
-		return c.Offset > p.Offset
+		return source.Offset > p.Offset
 	}
 	// A lower offset means that the group was reset on the source, and the local position follows. A capped offset is no
 	// evidence of a reset, because the source's position is higher.
-	lowerOnlyByCap := c.Offset < p.Offset && c.Capped
+	lowerOnlyByCap := source.Offset < p.Offset && source.Capped
 	return !lowerOnlyByCap
 }
 
@@ -172,7 +177,7 @@ func (p StoredPosition) YieldsTo(c CopiedPosition) bool {
 // An offset above the cut refers to such records if it was stored before the failback. But a consumer that kept running
 // can also commit such an offset afterwards. That commit is recognized by its leader epoch, which is below cut.CutEpoch.
 func (p StoredPosition) IsBeyond(cut CopiedPosition) bool {
-	storedBeforeCut := p.StoredMs < cut.SinceMs
+	storedBeforeCut := p.StoredMs < cut.FailbackMs
 	hasEpochBeforeCut := p.LeaderEpoch >= 0 && p.LeaderEpoch < cut.CutEpoch
 	refersToOldLog := storedBeforeCut || hasEpochBeforeCut
 	return p.Offset > cut.Offset && refersToOldLog

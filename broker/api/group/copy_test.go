@@ -104,7 +104,7 @@ func TestACopyLeavesTheWorkOfLocalConsumersAlone(t *testing.T) {
 	b.wantCopied("with a member", b.copyOf(8), kerr.NonEmptyGroup, 7)
 
 	rewind := b.copyOf(2)
-	rewind.Action, rewind.Positions[0].SinceMs = RewindPosition, b.clock.UnixMilli()+1
+	rewind.Action, rewind.Positions[0].FailbackMs = RewindPosition, b.clock.UnixMilli()+1
 	b.wantCopied("a cut", rewind, nil, 2)
 }
 
@@ -116,7 +116,7 @@ func TestTheFieldsOfMirrorsKeepTheirBytes(t *testing.T) {
 			t.Errorf("%s has the bytes %x, want %s", what, got, want)
 		}
 	}
-	c := Copy{Copier: "m", Share: true, Action: RewindPosition, ReadMs: 3, Positions: []CopiedPosition{{Capped: true, SinceMs: 4, CutEpoch: 5}}}
+	c := Copy{Copier: "m", Share: true, Action: RewindPosition, ReadMs: 3, Positions: []CopiedPosition{{Capped: true, FailbackMs: 4, CutEpoch: 5}}}
 	req := c.Request()
 	want("a copy", wire.TaggedField(&req.UnknownTags, copyTag), "026d"+"02"+"01"+"0000000000000003")
 	want("its partition", wire.TaggedField(&req.Topics[0].Partitions[0].UnknownTags, copyTag), "01"+"0000000000000004"+"00000005")
@@ -127,6 +127,6 @@ func TestTheFieldsOfMirrorsKeepTheirBytes(t *testing.T) {
 		"0267"+"0100"+"02"+id+"00000002"+"0000000000000003"+"00000004"+"0000000000000005"+"01"+"0000000000000006")
 	want("a copied offset", offsetRecord("g", "t", 0, offset{offset: 2, leaderEpoch: -1, copied: true, commitMs: 3, expireMs: -1, topicID: [16]byte{1}}).Value,
 		"0004"+"0000000000000002"+"ffffffff"+"01"+"0000000000000003"+"02"+"0010"+id+"f54e0101")
-	want("a start mark", (&storedTopic{marks: map[int32]startMark{1: {true, 2, 3}}}).appendMarks(nil),
+	want("a start mark", (&storedTopic{startMarks: map[int32]startMark{1: {true, 2, 3}}}).appendMarks(nil),
 		"01"+"f54e16"+"02"+"00000001"+"01"+"0000000000000002"+"0000000000000003")
 }

@@ -9,8 +9,9 @@ import (
 	"millrace/net/fair"
 )
 
-// This file applies a Copy (copy.go), the request with which a mirror stores the positions of a source cluster's group in
-// the local group of the same name. There are two situations:
+// A mirror replicates topics from another cluster, its source, together with the positions of the groups that consume them.
+// A position is a committed offset or, for a share group, a start offset. This file applies a Copy (copy.go), the request with
+// which a mirror stores the positions of a source group in the local group of the same name. There are two situations:
 //
 //   - In normal operation, the mirror must not disturb local consumers. It sets and deletes positions only while the group
 //     has no members, and does not lower an offset that was committed locally.
@@ -18,9 +19,9 @@ import (
 //     that are gone. The action RewindPosition moves such offsets back to the point of truncation, even if the group has
 //     members. The action SetPosition may lower any offset that was stored before the failback.
 
-// serveCopy serves an OffsetCommit that Copy.Request has built. field is the value of its copyTag, which has the mirror's
-// name and the action. Each mirror counts as one user in the coordinator's limits, so the groups of its source cannot take
-// all of the memory.
+// serveCopy serves an OffsetCommit that Copy.Request has built. field is the value of the request's tagged field copyTag,
+// which has the mirror's name (Copier) and the action. The coordinator divides its memory among users. Each mirror counts as
+// one user, so the groups of its source cannot take all of that memory.
 func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply func(*kmsg.OffsetCommitResponse)) {
 	cp, wellFormed := decodeCopy(field) // a malformed field is refused below, once the commit can be answered
 	c := &commit{user: fair.User{Name: "mirror " + cp.Copier, Authenticated: true}, req: req, reply: reply, copy: &cp}
@@ -28,7 +29,7 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	if sh == nil {
 		return // beginCommit has replied
 	}
-	defer sh.Unlock()
+	defer sh.Unlock() // beginCommit has locked the shard
 
 	if !wellFormed {
 		sh.endCommit(c, kerr.InvalidRequest)
@@ -36,13 +37,13 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 
 	// Reduce c.offsets to the partitions that are to change, and create the group if they need one.
-	g := sh.groups[req.Group] // may be nil, which checkCopy and selectCopied allow
+	g := sh.groups[req.Group] // may be nil, which checkCopy and selectOffsetsToChange allow
 	if err := sh.checkCopy(g, c); err != nil {
 		sh.endCommit(c, err)
 		return
 	}
-	if !cp.Share { // for a share group, copyStarts selects the partitions
-		g.selectCopied(c)
+	if !cp.Share { // for a share group, copyStartOffsets selects the partitions
+		g.selectOffsetsToChange(c)
 	}
 	if len(c.offsets) == 0 {
 		sh.endCommit(c, nil)
@@ -50,7 +51,7 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	}
 	if g == nil {
 		var err *kerr.Error
-		if g, err = sh.admitCopied(c); err != nil {
+		if g, err = sh.createGroupForCopy(c); err != nil {
 			sh.endCommit(c, err)
 			return
 		}
@@ -59,9 +60,9 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 	// Apply the change. Each case leads to the reply.
 	switch {
 	case cp.Share:
-		g.membership.(*shareGroup).copyStarts(c)
+		g.membership.(*shareGroup).copyStartOffsets(c)
 	case cp.Action == DeletePosition:
-		g.deleteCopied(c)
+		g.deleteCopiedOffsets(c)
 	default: // write the offsets as for an ordinary commit
 		sh.commitChecked(g, c)
 	}
@@ -73,12 +74,12 @@ func (s *Service) serveCopy(req *kmsg.OffsetCommitRequest, field []byte, reply f
 func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 	cp, im := c.copy, sh.svc.opts.Image()
 	c.offsets = slices.DeleteFunc(c.offsets, func(o commitOffset) bool {
-		t := im.Source(im.TopicByID(o.topicID)) // for a view, the topic that stores its records
-		fenced := t == nil || t.Config.CopiedBy != cp.Copier || t.Config.CopyEnding
-		if fenced {
+		t := im.Source(im.TopicByID(o.topicID)) // a view has no records of its own, so check the topic that it reads from
+		notMirrored := t == nil || t.Config.CopiedBy != cp.Copier || t.Config.CopyEnding
+		if notMirrored {
 			c.setError(o, kerr.InvalidTopicException)
 		}
-		return fenced
+		return notMirrored
 	})
 	switch {
 	case cp.Share && ShareType.checkEnabled(sh.svc.opts.Image()) != nil:
@@ -87,26 +88,26 @@ func (sh *shard) checkCopy(g *group, c *commit) *kerr.Error {
 		return kerr.InvalidGroupID
 	case g == nil && cp.Action != SetPosition: // there is nothing to delete or rewind
 		c.offsets = nil
-	case g == nil: // admitCopied creates the group
+	case g == nil: // createGroupForCopy creates the group
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
-	case cp.Share != (g.membership.kind() == ShareType): // only one of the two groups is a share group
+	case cp.Share != (g.membership.kind() == ShareType): // of the source group and the local group, only one is a share group
 		return kerr.InconsistentGroupProtocol
 	case cp.Action != RewindPosition && !g.isUnused(): // the group has members, or clients that are about to join
 		return kerr.NonEmptyGroup
-	case len(g.writing) > 0:
-		// Another commit is being written, and its offsets cannot be compared yet. The mirror's record would follow it in
-		// the log and replace it, even with a lower offset.
+	case len(g.commitsInFlight) > 0:
+		// Another commit is being written, and its offsets cannot be compared yet. The mirror's commit would follow it in
+		// the log and replace its offsets, even with lower ones.
 		return kerr.UnstableOffsetCommit
 	}
 	return nil
 }
 
-// admitCopied creates the group of a Copy, if the mirror's share of the coordinator's limits allows it.
-func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
-	g, r := sh.admitGroup(c.user, c.req.Group)
-	if r != nil {
-		return nil, r.err
+// createGroupForCopy creates the group of a Copy, if the mirror's share of the coordinator's limits allows it.
+func (sh *shard) createGroupForCopy(c *commit) (*group, *kerr.Error) {
+	g, refused := sh.admitGroup(c.user, c.req.Group)
+	if refused != nil {
+		return nil, refused.err
 	}
 	if c.copy.Share {
 		g.convert(newShareGroup(g))
@@ -114,11 +115,12 @@ func (sh *shard) admitCopied(c *commit) (*group, *kerr.Error) {
 	return g, nil
 }
 
-// selectCopied compares each offset of c with the group's committed offset. It keeps in c.offsets those that are to be
+// selectOffsetsToChange compares each offset of c with the group's committed offset. It keeps in c.offsets those that are to be
 // written or deleted, and gives them the values to store. An offset that is dropped without an error is reported as a
 // success. g may be nil.
-func (g *group) selectCopied(c *commit) {
-	cp, kept := c.copy, c.offsets[:0]
+func (g *group) selectOffsetsToChange(c *commit) {
+	cp := c.copy
+	kept := c.offsets[:0]
 	for _, o := range c.offsets {
 		stored, exists := g.committed(o.topicPartition.topic, o.topicID, o.partition)
 		local := stored.position(o.partition) // if no offset exists, only its Partition is set
@@ -144,8 +146,11 @@ func (g *group) selectCopied(c *commit) {
 		case cp.Action == DeletePosition && local.Copied: // the mirror never deletes a local commit
 			kept = append(kept, o)
 		case cp.Action == SetPosition:
-			// A local commit yields only to a higher offset. An offset from the mirror also yields to a lower one, unless
-			// the new offset was capped at the local log. An offset from before a failback always yields.
+			// YieldsTo decides whether the new offset replaces the stored one:
+			//   - An offset that was stored before a failback is always replaced.
+			//   - A local commit is replaced only by a higher offset.
+			//   - An offset from the mirror is also replaced by a lower one, unless the mirror has lowered the new offset
+			//     because the local log does not reach the source's position yet.
 			if !exists || local.YieldsTo(wanted) {
 				kept = append(kept, o)
 			}
@@ -154,8 +159,8 @@ func (g *group) selectCopied(c *commit) {
 	c.offsets = kept
 }
 
-// deleteCopied deletes the committed offsets of the partitions in c, and replies once the tombstones are written.
-func (g *group) deleteCopied(c *commit) {
+// deleteCopiedOffsets deletes the committed offsets of the partitions in c, and replies once the tombstones are written.
+func (g *group) deleteCopiedOffsets(c *commit) {
 	gone := make([]topicPartition, len(c.offsets))
 	for i, o := range c.offsets {
 		gone[i] = o.topicPartition

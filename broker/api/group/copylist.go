@@ -11,9 +11,12 @@ import (
 	"millrace/net/wire"
 )
 
-// This file has both sides of the request with which a mirror reads the local positions of groups, to compare them with
-// those of its source cluster. The request is an OffsetFetch without groups. The question and the answer are entirely in
-// the tagged field copyTag:
+// A mirror replicates topics from another cluster, its source, together with the positions of the groups that consume them.
+// A position is a committed offset or, for a share group, a start offset.
+//
+// This file has both sides of the request with which a mirror reads the local positions, to compare them with those of its
+// source. The request is an OffsetFetch whose ordinary fields are empty. The content of the request and of the response is
+// entirely in the tagged field copyTag:
 //
 //	request:  Copier | Partitions | Groups
 //	response: error code int16 | number of Partitions covered int32 | ListedGroups, up to the end of the field
@@ -33,15 +36,15 @@ type Listing struct {
 type ListedGroup struct {
 	Group             string
 	Share, HasMembers bool
-	// Positions has the committed offsets. For a share group it has the start offsets as they were last set (startMark), which
-	// do not show the progress of consumers since then.
+	// Positions has the committed offsets. For a share group it has the start offsets as they were last set (see
+	// startMark). Consumers may have advanced beyond those offsets.
 	Positions []StoredPosition
 }
 
 // maxListingBytes bounds an answer: once it has this size, no further partition of the offsets topic is added.
 const maxListingBytes = 1 << 20
 
-// Request returns the request for the leader of the partitions.
+// Request returns the request to send to the coordinator, which is the leader of l.Partitions.
 func (l Listing) Request() kmsg.Request {
 	req := &kmsg.OffsetFetchRequest{Version: 10}
 	field := appendArray(kbin.AppendCompactString(nil, l.Copier), l.Partitions, kbin.AppendInt32)
@@ -49,7 +52,7 @@ func (l Listing) Request() kmsg.Request {
 	return req
 }
 
-// Advance returns the groups in the response to Request, and removes the partitions that it covers from l.
+// Advance returns the groups in the response to Request, and removes the partitions that the response covers from l.Partitions.
 func (l *Listing) Advance(resp kmsg.Response) (groups []ListedGroup, _ error) {
 	r := &kbin.Reader{Src: wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, copyTag)}
 	code, covered := r.Int16(), int(r.Int32())
@@ -99,7 +102,7 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 		Partitions: readArray(r, (*kbin.Reader).Int32),
 		Groups:     readArray(r, (*kbin.Reader).CompactString),
 	}
-	var groups []byte
+	var encodedGroups []byte
 	var code int16
 	shards := s.Machines() // by partition of the offsets topic
 	covered := 0
@@ -107,24 +110,24 @@ func (s *Service) serveListing(req *kmsg.OffsetFetchRequest, field []byte) *kmsg
 		covered++
 		err := kerr.NotCoordinator // the answer if there is no such partition
 		if i := int(partition); i >= 0 && i < len(shards) {
-			groups, err = shards[i].appendListed(groups, l)
+			encodedGroups, err = shards[i].appendListedGroups(encodedGroups, l)
 		}
 		if err != nil {
-			groups, code = nil, err.Code
+			encodedGroups, code = nil, err.Code
 			break
 		}
-		if len(groups) >= maxListingBytes {
+		if len(encodedGroups) >= maxListingBytes {
 			break // the mirror asks again for the remaining partitions
 		}
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	resp.UnknownTags.Set(copyTag, append(kbin.AppendInt32(kbin.AppendInt16(nil, code), int32(covered)), groups...))
+	resp.UnknownTags.Set(copyTag, append(kbin.AppendInt32(kbin.AppendInt16(nil, code), int32(covered)), encodedGroups...))
 	return resp
 }
 
-// appendListed appends the shard's groups that l asks for: those in l.Groups, or else all that have a position in a topic
+// appendListedGroups appends the shard's groups that l asks for: those in l.Groups, or else all that have a position in a topic
 // of the mirror.
-func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
+func (sh *shard) appendListedGroups(b []byte, l Listing) ([]byte, *kerr.Error) {
 	sh.Lock()
 	defer sh.Unlock()
 	if err := sh.Ready(); err != nil {
@@ -134,29 +137,29 @@ func (sh *shard) appendListed(b []byte, l Listing) ([]byte, *kerr.Error) {
 		anyTopic := func(*meta.Topic) bool { return true }
 		for _, id := range l.Groups {
 			if g := sh.groups[id]; g != nil {
-				b = g.listed(anyTopic).appendTo(b)
+				b = g.toListedGroup(anyTopic).appendTo(b)
 			}
 		}
 		return b, nil
 	}
 	mirrored := func(t *meta.Topic) bool { return t.Config.CopiedBy == l.Copier }
 	for _, g := range sh.groups {
-		if listed := g.listed(mirrored); len(listed.Positions) > 0 {
+		if listed := g.toListedGroup(mirrored); len(listed.Positions) > 0 {
 			b = listed.appendTo(b)
 		}
 	}
 	return b, nil
 }
 
-// listed returns the group with its positions in the topics for which selects is true. A view is judged by the topic that
-// stores its records.
-func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
+// toListedGroup returns the group with its positions in the topics for which include is true. For a view, which is a topic
+// without records of its own, include is called with the topic that the view reads from.
+func (g *group) toListedGroup(include func(*meta.Topic) bool) ListedGroup {
 	im := g.image()
 	share, isShare := g.membership.(*shareGroup)
 	out := ListedGroup{Group: g.id, Share: isShare, HasMembers: !g.isUnused()}
 	for name, partitions := range g.offsets {
 		t := im.Topic(name)
-		if t == nil || !selects(im.Source(t)) {
+		if t == nil || !include(im.Source(t)) {
 			continue
 		}
 		for partition := range partitions {
@@ -172,9 +175,9 @@ func (g *group) listed(selects func(*meta.Topic) bool) ListedGroup {
 	// A share group has no committed offsets. Its positions are the start offsets that were last set (marks), for the
 	// partitions that have share state.
 	for id, stored := range share.stored {
-		if t := im.TopicByID(id); t != nil && selects(t) {
+		if t := im.TopicByID(id); t != nil && include(t) {
 			for _, partition := range stored.initialized {
-				out.Positions = append(out.Positions, stored.marks[partition].position(id, partition))
+				out.Positions = append(out.Positions, stored.startMarks[partition].position(id, partition))
 			}
 		}
 	}

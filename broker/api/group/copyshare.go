@@ -13,11 +13,14 @@ import (
 	"millrace/broker/meta"
 )
 
-// This file applies a mirror's Copy (copy.go) to a share group. The position of a share group in a partition is the start
-// offset of its share state. The share coordinators keep that state, and do not know who has set it. The group therefore
-// keeps a startMark for each mirrored partition, in the record that lists its partitions with state (shareGroup.stored).
+// A mirror copies topics, and the positions of their groups, from another cluster: the source. It sends the positions to
+// the coordinator in a Copy (copy.go). This file applies a Copy to a share group.
 //
-// To move a start offset, the group replaces the partition's whole share state. judgeStart decides when that happens:
+// The position of a share group in a partition is the start offset of its share state. The share coordinators keep that
+// state, and do not know who has set it. The group therefore keeps a startMark for each mirrored partition, in the record
+// that lists its partitions with state (shareGroup.stored).
+//
+// To move a start offset, the group replaces the partition's whole share state. decideStartOffset decides when that happens:
 //
 //   - A start offset that is still where the mirror has set it follows the source in both directions.
 //   - A start offset that was set or moved locally only moves forward, so that the progress of local consumers is not undone.
@@ -37,24 +40,25 @@ type startMark struct {
 // startMarkBytes is the size of a mark in the record: the partition (4), copied (1), offset (8) and storedMs (8).
 const startMarkBytes = 21
 
+// position converts the mark to a StoredPosition, which has the rules for comparing it with the source's position.
 func (m startMark) position(topic meta.ID, partition int32) StoredPosition {
 	return StoredPosition{Topic: topic, Partition: partition, Offset: m.offset, LeaderEpoch: -1, Copied: m.copied, StoredMs: m.storedMs}
 }
 
 func (t *storedTopic) setMark(partition int32, m startMark) {
-	if t.marks == nil {
-		t.marks = map[int32]startMark{}
+	if t.startMarks == nil {
+		t.startMarks = map[int32]startMark{}
 	}
-	t.marks[partition] = m
+	t.startMarks[partition] = m
 }
 
 // appendMarks appends the tagged fields of a topic in the group's record. The marks are in the field copyTag.
 func (t *storedTopic) appendMarks(b []byte) []byte {
-	if len(t.marks) == 0 {
+	if len(t.startMarks) == 0 {
 		return append(b, noTags)
 	}
-	field := appendArray(nil, slices.Sorted(maps.Keys(t.marks)), func(b []byte, partition int32) []byte {
-		m := t.marks[partition]
+	field := appendArray(nil, slices.Sorted(maps.Keys(t.startMarks)), func(b []byte, partition int32) []byte {
+		m := t.startMarks[partition]
 		b = kbin.AppendInt32(b, partition)
 		b = kbin.AppendBool(b, m.copied)
 		b = kbin.AppendInt64(b, m.offset)
@@ -74,7 +78,7 @@ func (t *storedTopic) readMarks(r *kbin.Reader) {
 	}
 }
 
-// isCopy reports whether a mirror writes t. t may be nil.
+// isCopy reports whether t is a mirrored topic. t may be nil.
 func isCopy(t *meta.Topic) bool { return t != nil && t.Config != nil && t.Config.CopiedBy != "" }
 
 // markLocal notes that a local member or administrator is about to set the state of the partitions in t. Only the
@@ -83,14 +87,15 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 	if !isCopy(t.topic) {
 		return
 	}
-	for _, partition := range t.succeeded() { // all partitions of t, because no call has been made yet
+	for _, partition := range t.partitionsWithoutError() { // all partitions of t, because no call has been made yet
 		g.stored[t.topic.ID].setMark(partition, startMark{offset: sharestate.NoOffset, storedMs: g.sh.svc.opts.ClusterTime().UnixMilli()})
 	}
 }
 
-// copyStarts applies a mirror's Copy, which checkCopy has allowed, to a share group, and replies to c. It first asks the
-// share coordinators for the present start offsets.
-func (g *shareGroup) copyStarts(c *commit) {
+// copyStartOffsets applies a mirror's Copy to a share group. c is the commit that carries the Copy, and has passed checkCopy.
+// copyStartOffsets asks the share coordinators for the present start offsets, continues with applyStartOffsets, and in the end replies
+// to c.
+func (g *shareGroup) copyStartOffsets(c *commit) {
 	// Only one operation on the share state runs at a time. While this one runs, no new member can join.
 	if g.operation != noOperation {
 		g.sh.endCommit(c, kerr.UnstableOffsetCommit)
@@ -107,7 +112,7 @@ func (g *shareGroup) copyStarts(c *commit) {
 	// Ask, without the lock, for the start offsets of the partitions that have state. Their lag is not needed.
 	var keys []sharestate.Key
 	for _, o := range c.offsets {
-		if g.stored[o.topicID].has(o.partition) {
+		if g.stored[o.topicID].isInitialized(o.partition) {
 			keys = append(keys, sharestate.Key{Group: g.id, TopicID: o.topicID, Partition: o.partition})
 		}
 	}
@@ -129,7 +134,7 @@ func (g *shareGroup) copyStarts(c *commit) {
 			case c.answered: // c has timed out, so only the operation remains to be ended
 				end(nil)
 			default:
-				g.applyStarts(c, starts, end)
+				g.applyStartOffsets(c, starts, end)
 			}
 		})
 	})
@@ -142,11 +147,11 @@ type startChange struct {
 	call *stateCall // nil if only the mark changes
 }
 
-// applyStarts sets the start offsets at the share coordinators, and only then stores the marks. If a failover of the group
-// coordinator comes in between, the mirror finds the old mark and repeats the change. starts has the present start offsets.
-// end runs once, when the marks are written or the operation has failed.
-func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
-	topics, changes := g.planStarts(c, starts)
+// applyStartOffsets sets the start offsets at the share coordinators, and only then stores the marks. If a failover of the
+// group coordinator comes in between, the mirror finds the old mark and repeats the change. starts has the present start
+// offsets. end runs once, when the marks are written or the operation has failed.
+func (g *shareGroup) applyStartOffsets(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
+	topics, changes := g.planStartOffsets(c, starts)
 	// finish sets the mark of each change that has succeeded, reports the calls that have failed, and writes the marks.
 	finish := func(err *kerr.Error) {
 		for _, change := range changes {
@@ -179,34 +184,34 @@ func (g *shareGroup) applyStarts(c *commit, starts map[sharestate.Key]int64, end
 	// List the partitions as initializing, call the share coordinators, and then list those that have got their state as
 	// initialized. Before the calls, t.succeeded returns all partitions of t.
 	for _, t := range topics {
-		g.stored.begin(t.topic, t.succeeded())
+		g.stored.markInitializing(t.topic, t.partitionsWithoutError())
 	}
 	g.callInitialize(topics, g.epoch, func(err *kerr.Error) {
 		if err == nil {
 			for _, t := range topics {
-				g.stored.complete(t.topic.ID, t.succeeded())
+				g.stored.markInitialized(t.topic.ID, t.partitionsWithoutError())
 			}
 		}
 		finish(err)
 	})
 }
 
-// planStarts decides what happens to each partition of c. It returns the calls to the share coordinators by topic, and all
+// planStartOffsets decides what happens to each partition of c. It returns the calls to the share coordinators by topic, and all
 // changes, including those of only a mark. It sets the errors of refused partitions in c. starts has the present start
 // offsets of the partitions that have state.
-func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (topics []*topicCalls, changes []startChange) {
+func (g *shareGroup) planStartOffsets(c *commit, starts map[sharestate.Key]int64) (topics []*topicCalls, changes []startChange) {
 	im := g.image()
-	room := g.stored.room(im) // the bytes left in the group's record
+	roomBytes := g.stored.freeBytes(im) // the bytes left in the group's record
 	for _, o := range c.offsets {
 		topic := im.TopicByID(o.topicID)
 		start, hasState := starts[sharestate.Key{Group: g.id, TopicID: o.topicID, Partition: o.partition}]
-		mark, resets, err := g.judgeStart(c.copy, c.copiedPosition(o), start, hasState)
-		hasEntry := len(topics) > 0 && topics[len(topics)-1].topic == topic
+		mark, replacesState, err := g.decideStartOffset(c.copy, c.copiedPosition(o), start, hasState)
+		topicHasCalls := len(topics) > 0 && topics[len(topics)-1].topic == topic
 		switch {
 		case topic == nil:
 			err = kerr.UnknownTopicID
-		case resets && !hasEntry: // the first partition of the topic that needs a call
-			if g.reserveCopiedTopic(c, topic, &room) {
+		case replacesState && !topicHasCalls: // the first partition of the topic that needs a call
+			if g.reserveCopiedTopic(c, topic, &roomBytes) {
 				topics = append(topics, &topicCalls{topic: topic})
 			} else {
 				err = kerr.GroupMaxSizeReached
@@ -216,7 +221,7 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 		switch {
 		case err != nil:
 			c.setError(o, err)
-		case resets:
+		case replacesState:
 			changes = append(changes, startChange{
 				commitOffset: o, mark: mark, call: topics[len(topics)-1].add(g.id, o.partition, mark.offset),
 			})
@@ -228,45 +233,48 @@ func (g *shareGroup) planStarts(c *commit, starts map[sharestate.Key]int64) (top
 }
 
 // reserveCopiedTopic makes room for the share state of a topic, and reports whether it fits. The state is charged to the
-// mirror's share of the memory, and to *room, the bytes left in the group's record.
-func (g *shareGroup) reserveCopiedTopic(c *commit, topic *meta.Topic, room *int) bool {
-	if r := g.grow(c.user, g.newStatesBytes(topic), 0 /* expectedBytes */); r != nil {
+// mirror's share of the memory, and to *roomBytes, the bytes left in the group's record.
+func (g *shareGroup) reserveCopiedTopic(c *commit, topic *meta.Topic, roomBytes *int) bool {
+	if r := g.grow(c.user, g.newShareStateBytes(topic), 0 /* expectedBytes */); r != nil {
 		return false
 	}
-	return g.stored.reserve(topic, room)
+	return g.stored.reserve(topic, roomBytes)
 }
 
-// judgeStart decides what cp does to one share partition. wanted is the position in the request. start is the present start
-// offset, and is valid only if hasState is true.
+// decideStartOffset decides what the Copy does to one share partition. wanted is the position in the Copy. start is the
+// present start offset, and is valid only if hasState is true.
 //
 // There are four outcomes:
-//   - resets is true: the state is replaced by one that begins at next.offset, and next becomes the mark.
-//   - resets is false, and next.copied is true: the state stays, and next becomes the mark.
+//   - replacesState is true: the state is replaced by one that begins at next.offset, and next becomes the mark.
+//   - replacesState is false, and next.copied is true: the state stays, and next becomes the mark.
 //   - All results are zero: nothing changes.
 //   - err is not nil: the partition is refused.
-func (g *shareGroup) judgeStart(cp *Copy, wanted CopiedPosition, start int64, hasState bool) (next startMark, resets bool, err *kerr.Error) {
+func (g *shareGroup) decideStartOffset(
+	cp *Copy, wanted CopiedPosition, start int64, hasState bool,
+) (next startMark, replacesState bool, err *kerr.Error) {
 	next = startMark{copied: true, offset: wanted.Offset, storedMs: cp.ReadMs}
 	if !hasState && cp.Action == SetPosition {
 		return next, true, nil
 	}
 	var local StoredPosition // the present mark
 	if t := g.stored[wanted.Topic]; t != nil {
-		local = t.marks[wanted.Partition].position(wanted.Topic, wanted.Partition)
+		local = t.startMarks[wanted.Partition].position(wanted.Topic, wanted.Partition)
 	}
-	beforeFailback := local.StoredMs < wanted.SinceMs // SinceMs is the time of the failback, or 0
-	fromLaterRead := local.isNewerThan(cp.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
+	beforeFailback := local.StoredMs < wanted.FailbackMs // FailbackMs is the time of the failback, or 0
+	// Each Copy comes from one read of the source, at ReadMs. The mark may come from a later read than this Copy does.
+	markIsNewer := local.isNewerThan(cp.ReadMs, g.sh.svc.opts.ClusterTime().UnixMilli())
 	switch {
 	case cp.Action == RewindPosition && hasState && beforeFailback:
 		// The state is replaced even if the start offset is below the cut, because it may list records beyond the cut as finished.
-		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.SinceMs}, true, nil
+		return startMark{copied: true, offset: min(start, wanted.Offset), storedMs: wanted.FailbackMs}, true, nil
 	case cp.Action == RewindPosition: // there is no state from before the failback
 		return startMark{}, false, nil
-	case fromLaterRead && local.Equals(wanted): // a later read of the source has stored the same offset
+	case markIsNewer && local.Equals(wanted): // a later read of the source has stored the same offset
 		return startMark{}, false, nil
 	case local.Copied && !local.YieldsTo(wanted):
 		// The wanted offset is below the mirror's mark only because the mirror has capped it at the end of the local log.
 		return startMark{}, false, nil
-	case fromLaterRead: // the request is out of date, and differs from what is stored
+	case markIsNewer: // the request is out of date, and differs from what is stored
 		return startMark{}, false, kerr.UnstableOffsetCommit
 	}
 	// Compare the source's position with the present start offset. If consumers have moved the start offset away from the

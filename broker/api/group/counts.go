@@ -8,10 +8,11 @@ func (c *counts) add(name string, n int) {
 	if *c == nil {
 		*c = counts{}
 	}
-	if (*c)[name] += n; (*c)[name] == 0 {
+	(*c)[name] += n
+	if (*c)[name] == 0 {
 		delete(*c, name)
 	}
 	if len(*c) == 0 {
-		*c = nil // a map does not shrink
+		*c = nil // release the memory, which a map keeps when its keys are deleted
 	}
 }

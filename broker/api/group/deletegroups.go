@@ -18,15 +18,15 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 	names := unique(req.Groups)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(names))
 	// The countdown has one count for each group, and one that is released after the loop. The last Release replies.
-	open := coordinator.NewCountdown(func() { reply(resp) })
+	remaining := coordinator.NewCountdown(func() { reply(resp) })
 	for i, name := range names {
-		open.Add()
+		remaining.Add()
 		s.deleteGroup(name, func(err *kerr.Error) {
 			resp.Groups[i] = kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: codeOf(err)}
-			open.Release()
+			remaining.Release()
 		})
 	}
-	open.Release()
+	remaining.Release()
 }
 
 // unique returns names in order, without duplicates.
@@ -34,7 +34,8 @@ func unique(names []string) []string {
 	return wire.LastOfEach(names, func(name string) string { return name })
 }
 
-// deleteGroup deletes one group. It calls done once, with no lock held.
+// deleteGroup deletes one group, under the lock of its shard (the state of one partition of __consumer_offsets). It calls
+// done once, with no lock held.
 func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 	sh, g, err := s.lockGroup(name)
 	if err != nil {
@@ -72,15 +73,16 @@ func (s *Service) checkDeletion(g *group) *kerr.Error {
 	case g.deleting:
 		return kerr.CoordinatorNotAvailable
 	case s.isRedriveOfQueue(g.id):
-		// The group belongs to an existing queue. Its offsets record which of the queue's dead letters have been discarded
-		// or sent back to the queue ("redriven"). Deleting the offsets would bring those dead letters back.
+		// The group is internal to an existing queue, a Millrace feature that sets failed messages aside as dead letters.
+		// The group's offsets record which dead letters have been discarded or sent back to the queue ("redriven").
+		// Deleting the offsets would bring those dead letters back.
 		return kerr.PolicyViolation
 	}
 	return nil
 }
 
-// delete writes tombstones for an empty group and its committed and pending offsets, and then drops the group. It first
-// waits for commits in flight, so that their offsets are deleted too. done runs under the lock.
+// delete writes tombstones for an empty group and its offsets, including those pending in transactions, and then drops the
+// group. It first waits for commits in flight, so that their offsets are deleted too. done runs under the shard's lock.
 func (g *group) delete(done func(*kerr.Error)) {
 	g.deleting = true
 	g.whenIdle(func() {

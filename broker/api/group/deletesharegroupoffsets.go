@@ -28,9 +28,10 @@ func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShare
 	administerShareGroup(s, c.User(), req.GroupID, false /* create */, deleteOffsets, respond)
 }
 
-// deleteShareOffsets has the share coordinators delete the state of the topics, and adds an entry for each topic to resp.
-// g.stored lists the topics in which the group has state. deleteShareOffsets calls end once that list is written without the
-// deleted topics, or with the error that fails the whole request.
+// deleteShareOffsets asks the share coordinators to delete the group's state in the named topics, and adds an entry for each
+// topic to resp. The deleted topics leave g.stored, the list of the topics in which the group has state.
+//
+// It calls end once: with nil when the new list has been written, or else with the error that fails the whole request.
 func (g *shareGroup) deleteShareOffsets(names []string, resp *kmsg.DeleteShareGroupOffsetsResponse, end func(*kerr.Error)) {
 	im := g.image()
 	noState := "There is no offset information to delete."

@@ -78,6 +78,7 @@ func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsRespon
 	return out
 }
 
+// describe fills in the group's state, protocol and members.
 func (g *classicGroup) describe(out *kmsg.DescribeGroupsResponseGroup) {
 	out.State, out.ProtocolType = g.state.String(), g.protocolType
 	stable := g.state == Stable

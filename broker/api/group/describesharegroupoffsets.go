@@ -26,25 +26,30 @@ type (
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 
-	// First build the response without positions, and collect in keys the share partitions to look up.
+	// A position is a group's start offset in a partition, with its leader epoch and lag. First build the response without
+	// positions, and collect in keys the share partitions to look up.
 	var keys []sharestate.Key
 	// indexes has the index of each key in keys. A partition that is named twice is looked up once, because a look-up takes
 	// much more memory than its entry in the response, and only the entry counts towards the request's memory limit.
 	indexes := map[sharestate.Key]int32{}
 	// A slot is an entry of the response that waits for the position of keys[index].
 	type slot struct {
-		out           *describedSharePartition
-		index         int32
-		onlyConfirmed bool // the sender wants an error instead of a position that may be too high (awaitsMoveBack)
+		out   *describedSharePartition
+		index int32
+		// onlyConfirmed is set if the sender is a mirror, which copies topics and offsets to another cluster. It wants an
+		// error instead of a position that may be too high; see predatesUncleanElection.
+		onlyConfirmed bool
 	}
 	var slots []slot
-	mayDescribe := wire.LimitRepeats[string]()
+	countRepeat := wire.LimitRepeats[string]()
 	ticket := cost.TicketOf(c.Context()) // the request's memory limit
 	for _, asked := range req.Groups {
 		// Null topics ask for all topics of the group. The answer can be large, so repetitions of such an entry beyond
 		// wire.MaxRepeats are left out of the response.
-		if asked.Topics == nil && !mayDescribe(asked.GroupID) {
-			continue
+		if asked.Topics == nil {
+			if withinLimit := countRepeat(asked.GroupID); !withinLimit {
+				continue
+			}
 		}
 		out := describedShareGroup{GroupID: asked.GroupID}
 		var r *refusal
@@ -77,9 +82,9 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	// Then ask the share coordinators for the positions, and fill in the slots.
 	withLag := req.Version >= 1
 	s.opts.ShareState.Positions(keys, withLag, func(positions []sharestate.Position) {
-		for _, x := range slots {
-			out, p := x.out, positions[x.index]
-			if x.onlyConfirmed && awaitsMoveBack(s.opts.Image(), keys[x.index], p) {
+		for _, waiting := range slots {
+			out, p := waiting.out, positions[waiting.index]
+			if waiting.onlyConfirmed && predatesUncleanElection(s.opts.Image(), keys[waiting.index], p) {
 				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
 			}
 			out.StartOffset, out.LeaderEpoch = p.StartOffset, p.LeaderEpoch
@@ -92,12 +97,12 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 	})
 }
 
-// awaitsMoveBack reports whether p is a position in a queue that dates from before the partition's latest unclean election.
-// A queue is a topic that deletes the records that the group has finished.
+// predatesUncleanElection reports whether p is a position in a queue that dates from before the partition's latest
+// unclean election. A queue is a topic that deletes the records that the group has finished.
 //
 // The election may have truncated the log, so p may lie above new records that the group has not read. The partition's
 // leader has yet to move the group back. A mirror that copied p could make its own queue delete those records.
-func awaitsMoveBack(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
+func predatesUncleanElection(im *meta.Image, k sharestate.Key, p sharestate.Position) bool {
 	t := im.TopicByID(k.TopicID)
 	isQueue := t.KeepsFor(k.Group)
 	if !isQueue || p.StartOffset <= 0 {

@@ -99,7 +99,7 @@ func TestStaticMemberRestartDoesNotDelayTheFirstGeneration(t *testing.T) {
 
 func TestAJoinThatArrivesAfterItsConnectionHasClosedLeavesNoMember(t *testing.T) {
 	b := newBench(t)
-	b.s.whenGone = newService(b.disk, b.cfg).whenGone
+	b.s.afterDisconnect = newService(b.disk, b.cfg).afterDisconnect
 	connected, disconnect := context.WithCancel(t.Context())
 	disconnect()
 	req, answered := joinRequest("g", ""), make(chan int16, 1)

@@ -18,12 +18,12 @@
 //	shareGroup     share*.go
 //	streamsGroup   streams*.go
 //
-// A conversion replaces the membership and keeps the offsets.
+// Converting a group to another protocol replaces the membership and keeps the offsets.
 //
 // # The heartbeat protocols
 //
 // consumerGroup, shareGroup and streamsGroup embed heartbeatGroup, which has the members and their timers, the group
-// epoch, the timing of target assignments, and the records.
+// epoch, the timing of target assignments, and the code that writes the group's records.
 //
 // A heartbeat admits the member, applies its subscription, refreshes the group epoch and the target assignment, and
 // moves the member one step towards its target. It changes memory first and marks the records that are out of date.
@@ -54,20 +54,21 @@
 // # Share groups
 //
 // A share group keeps its positions with the share coordinators (package sharestate). A record of the group lists the
-// partitions that have state there, and the group assigns only those partitions.
+// partitions that have such share state, and the group assigns only those partitions.
 //
-// Three operations change the state: creation, reset and deletion (sharestate.go). A group runs one operation at a time. Each
+// Three operations change share state: creation, reset and deletion (sharestate.go). A group runs one operation at a time. Each
 // operation writes the list, calls the share coordinators, and writes the list again. If a failover interrupts a creation,
 // the next heartbeat repeats it. The client repeats an interrupted reset or deletion. If a share coordinator has lost the
 // state of a listed partition, the partition's leader has the state created again (NewRecreateRequest).
 //
 // # Queues
 //
-// A queue, like any topic that names groups in retention.consumed.groups, deletes the records that those groups have
-// consumed. The comments call such a group a named group. The leader of each partition asks the coordinators which named
-// groups have changed their position (moves.go), and moves a group past records that nobody can receive (queueleader.go).
-// For both, the leader sends Kafka's requests with an extra tagged field. The field is ignored unless the sender is a node of
-// the cluster.
+// Millrace can delete a topic's records as soon as certain groups have consumed them. The topic config
+// retention.consumed.groups names those groups, so the comments call them named groups. Queues are topics that use this.
+//
+// The leader of each partition of such a topic asks the coordinators which named groups have changed their position
+// (moves.go). It also advances a group's position past records that nobody can receive (queueleader.go). For both, the leader
+// sends Kafka's requests with an extra tagged field. The field is ignored unless the sender is a node of the cluster.
 //
 // A position that is too high would delete unread records, so the coordinator checks the commits of named groups
 // (queueguard.go, logend.go, truncation.go).
@@ -97,9 +98,9 @@
 //
 // # Limits
 //
-// The coordinator limits the number of groups and their memory, and each user gets a share of both limits (memory.go,
+// The coordinator limits the number of groups and their memory, and each user gets a portion of both limits (memory.go,
 // size.go). A group is charged to its owner, the user who last made it grow. A record of Millrace's own names the owner
-// (owner.go), so the shares hold after a failover. These limits never refuse a request that adds nothing. Loading a shard
+// (owner.go), so the charges survive a failover. These limits never refuse a request that adds nothing. Loading a shard
 // keeps every group, even beyond the limits.
 //
 // # Invariants
@@ -124,6 +125,7 @@
 //
 // Any goroutine may call the request handlers. Handlers that wait for a write take a reply function. A client's request
 // about a queue can block, without a lock, while the partition's leader is asked.
-// One goroutine expires offsets, and the coordinator.Runtime has its own. A consumer group starts one to match its
-// regular expressions. Close stops them all.
+//
+// One goroutine expires offsets, and the coordinator.Runtime has goroutines of its own. A consumer group starts a goroutine
+// to match its regular expressions against the topics. Close stops them all.
 package group

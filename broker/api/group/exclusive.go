@@ -1,7 +1,7 @@
 package group
 
-// In an exclusive group, the oldest member gets every partition and the others are standbys. This file implements that for
-// consumer and share groups, and has the helpers that classic groups use too (exclusiveclassic.go).
+// In an exclusive group, the oldest member, called the active member, gets every partition and the others are standbys. This
+// file implements that for consumer and share groups, and has the helpers that classic groups use too (exclusiveclassic.go).
 
 import (
 	"cmp"
@@ -11,26 +11,27 @@ import (
 	"millrace/broker/api/coordinator"
 )
 
-// isExclusive reports whether the group has the config exclusive.
+// isExclusive reports whether the group has the group config "exclusive" set.
 func (g *group) isExclusive() bool { return g.image().GroupConfig(g.id).Exclusive }
 
 // standbyPromoted counts and logs that a standby has become the active member.
 func (g *group) standbyPromoted(member string) {
-	g.sh.svc.promotions.Add(1)
+	g.sh.svc.promotionCount.Add(1)
 	g.sh.svc.log.Info("standby became the exclusive consumer", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(member))
 }
 
-// exclusiveHash makes a change of the config exclusive cause a new assignment. It is added to the group's metadata hash
-// while the config is set, and the group epoch rises whenever that hash changes (refreshEpoch). The hash is stored, so this
+// exclusiveHashOffset is added to the group's metadata hash while the config "exclusive" is set. The group epoch rises
+// whenever that hash changes (refreshEpoch), so a change of the config causes a new assignment. The hash is stored, so this
 // works even if the config changes during a failover.
-const exclusiveHash = 1
+const exclusiveHashOffset = 1
 
 // seniority is the position of a member in the order of joining.
 type seniority struct {
 	// rank is stored in the member's record, and is lower for older members. It is 0, and not stored, until the member is
 	// part of an exclusive assignment. A group that has never been exclusive therefore adds no rank to Kafka's records.
 	rank int64
-	// seq orders the members without a rank. After a load it is the order of their first records.
+	// seq is the order of joining among the members without a rank. It is not stored: when the group is loaded from
+	// __consumer_offsets, seq follows the order of the members' first records.
 	seq int64
 }
 
@@ -43,7 +44,7 @@ func (s seniority) compare(t seniority) int {
 	return cmp.Or(cmp.Compare(s.rank, t.rank), cmp.Compare(s.seq, t.seq))
 }
 
-// hasStandbys reports whether only the oldest member may consume. Streams groups ignore the config.
+// hasStandbys reports whether only the oldest member may consume. Streams groups ignore the config "exclusive".
 func (g *heartbeatGroup[M]) hasStandbys() bool { return g.groupType != StreamsType && g.isExclusive() }
 
 func (g *heartbeatGroup[M]) membersInJoinOrder() []M {
@@ -51,7 +52,8 @@ func (g *heartbeatGroup[M]) membersInJoinOrder() []M {
 }
 
 // chooseActive makes the oldest member of an exclusive group the active one, and gives new members their ranks. It returns
-// a function that reports whether a member is a standby in the next target assignment. Other groups have no standbys.
+// a function that reports whether a member is a standby in the next target assignment. If the group is not
+// exclusive, the function always returns false.
 func (g *heartbeatGroup[M]) chooseActive() (isStandby func(M) bool) {
 	if len(g.members) == 0 || !g.hasStandbys() {
 		g.activeRank = 0
@@ -65,14 +67,14 @@ func (g *heartbeatGroup[M]) chooseActive() (isStandby func(M) bool) {
 		g.standbyPromoted(active.id)
 	}
 	// The members without a rank are sorted last, so they get the ranks after the highest existing one.
-	var highest int64
+	var highestRank int64
 	for _, m := range members {
 		b := m.base()
 		if b.rank == 0 {
-			b.rank = highest + 1
+			b.rank = highestRank + 1
 			g.markMember(m, memberPart)
 		}
-		highest = b.rank
+		highestRank = b.rank
 	}
 	g.activeRank = active.rank
 	return func(m M) bool { return m != members[0] }

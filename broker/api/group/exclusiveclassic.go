@@ -71,8 +71,8 @@ func (m *member) mayStillConsume(protocol string) bool {
 	return slices.ContainsFunc(v.OwnedPartitions, func(t kmsg.ConsumerMemberMetadataOwnedPartition) bool { return len(t.Partitions) > 0 })
 }
 
-// assignable returns the members that the leader is shown.
-func (g *classicGroup) assignable() []*member {
+// membersShownToLeader returns the members that the leader's JoinGroup response lists, and to which it assigns partitions.
+func (g *classicGroup) membersShownToLeader() []*member {
 	members := g.membersInJoinOrder()
 	if g.sharing != sharedByAll {
 		return members[:1]
@@ -80,9 +80,9 @@ func (g *classicGroup) assignable() []*member {
 	return members
 }
 
-// withhold changes the leader's assignments, which are keyed by member ID. Each member that must not consume gets an empty
-// one.
-func (g *classicGroup) withhold(assignments map[string][]byte) {
+// withholdAssignments changes the assignments that the leader has sent, which are keyed by member ID. Each member that must
+// not consume gets an empty one.
+func (g *classicGroup) withholdAssignments(assignments map[string][]byte) {
 	for id, m := range g.members {
 		if m.standby || g.sharing == heldByNone {
 			assignments[id] = emptyAssignment
@@ -90,7 +90,7 @@ func (g *classicGroup) withhold(assignments map[string][]byte) {
 	}
 }
 
-// restoreStandby recognizes a standby among the members of a loaded record.
+// restoreStandby makes m, a member loaded from the group's record, a standby if the record has storedStandby as its assignment.
 func (g *classicGroup) restoreStandby(m *member) {
 	if bytes.Equal(m.assignment, storedStandby) {
 		m.standby = true

@@ -16,7 +16,7 @@ func (s *Service) runExpiry() {
 	if interval <= 0 {
 		return
 	}
-	for wait.Sleep(s.open.Done(), interval) {
+	for wait.Sleep(s.lifetime.Done(), interval) {
 		s.expireOffsets()
 	}
 }
@@ -36,11 +36,11 @@ func (s *Service) expireOffsets() {
 // with a commit in flight, because the tombstone would follow that commit in the log and delete it. The next check
 // visits the group again.
 func (g *group) expire() {
-	if len(g.writing) > 0 || g.deleting {
+	if len(g.commitsInFlight) > 0 || g.deleting {
 		return
 	}
-	gone, all := g.expired(g.sh.svc.opts.ExpiryMs())
-	if all && g.isUnused() { // unused: without members, and without clients that are about to join
+	expired, allExpired := g.expiredOffsets(g.sh.svc.opts.ExpiryMs())
+	if allExpired && g.isUnused() { // unused: without members, and without clients that are about to join
 		g.delete(func(err *kerr.Error) {
 			if err == nil {
 				g.sh.svc.log.Info("deleted expired group", "group", coordinator.TruncateForLog(g.id))
@@ -48,12 +48,12 @@ func (g *group) expire() {
 		})
 		return
 	}
-	if len(gone) > 0 {
-		g.deleteOffsets(gone, func(*kerr.Error) {}) // after a failure the offsets remain, and the next check finds them again
+	if len(expired) > 0 {
+		g.deleteOffsets(expired, func(*kerr.Error) {}) // after a failure the offsets remain, and the next check finds them again
 	}
 }
 
-// expired returns the offsets that are past retention at nowMs, and whether those are all of the group's offsets.
+// expiredOffsets returns the partitions whose offsets are past retention at nowMs, and whether the group has no others.
 //
 // An offset cannot expire while a member may be consuming its topic. The retention time of any other offset counts from
 //
@@ -69,37 +69,39 @@ func (g *group) expire() {
 //     would start at auto.offset.reset. It would then repeat the records that are kept for other groups, or skip unread ones.
 //   - The offsets of a redrive group, which record the dead letters that have been sent back to their queue. The next
 //     redrive would otherwise send all of them again.
-//   - An offset that a mirror has copied, while its topic is mirrored. The mirror deletes the offset when the source does. If
-//     the source is unreachable, a failover needs the offset.
+//   - An offset that a mirror has copied from another cluster, the source, while its topic is mirrored. The mirror deletes the
+//     offset when the source does. If the source is unreachable, a failover needs the offset.
 //
-// A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
-func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
+// Nor does an offset expire while an open transaction has a pending offset for the same partition, because the tombstone would
+// delete the pending offset too.
+func (g *group) expiredOffsets(nowMs int64) (expired []topicPartition, allExpired bool) {
 	retentionMs := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
 	// emptySinceMs is when the group became empty, or -1 if retention counts from each commit.
 	emptySinceMs, expires := g.membership.retention()
 	if !expires {
 		return nil, false
 	}
-	all = len(g.pendingOffsets) == 0
+	allExpired = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
 		// isNamedBy reports whether the topic has the group in retention.consumed.groups.
 		if g.membership.subscribes(topic) || g.isNamedBy(topic) || naming.IsRedriveGroup(g.id) {
-			all = false
+			allExpired = false
 			continue
 		}
 		for p, o := range partitions {
-			old := nowMs-max(emptySinceMs, o.commitMs) >= retentionMs
+			pastRetention := nowMs-max(emptySinceMs, o.commitMs) >= retentionMs
 			if o.expireMs >= 0 { // the commit had its own retention time
-				old = nowMs >= o.expireMs
+				pastRetention = nowMs >= o.expireMs
 			}
-			if old && !g.pendingOffsets.has(topicPartition{topic, p}) && !g.sh.isKeptForMirror(topic, o) {
-				gone = append(gone, topicPartition{topic, p})
+			tp := topicPartition{topic, p}
+			if pastRetention && !g.pendingOffsets.has(tp) && !g.sh.isKeptForMirror(topic, o) {
+				expired = append(expired, tp)
 			} else {
-				all = false
+				allExpired = false
 			}
 		}
 	}
-	return gone, all
+	return expired, allExpired
 }
 
 // isKeptForMirror reports whether a mirror has copied o and still copies its topic.

@@ -6,25 +6,28 @@ import (
 	"millrace/broker/meta"
 )
 
-// group is one group: an ID, committed offsets and the members of one protocol. All fields of a group and of its
-// membership are guarded by the shard's lock.
+// group is the coordinator's state for one group: an ID, committed offsets and the members of one protocol. A group belongs
+// to a shard, which holds the groups of one partition of __consumer_offsets. All fields of a group and of its membership are
+// guarded by the shard's lock.
 type group struct {
 	sh         *shard
 	id         string
-	membership membership
-	changes    changes // what a heartbeat protocol or a conversion has changed in memory and not yet written
+	membership membership // the members, and the protocol that manages them
+	changes    changes    // changes to the membership that are not in the log yet; see changes.go
 
-	usage          usage // the group's owner, and what the group holds of the service's limits
+	usage          usage // the user who owns the group, and how much of the service's limits the group uses
 	offsets        offsetTable
 	pendingOffsets pendingOffsets // the offsets of open transactions
-	// writing holds the offset commits that are being written.
-	writing      []*commit
-	latestCommit *commit  // the latest of those commits, or nil
-	idleWaiters  []func() // called when writing becomes empty, or the shard drops the group
-	// An offset that is beyond the end of a queue's log is marked with NoLogEpoch (truncation.go). A later commit for the
-	// partition must inherit the mark, even while the marked offset is still being written. writingMarked therefore counts
-	// the marked offsets of the commits in writing, by partition. The map is usually nil.
-	writingMarked map[topicPartition]int
+	// commitsInFlight holds the offset commits that are being written.
+	commitsInFlight []*commit
+	latestCommit    *commit  // the latest of those commits, or nil
+	idleWaiters     []func() // called when commitsInFlight becomes empty, or the shard drops the group
+	// markedInFlight counts the marked offsets in commitsInFlight, by partition. It is usually nil.
+	//
+	// Marks matter for a queue, which is a topic that deletes the records that its groups have consumed. An offset beyond the
+	// end of a queue's log is marked with NoLogEpoch, so that the queue keeps the skipped records (truncation.go). A later
+	// commit for the partition must inherit the mark, even while the marked offset is still being written.
+	markedInFlight map[topicPartition]int
 
 	// persisted is set once the log has a commit or another record of the group. As in Kafka, the group then exists,
 	// even without members and offsets, until it is deleted or expires.
@@ -35,7 +38,7 @@ type group struct {
 	dead bool
 }
 
-// ensureGroup returns a group, which it creates if necessary.
+// ensureGroup returns the group with the given ID. If there is none, it creates one without members.
 func (sh *shard) ensureGroup(id string) *group {
 	g := sh.groups[id]
 	if g == nil {
@@ -56,7 +59,7 @@ func (g *group) isEmpty() bool { return g.membership.summary().state == Empty }
 // yet to join with it.
 func (g *group) isUnused() bool {
 	sum := g.membership.summary()
-	return sum.state == Empty && sum.pending == 0
+	return sum.state == Empty && sum.pendingMemberCount == 0
 }
 
 // convert replaces the group's membership. If the protocol changes, it queues the tombstones of the old membership for the
@@ -67,14 +70,14 @@ func (g *group) convert(next membership) {
 	}
 	g.membership.stop(kerr.RebalanceInProgress)
 	g.membership = next
-	g.changes.encode = nil // it would encode the records of the old membership
-	g.resized()            // schedules a new measurement of the group's memory
+	g.changes.encodeMarked = nil // it would encode the records of the old membership
+	g.scheduleMeasurement()      // schedules a new measurement of the group's memory
 }
 
 // removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
 // clients that never joined with the member ID they were given, and by failed commits.
 func (g *group) removeIfUnused() {
-	hasStoredState := g.persisted || len(g.offsets) > 0 || len(g.writing) > 0
+	hasStoredState := g.persisted || len(g.offsets) > 0 || len(g.commitsInFlight) > 0
 	if hasStoredState || g.deleting || g.dead {
 		return
 	}

@@ -83,7 +83,7 @@ func (b *bench) start() {
 		Image:    func() *meta.Image { return b.image }, HighWatermark: func(*meta.Topic, int32) int64 { return 1 << 62 }})
 	b.s.spawn = func(f func()) { b.spawned = append(b.spawned, f) }
 	b.watches = map[*func()]uint64{}
-	b.s.whenGone = func(c server.Client, f func()) func() bool {
+	b.s.afterDisconnect = func(c server.Client, f func()) func() bool {
 		b.watches[&f] = c.ConnID
 		return func() bool { delete(b.watches, &f); return true }
 	}

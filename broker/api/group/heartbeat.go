@@ -17,7 +17,7 @@ func (s *Service) Heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kmsg.H
 func (s *Service) heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kerr.Error {
 	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err == kerr.CoordinatorLoadInProgress {
-		return nil // as in Kafka, a load does not disturb the members
+		return nil // as in Kafka, heartbeats succeed while the coordinator loads its groups
 	}
 	if err != nil {
 		return err
@@ -35,7 +35,9 @@ func (g *classicGroup) heartbeatClassic(req *kmsg.HeartbeatRequest) *kerr.Error 
 		return kerr.IllegalGeneration
 	}
 	g.resetSession(g.members[req.MemberID])
-	g.followExclusiveConfig() // may start a rebalance, for example if the group config exclusive has changed
+	// The group config "exclusive" lets only the oldest member consume. This call may start a rebalance, for example if
+	// that config has changed.
+	g.followExclusiveConfig()
 	if g.state == PreparingRebalance {
 		return kerr.RebalanceInProgress
 	}

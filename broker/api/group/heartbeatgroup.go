@@ -14,7 +14,7 @@ import (
 )
 
 // heartbeatGroup is what the consumer, share and streams protocols have in common. Each embeds it, supplies
-// heartbeatRules, and overrides the methods of membership in which it differs. M is a pointer to its member type.
+// heartbeatRules, and overrides the methods of the interface membership in which it differs. M is a pointer to its member type.
 //
 // A change of members, subscriptions or topics raises the group epoch. A later heartbeat computes the target assignment
 // for that epoch. Each member then moves to its target in its own heartbeats, and takes on the assignment epoch.
@@ -23,30 +23,31 @@ type heartbeatGroup[M protocolMember] struct {
 	rules     heartbeatRules[M]
 	groupType Type
 
-	members map[string]M
-	static  map[string]M // by instance ID; nil until there is one
+	members       map[string]M // by member ID
+	staticMembers map[string]M // by instance ID; nil until a static member joins
 
 	// In an exclusive group, only the oldest member is active, and the others are standbys (exclusive.go).
-	lastSeq    int64 // the number of the newest member in the order of joining (seniority.seq)
-	activeRank int64 // seniority.rank of the active member; 0 unless the group is exclusive
+	lastJoinSeq int64 // the sequence number (seniority.seq) of the member that joined last
+	activeRank  int64 // the active member's stored rank by age (seniority.rank); 0 unless the group is exclusive
 
 	// epoch is the group epoch, and assignmentEpoch is the group epoch for which the target assignment was computed.
 	// Invariant: member epoch <= assignmentEpoch <= epoch.
 	epoch           int32
 	assignmentEpoch int32
-	assignedAtMs    int64 // wall-clock time of the target assignment; 0 if the next one need not wait
-	emptySinceMs    int64 // -1 if the group has members, or has never had any
-	stale           bool  // the next refresh raises the epoch
+	assignedAtMs    int64 // when the target assignment was computed; 0 if the next may be computed at once
+	emptySinceMs    int64 // when the last member left; -1 if the group has members, or has never had any
+	epochStale      bool  // the next refresh raises the epoch
 
 	// The group watches the topics on which its assignment depends. It notices a change of one by comparing hashes.
-	topics       counts // the watched topics, each with the number of its subscriptions
-	metadataHash int64  // of the watched topics at the group epoch
-	hashedAt     int64  // version of the metadata image for which metadataHash was last checked, or notHashed
+	topics             counts // the watched topics, each with the number of its subscriptions
+	metadataHash       int64  // the hash of the watched topics at the group epoch
+	hashedImageVersion int64  // version of the metadata image for which metadataHash was last checked, or notHashed
 
 	assignmentBytes int64 // how much of the memory charged to the group is for its assignment
 
-	// A record is marked when its content changes, and the next flush encodes and writes it (heartbeatrecord.go).
-	marked        recordPart // the group's own records that are marked
+	// The group is stored as several records in __consumer_offsets, one for each recordPart. A record is marked when its
+	// content changes, and the next flush encodes and writes it (heartbeatrecord.go).
+	markedParts   recordPart // the group's own records that are marked
 	markedMembers []M        // the members that have marked records
 }
 
@@ -59,8 +60,8 @@ type heartbeatRules[M protocolMember] interface {
 	computeTarget(im *meta.Image)
 	// targetBytes returns the size of the assignment that computeTarget would make.
 	targetBytes(im *meta.Image) int64
-	// removed releases the subscriptions and the assignment of a member that is no longer in the table. It also runs
-	// during a load.
+	// removed releases the subscriptions and the assignment of a member that is no longer in the group. It also runs
+	// while the coordinator loads the group from its log.
 	removed(m M)
 
 	// encode appends the value of a record, without its version. The part is groupPart, for which m is nil, memberPart,
@@ -71,16 +72,18 @@ type heartbeatRules[M protocolMember] interface {
 	decode(r *kbin.Reader, part recordPart, m M)
 }
 
-// initialEpoch is the group epoch and assignment epoch of a new group. It is above 0, with which members join.
+// initialEpoch is the group epoch and assignment epoch of a new group. It is higher than 0, the member epoch with
+// which members join.
 const initialEpoch = 1
 
-// notHashed is a value of hashedAt that makes the next refresh compute the hash. The versions of images begin at -1.
+// notHashed is a value of hashedImageVersion that makes the next refresh compute the hash. It equals the version of no
+// metadata image, because those begin at -1.
 const notHashed = -2
 
 func (g *heartbeatGroup[M]) init(base *group, t Type, rules heartbeatRules[M]) {
 	*g = heartbeatGroup[M]{
 		group: base, rules: rules, groupType: t, members: map[string]M{},
-		epoch: initialEpoch, assignmentEpoch: initialEpoch, emptySinceMs: -1, hashedAt: notHashed,
+		epoch: initialEpoch, assignmentEpoch: initialEpoch, emptySinceMs: -1, hashedImageVersion: notHashed,
 	}
 }
 
@@ -89,7 +92,7 @@ func (g *heartbeatGroup[M]) timeouts() config.Heartbeats {
 	return timeouts
 }
 
-// heartbeatIntervalMs returns the interval for a response.
+// heartbeatIntervalMs returns the heartbeat interval that a response tells the member.
 func (g *heartbeatGroup[M]) heartbeatIntervalMs() int32 {
 	return int32(g.timeouts().HeartbeatInterval.Milliseconds())
 }
@@ -99,22 +102,23 @@ func (g *heartbeatGroup[M]) logInfo(message string, args ...any) {
 	g.sh.svc.log.Info(message, append([]any{"group", coordinator.TruncateForLog(g.id), "type", g.groupType.String()}, args...)...)
 }
 
-// watch adds n, which may be negative, to the subscriptions of each topic. A change of a watched topic raises the group epoch.
+// watch adds n, which may be negative, to the number of subscriptions of each topic. A topic is watched while it has
+// subscriptions, and a change of a watched topic raises the group epoch.
 func (g *heartbeatGroup[M]) watch(topics []string, n int) {
 	for _, name := range topics {
 		before := len(g.topics)
 		g.topics.add(name, n)
 		if len(g.topics) != before { // the set of watched topics has changed
-			g.hashedAt = notHashed
+			g.hashedImageVersion = notHashed
 		}
 	}
 }
 
 // invalidate makes the next refresh raise the group epoch.
-func (g *heartbeatGroup[M]) invalidate() { g.stale = true }
+func (g *heartbeatGroup[M]) invalidate() { g.epochStale = true }
 
-// refresh brings the group epoch and the target assignment up to date. Call it in each heartbeat, after the member's
-// fields are applied and before it is reconciled.
+// refresh brings the group epoch and the target assignment up to date. Call it in each heartbeat, after the request's
+// fields have been applied to the member, and before the member moves towards its target.
 func (g *heartbeatGroup[M]) refresh() {
 	im := g.image()
 	g.refreshEpoch(im)
@@ -123,28 +127,29 @@ func (g *heartbeatGroup[M]) refresh() {
 
 // refreshEpoch raises the group epoch if the group was invalidated or a watched topic has changed.
 func (g *heartbeatGroup[M]) refreshEpoch(im *meta.Image) {
-	if g.hashedAt != im.Version {
+	if g.hashedImageVersion != im.Version {
 		hash := g.sh.topicHashes.sum(im, g.topics)
 		// The hash also covers whether the group is exclusive, so that a change of that config raises the epoch too.
-		if g.hasStandbys() {
-			hash += exclusiveHash
+		if g.hasStandbys() { // the group is exclusive
+			hash += exclusiveHashOffset
 		}
-		g.stale = g.stale || hash != g.metadataHash
-		g.metadataHash, g.hashedAt = hash, im.Version
+		g.epochStale = g.epochStale || hash != g.metadataHash
+		g.metadataHash, g.hashedImageVersion = hash, im.Version
 	}
-	if g.stale {
+	if g.epochStale {
 		g.raiseEpoch()
 	}
 }
 
+// raiseEpoch increments the group epoch, and marks the record that stores it.
 func (g *heartbeatGroup[M]) raiseEpoch() {
-	g.stale = false
+	g.epochStale = false
 	g.epoch++
 	g.mark(groupPart)
 }
 
-// refreshTarget computes the target assignment of the group epoch, at most once in the assignment interval. Members
-// that join together then cost a few assignments and not one each.
+// refreshTarget computes the target assignment of the group epoch, at most once in the assignment interval. When many
+// members join together, the target is then computed a few times, instead of once for each member.
 func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	if g.assignmentEpoch >= g.epoch {
 		return
@@ -165,7 +170,7 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	g.rules.computeTarget(im)
 	end := g.sh.svc.opts.ClusterTime()
 	g.setAssignmentEpoch(end.UnixMilli())
-	g.sh.svc.assignments.Add(1)
+	g.sh.svc.assignmentCount.Add(1)
 	g.logInfo("computed target assignment", "epoch", g.epoch, "members", len(g.members), "took", end.Sub(start))
 }
 
@@ -187,7 +192,7 @@ func (g *heartbeatGroup[M]) sortedMembers() []M {
 func (g *heartbeatGroup[M]) kind() Type { return g.groupType }
 
 func (g *heartbeatGroup[M]) summary() summary {
-	return summary{state: g.state(), protocolType: g.groupType.String(), members: len(g.members)}
+	return summary{state: g.state(), protocolType: g.groupType.String(), memberCount: len(g.members)}
 }
 
 func (g *heartbeatGroup[M]) state() State {
@@ -246,7 +251,7 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 		return kerr.UnknownMemberID
 	}
 	b := m.base()
-	isClassic := b.classicSession > 0 // only a member that uses the classic protocol has this timeout
+	isClassic := b.classicSessionTimeout > 0 // only a member that uses the classic protocol has this timeout
 	// Choose the error for a wrong epoch. STALE_MEMBER_EPOCH came with OffsetCommit version 9, which members of a heartbeat
 	// protocol must use. Classic members get ILLEGAL_GENERATION. So does a TxnOffsetCommit before version 6, which arrives
 	// here as an OffsetCommit of a version below 9 (asOffsetCommit).
@@ -271,7 +276,8 @@ func (g *heartbeatGroup[M]) checkMemberCommit(c *commit, heldSince func(M, commi
 	return nil
 }
 
-// resume gives each member a full session timeout, because it could not send heartbeats during the load.
+// resume starts the timers after the coordinator has loaded the group. Each member gets a full session timeout, because it
+// could not send heartbeats during the load.
 func (g *heartbeatGroup[M]) resume() {
 	if len(g.members) == 0 {
 		// An empty group stores the time at which it became empty as the time of its assignment (see encodeMarked). Without a

@@ -21,19 +21,20 @@ type heartbeatMember struct {
 	clientID    string
 	clientHost  string // with a leading slash
 	rebalanceMs int32  // the rebalance timeout, or -1 if the protocol has none
-	seniority          // the position in the order of joining, for exclusive groups
+	seniority          // the member's place in the order of joining; see exclusive.go
 
-	epoch int32
+	epoch int32 // the member epoch
 	// previousEpoch is accepted besides epoch, because the response with the new epoch may have been lost.
 	previousEpoch int32
 	reportedEpoch int32 // the epoch that the member sent in its latest heartbeat
 	state         memberState
-	marked        recordPart // the member's records that have changed
+	markedParts   recordPart // the set of the member's records that have changed, and that the next flush writes
 
-	// classicSession is the session timeout of a member of a consumer group that uses the classic protocol, or else 0.
-	classicSession time.Duration
-	session        coordinator.Timer
-	rebalance      *coordinator.Timer // nil until it is needed
+	// A consumer group may have members that use the classic protocol. classicSessionTimeout is the session timeout that
+	// such a member has chosen. It is 0 for all other members.
+	classicSessionTimeout time.Duration
+	sessionTimer          coordinator.Timer
+	rebalanceTimer        *coordinator.Timer // nil until it is needed
 }
 
 func (m *heartbeatMember) base() *heartbeatMember { return m }
@@ -58,11 +59,12 @@ const (
 const (
 	joinEpoch        = 0
 	leaveEpoch       = -1
-	staticLeaveEpoch = -2 // the member keeps its assignment for one session timeout, for its restart
+	staticLeaveEpoch = -2 // a static member leaves in order to restart, and keeps its assignment for one session timeout
 )
 
-// admit finds or adds the member that sent h, applies the fields of h and restarts the session timeout. Nothing changes if
-// admit refuses h. Its changes cannot be undone, so the caller must not refuse h after admit has accepted it.
+// admit finds or adds the member that sent a heartbeat, applies the heartbeat's fields and restarts the session timeout.
+// Nothing changes if admit refuses the heartbeat. Otherwise its changes cannot be undone, so the caller must not refuse the
+// heartbeat afterwards.
 //
 // ownsOnlyAssigned reports whether all partitions that the heartbeat lists are assigned to the member. Only then is the
 // previous epoch accepted. If ownsOnlyAssigned is nil, the previous epoch is accepted without that check.
@@ -96,7 +98,7 @@ func (g *heartbeatGroup[M]) find(id string, instance *string) (M, *refusal) {
 		}
 		return m, nil
 	}
-	m, ok := g.static[*instance]
+	m, ok := g.staticMembers[*instance]
 	switch {
 	case !ok:
 		return m, refuse(kerr.UnknownMemberID, "Instance id %s is unknown.", *instance)
@@ -125,7 +127,7 @@ func checkEpoch[M protocolMember](m M, epoch int32, ownsOnlyAssigned func(M) boo
 // of h, the sender takes that member's place.
 func (g *heartbeatGroup[M]) join(h *heartbeat) (m M, isNew bool, r *refusal) {
 	if h.instance != nil {
-		if m, ok := g.static[*h.instance]; ok {
+		if m, ok := g.staticMembers[*h.instance]; ok {
 			return m, false, g.replace(m, h)
 		}
 	}
@@ -151,21 +153,21 @@ func (g *heartbeatGroup[M]) add(id string) M {
 	b.id = id
 	b.rebalanceMs = -1
 	b.previousEpoch = -1
-	g.lastSeq++
-	b.seq = g.lastSeq
+	g.lastJoinSeq++
+	b.seq = g.lastJoinSeq
 	g.members[id] = m
 	return m
 }
 
-// replace hands the static member m to the process that joins with h, and gives m the member ID of h. The member keeps its
-// assignment, so the group does not rebalance. A new member ID is refused if another member has it, or if the previous
-// process has not left with staticLeaveEpoch.
+// replace lets the process that sent the heartbeat take over the static member m. The member gets the heartbeat's member
+// ID and keeps its assignment, so the group does not rebalance. A new member ID is refused if another member has it, or if
+// the previous process has not left with staticLeaveEpoch.
 func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 	b := m.base()
 	if b.id != h.memberID {
 		_, taken := g.members[h.memberID]
 		// The classic protocol has no leave that keeps the assignment, so there the newer process always wins.
-		eitherIsClassic := b.classicSession > 0 || h.classicSession > 0
+		eitherIsClassic := b.classicSessionTimeout > 0 || h.classicSessionTimeout > 0
 		released := b.epoch == staticLeaveEpoch || eitherIsClassic
 		if taken || !released {
 			return refuse(kerr.UnreleasedInstanceID, "Instance id %s is still used by member %s.", *h.instance, b.id)
@@ -184,7 +186,8 @@ func (g *heartbeatGroup[M]) replace(m M, h *heartbeat) *refusal {
 	return nil
 }
 
-// update applies the fields of h, and reports whether any has changed. A null field is unchanged.
+// update copies the fields of a heartbeat to the member, and reports whether any has changed. A null field in the
+// heartbeat keeps the member's value.
 func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
 	b := m.base()
 	if differs(h.instance, b.instance) {
@@ -194,16 +197,16 @@ func (g *heartbeatGroup[M]) update(m M, h *heartbeat) (changed bool) {
 	if differs(h.rack, b.rack) {
 		b.rack = h.rack
 		changed = true
-		g.stale = g.stale || hasRacks(g.image()) // if brokers have racks, the member's rack can change the assignment
+		g.epochStale = g.epochStale || hasRacks(g.image()) // if brokers have racks, the member's rack can change the assignment
 	}
-	if h.rebalanceMs >= 0 && h.rebalanceMs != b.rebalanceMs {
-		b.rebalanceMs = h.rebalanceMs
+	if h.rebalanceTimeoutMs >= 0 && h.rebalanceTimeoutMs != b.rebalanceMs {
+		b.rebalanceMs = h.rebalanceTimeoutMs
 		changed = true
 	}
 	sameHost := b.clientHost != "" && b.clientHost[1:] == h.client.Host // without the leading slash
-	if b.clientID != h.client.ID || !sameHost || b.classicSession != h.classicSession {
+	if b.clientID != h.client.ID || !sameHost || b.classicSessionTimeout != h.classicSessionTimeout {
 		b.clientID, b.clientHost = h.client.ID, "/"+h.client.Host
-		b.classicSession = h.classicSession
+		b.classicSessionTimeout = h.classicSessionTimeout
 		changed = true
 	}
 	return changed
@@ -217,30 +220,31 @@ func differs(sent, stored *string) bool {
 	return stored == nil || *sent != *stored
 }
 
-// setInstance sets the instance ID of m, which may be nil, and updates g.static.
+// setInstance sets the instance ID of m, which may be nil, and updates g.staticMembers.
 func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	b := m.base()
-	if b.instance != nil && g.static[*b.instance] == m {
-		delete(g.static, *b.instance)
+	if b.instance != nil && g.staticMembers[*b.instance] == m {
+		delete(g.staticMembers, *b.instance)
 	}
 	b.instance = instance
 	if instance == nil {
 		return
 	}
-	if g.static == nil {
-		g.static = map[string]M{}
+	if g.staticMembers == nil {
+		g.staticMembers = map[string]M{}
 	}
-	g.static[*instance] = m
+	g.staticMembers[*instance] = m
 }
 
-// advance records a step of a member's reconciliation, after the protocol has changed its assignment. A member that
-// has to revoke partitions gets one rebalance timeout for that.
+// advance sets the member's epoch and state, and marks its currentPart to be written. A protocol calls it for each step of
+// reconciliation, after changing the member's assignment. A member that has to revoke partitions is removed unless it does
+// so within its rebalance timeout.
 func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	b := m.base()
 	b.previousEpoch, b.epoch = b.reportedEpoch, epoch // if the response is lost, the member sends reportedEpoch again
 	b.state = state
 	g.markMember(m, currentPart)
-	g.sh.Disarm(b.rebalance) // accepts nil
+	g.sh.Disarm(b.rebalanceTimer) // accepts nil
 	if state == memberUnrevoked {
 		g.armRebalance(m)
 	}
@@ -250,30 +254,31 @@ func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 // group's.
 func (g *heartbeatGroup[M]) resetSession(m M) {
 	b := m.base()
-	if b.session.Fire == nil {
-		b.session.Fire = func() { g.expel(m, "session timed out") }
+	if b.sessionTimer.Fire == nil {
+		b.sessionTimer.Fire = func() { g.expel(m, "session timed out") }
 	}
-	timeout := b.classicSession
+	timeout := b.classicSessionTimeout
 	if timeout == 0 {
 		timeout = g.timeouts().SessionTimeout
 	}
-	g.sh.Arm(&b.session, timeout)
+	g.sh.Arm(&b.sessionTimer, timeout)
 }
 
 // armRebalance starts the member's rebalance timeout, unless it is running.
 func (g *heartbeatGroup[M]) armRebalance(m M) {
 	b := m.base()
-	if b.rebalance == nil {
-		b.rebalance = &coordinator.Timer{Fire: func() { g.expel(m, "rebalance timed out") }}
+	if b.rebalanceTimer == nil {
+		b.rebalanceTimer = &coordinator.Timer{Fire: func() { g.expel(m, "rebalance timed out") }}
 	}
-	if !b.rebalance.Armed() {
-		g.sh.Arm(b.rebalance, ms(b.rebalanceMs))
+	if !b.rebalanceTimer.Armed() {
+		g.sh.Arm(b.rebalanceTimer, ms(b.rebalanceMs))
 	}
 }
 
+// disarm stops both timers of the member.
 func (g *heartbeatGroup[M]) disarm(m M) {
-	g.sh.Disarm(&m.base().session)
-	g.sh.Disarm(m.base().rebalance)
+	g.sh.Disarm(&m.base().sessionTimer)
+	g.sh.Disarm(m.base().rebalanceTimer)
 }
 
 // leave handles a heartbeat with a negative epoch. A static member that leaves for a restart stays in the group, and any other
@@ -309,12 +314,13 @@ func (g *heartbeatGroup[M]) remove(m M, reason string) {
 	g.forget(m)
 }
 
-// forget removes a member from memory and writes nothing. A load calls it for the member's tombstone.
+// forget removes a member from memory and writes nothing. It is also called when the load of a shard replays the
+// member's tombstone.
 func (g *heartbeatGroup[M]) forget(m M) {
 	g.disarm(m)
 	delete(g.members, m.base().id)
-	g.setInstance(m, nil) // removes m from g.static
-	m.base().marked = 0   // so that the next flush does not write the member's records again
+	g.setInstance(m, nil)    // removes m from g.staticMembers
+	m.base().markedParts = 0 // so that the next flush does not write the member's records again
 	g.rules.removed(m)
 }
 
@@ -322,11 +328,11 @@ func (g *heartbeatGroup[M]) forget(m M) {
 func (g *heartbeatGroup[M]) membersLeft() {
 	g.raiseEpoch()
 	if len(g.members) == 0 {
-		g.members, g.static = map[string]M{}, nil // a map does not shrink
+		g.members, g.staticMembers = map[string]M{}, nil // a map does not shrink
 		g.emptySinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
 		// An empty group has no assignment to compute, and its next member need not wait for one.
-		const noWait = 0
-		g.setAssignmentEpoch(noWait)
+		const assignedAtMs = 0 // so long ago that the assignment interval has passed
+		g.setAssignmentEpoch(assignedAtMs)
 	}
 	g.flush()
 }

@@ -14,8 +14,8 @@ import (
 //
 //	version int16 | group ID | member ID or regular expression (only if the part belongs to one)
 //
-// The version is not that of a format: it tells the protocol and the part. Each protocol encodes its own values
-// (heartbeatRules).
+// Despite its name, the version is a record type: it identifies the protocol and the part. Each protocol encodes its own
+// values (heartbeatRules).
 
 // recordPart is the part of a group that one record of a heartbeat protocol holds. Parts are bits, so that they can
 // form a set.
@@ -38,7 +38,8 @@ const (
 	namedParts = memberPart | targetPart | currentPart | regexPart
 )
 
-// heartbeatKeys holds the meaning of each of Kafka's key versions.
+// heartbeatKeys is indexed by Kafka's key version, and gives the group type and the part that such a record holds. The
+// entries of all other versions are zero.
 var heartbeatKeys = [...]struct {
 	groupType Type
 	part      recordPart
@@ -79,7 +80,9 @@ func (g *heartbeatGroup[M]) record(part recordPart, name string, value []byte) c
 		version++
 	}
 	const fixedBytes = 6 // the version and the lengths of two strings
-	key := kbin.AppendString(kbin.AppendInt16(make([]byte, 0, fixedBytes+len(g.id)+len(name)), int16(version)), g.id)
+	key := make([]byte, 0, fixedBytes+len(g.id)+len(name))
+	key = kbin.AppendInt16(key, int16(version))
+	key = kbin.AppendString(key, g.id)
 	if part&namedParts != 0 {
 		key = kbin.AppendString(key, name)
 	}
@@ -88,19 +91,19 @@ func (g *heartbeatGroup[M]) record(part recordPart, name string, value []byte) c
 
 // mark notes that the groupPart or the assignmentPart has changed. The next flush encodes it.
 func (g *heartbeatGroup[M]) mark(parts recordPart) {
-	g.marked |= parts
-	g.persisted = true           // the group will have records, so it stays even without members
-	if g.changes.encode == nil { // a flush calls this function and then clears it
-		g.changes.encode = g.encodeMarked
+	g.markedParts |= parts
+	g.persisted = true                 // the group will have records, so it stays even without members
+	if g.changes.encodeMarked == nil { // a flush calls this function and then clears it
+		g.changes.encodeMarked = g.encodeMarked
 	}
 }
 
 // markMember is like mark for the parts of a member.
 func (g *heartbeatGroup[M]) markMember(m M, parts recordPart) {
-	if m.base().marked == 0 {
+	if m.base().markedParts == 0 {
 		g.markedMembers = append(g.markedMembers, m)
 	}
-	m.base().marked |= parts
+	m.base().markedParts |= parts
 	g.mark(0) // marks no part of the group itself, but makes the next flush call encodeMarked
 }
 
@@ -109,20 +112,21 @@ func (g *heartbeatGroup[M]) markMember(m M, parts recordPart) {
 func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 	appendMembers := func(part recordPart) {
 		for _, m := range g.markedMembers {
-			if b := m.base(); b.marked&part != 0 {
-				b.marked &^= part
+			if b := m.base(); b.markedParts&part != 0 {
+				b.markedParts &^= part
 				records = append(records, g.record(part, b.id, g.rules.encode(newValue(), part, m)))
 			}
 		}
 	}
-	if g.marked&groupPart != 0 {
-		var none M
-		records = append(records, g.record(groupPart, "", g.rules.encode(newValue(), groupPart, none)))
+	if g.markedParts&groupPart != 0 {
+		var noMember M
+		records = append(records, g.record(groupPart, "", g.rules.encode(newValue(), groupPart, noMember)))
 	}
 	appendMembers(memberPart)
 	appendMembers(targetPart)
-	if g.marked&assignmentPart != 0 {
-		// The record has one timestamp, which serves two purposes. The max picks the one that applies:
+	if g.markedParts&assignmentPart != 0 {
+		// The record has one timestamp, which serves two purposes. The time that does not apply is 0 or -1, so max picks
+		// the other:
 		//   - A group with members stores the time of the assignment. Its emptySinceMs is -1.
 		//   - An empty group stores the time at which it became empty, for resume to restore. Its assignedAtMs is 0.
 		atMs := max(g.assignedAtMs, g.emptySinceMs)
@@ -130,7 +134,7 @@ func (g *heartbeatGroup[M]) encodeMarked() (records []coordinator.Record) {
 		records = append(records, g.record(assignmentPart, "", value))
 	}
 	appendMembers(currentPart)
-	g.marked, g.markedMembers = 0, nil
+	g.markedParts, g.markedMembers = 0, nil
 	return records
 }
 
@@ -147,8 +151,8 @@ func (g *heartbeatGroup[M]) tombstones() (records []coordinator.Record) {
 	return append(records, g.record(assignmentPart, "", nil), g.record(extraPart, "", nil), g.record(groupPart, "", nil))
 }
 
-// replay applies a record during a load. A nil value is a tombstone. It ignores the regexPart and the extraPart. The
-// types that embed heartbeatGroup handle those in their own replay methods.
+// replay applies a record while the shard is loaded from __consumer_offsets. A nil value is a tombstone. replay ignores the
+// regexPart and the extraPart. The types that embed heartbeatGroup handle those in their own replay methods.
 func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 	m, known := g.members[k.name]
 	// Only the tombstones of a known member's parts change anything here.
@@ -164,11 +168,11 @@ func (g *heartbeatGroup[M]) replay(k recordKey, value []byte) error {
 	return readValue(value, func(r *kbin.Reader) {
 		switch k.part {
 		case groupPart:
-			var none M
-			g.rules.decode(r, k.part, none)
+			var noMember M
+			g.rules.decode(r, k.part, noMember)
 		case assignmentPart:
 			g.assignmentEpoch = r.Int32()
-			g.assignedAtMs = readTag(r).Int64() // 0 if the tagged field is absent
+			g.assignedAtMs = readTagZero(r).Int64() // 0 if the tagged field is absent
 		case memberPart, targetPart, currentPart:
 			if !known { // any of a member's records may come first, because compaction removes earlier ones
 				m = g.add(k.name)

@@ -42,20 +42,20 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 		return
 	}
 	defer sh.Unlock()
-	g, r := sh.admitAs(c.User(), req.Group, ClassicType) // creates the group if necessary
-	if r != nil {
-		j.reject(sh, req.MemberID, r.err)
+	g, refused := sh.admitAs(c.User(), req.Group, ClassicType) // creates the group if necessary
+	if refused != nil {
+		j.reject(sh, req.MemberID, refused.err)
 		return
 	}
 	j.route(g)
 	g.removeIfUnused() // the group may have been created for a request that was rejected
 }
 
-// route hands the request to the group's membership, which is the part of a group that depends on its protocol:
+// route hands the request to the group's membership, which is the part of a group that depends on the group's type:
 //
 //	type of the group   with members                       without members
 //	classic             joins                              joins
-//	consumer            joins, as part of a migration      the group becomes a classic group
+//	consumer            joins as a classic member          the group becomes a classic group
 //	streams             rejected                           the group becomes a classic group
 //	share               rejected                           rejected
 func (j *joinOp) route(g *group) {
@@ -63,11 +63,11 @@ func (j *joinOp) route(g *group) {
 		j.reject(g.sh, j.req.MemberID, kerr.CoordinatorNotAvailable)
 		return
 	}
-	m, servesClassic := g.membership.(classicServer) // true for classic and consumer groups
+	membership, servesClassic := g.membership.(classicServer) // true for classic and consumer groups
 	isClassicOrHasMembers := g.membership.kind() == ClassicType || !g.isEmpty()
 	switch {
 	case servesClassic && isClassicOrHasMembers:
-		m.joinClassic(j)
+		membership.joinClassic(j)
 	case !g.isEmpty() || g.membership.kind() == ShareType: // a streams group with members, or any share group
 		j.reject(g.sh, "", kerr.InconsistentGroupProtocol)
 	case j.req.MemberID != "": // the group is empty, so it cannot know this ID
@@ -82,25 +82,26 @@ func (j *joinOp) route(g *group) {
 
 // maxMemberDataBytes bounds the metadata of all protocols of one member, and separately its assignment. Kafka applies
 // the same limit to the whole group, through max.message.bytes of the offsets topic. A consumer of 10,000 partitions
-// needs a tenth of it.
+// needs a tenth of the limit.
 const maxMemberDataBytes = 1 << 20
 
-// maxProtocols bounds the protocols of one member, which are compared in pairs. Clients send a few.
+// maxProtocols bounds the protocols (for a consumer, the assignors) that one member lists. They are compared in pairs, which
+// takes quadratic time. Clients send only a few.
 const maxProtocols = 100
 
 // fitsGroupRecord reports whether the joining member can be stored in a group metadata record.
 func fitsGroupRecord(req *kmsg.JoinGroupRequest) bool {
-	metadata := 0
+	metadataBytes := 0
 	for i := range req.Protocols {
-		metadata += len(req.Protocols[i].Metadata)
+		metadataBytes += len(req.Protocols[i].Metadata)
 	}
-	if metadata > maxMemberDataBytes || len(req.Protocols) > maxProtocols {
+	if metadataBytes > maxMemberDataBytes || len(req.Protocols) > maxProtocols {
 		return false
 	}
-	if len(req.ProtocolType) > maxString || len(orEmpty(req.InstanceID)) > maxString {
+	if len(req.ProtocolType) > maxStringBytes || len(orEmpty(req.InstanceID)) > maxStringBytes {
 		return false
 	}
-	return !slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return len(p.Name) > maxString })
+	return !slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return len(p.Name) > maxStringBytes })
 }
 
 // joinOp is a JoinGroup request in progress.
@@ -132,11 +133,11 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", kerr.GroupMaxSizeReached)
 		return
 	}
-	if !g.accepts(req.ProtocolType, req.Protocols) {
+	if !g.acceptsProtocols(req.ProtocolType, req.Protocols) {
 		j.reject(g.sh, req.MemberID, kerr.InconsistentGroupProtocol)
 		return
 	}
-	// Charge the member's memory to the user. That is refused if the user's share has no room.
+	// Charge the member's memory to the user. That is refused if the user would exceed its share of the memory for groups.
 	if refused := g.reserveJoin(j); refused != nil {
 		j.reject(g.sh, req.MemberID, kerr.GroupMaxSizeReached)
 		return
@@ -169,8 +170,8 @@ func (j *joinOp) joinNew(g *classicGroup) {
 	id := newMemberID(j.client.ID, req.InstanceID)
 	// A known instance ID without a member ID is a static member that has restarted.
 	if req.InstanceID != nil {
-		if old, ok := g.static[*req.InstanceID]; ok {
-			j.replaceStatic(g, g.members[old], id)
+		if oldID, ok := g.static[*req.InstanceID]; ok {
+			j.replaceStatic(g, g.members[oldID], id)
 			return
 		}
 	}
@@ -203,12 +204,12 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 		return
 	}
 	m := g.members[req.MemberID]
-	same := m.matches(req.Protocols) // the member's protocols and their metadata are unchanged
+	unchanged := m.hasSameProtocols(req.Protocols) // the request has the member's current protocols and metadata
 	switch {
-	case g.generationPending && same: // the new generation is being written, and the request is answered after that
+	case g.generationPending && unchanged: // the new generation is being written, and the request is answered after that
 		g.parkJoin(m, j.parkedJoin)
-	case g.state == CompletingRebalance && same, // the member has missed the last response
-		g.state == Stable && same && g.leader != m.id: // the member has nothing new to report
+	case g.state == CompletingRebalance && unchanged, // the member has missed the last response
+		g.state == Stable && unchanged && g.leader != m.id: // the member has nothing new to report
 		// Answer with the current generation.
 		g.fillGeneration(j.resp, m)
 		g.resetSession(m)
@@ -222,7 +223,7 @@ func (j *joinOp) joinKnown(g *classicGroup) {
 
 // addMember adds the client to the group and starts or extends the rebalance.
 func (j *joinOp) addMember(g *classicGroup, id string) {
-	m := &member{id: id, instance: j.req.InstanceID, isNew: true, unknownToClient: j.req.MemberID == ""}
+	m := &member{id: id, instance: j.req.InstanceID, isNew: true, idUnknownToClient: j.req.MemberID == ""}
 	m.update(j.client, j.req)
 	if g.state == PreparingRebalance && g.inInitialDelay {
 		g.newMemberAdded = true // extends the initial rebalance delay

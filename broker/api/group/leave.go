@@ -8,8 +8,8 @@ import (
 )
 
 // LeaveGroup handles the LeaveGroup request (key 13, versions 0-5). It calls reply once, when the members are removed
-// and any resulting record is written. They are removed even if the write fails. A crash would then bring them back for
-// one session timeout.
+// and any resulting record is written. The members are removed even if the write fails. A crash would then bring them
+// back for one session timeout.
 func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroupResponse)) {
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
 	members := req.Members
@@ -42,7 +42,8 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 
 	// Start the rebalance, and reply when the records that the removal has caused are written. appendAfterChanges waits for
 	// them even if it is given no records of its own.
-	base := sh.groups[req.Group] // g is only the membership of this group, and membersLeft may replace it
+	// g is only the group's membership, which membersLeft may replace. base is the group itself.
+	base := sh.groups[req.Group]
 	g.membersLeft()
 	base.appendAfterChanges(nil, func(*kerr.Error) { sh.AfterUnlock(func() { reply(resp) }) })
 	base.removeIfUnused()
@@ -51,8 +52,8 @@ func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply
 // leaveAll removes members, and returns a result for each. If g is nil, all of them are unknown.
 func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results []kmsg.LeaveGroupResponseMember, anyRemoved bool) {
 	results = make([]kmsg.LeaveGroupResponseMember, 0, len(members))
-	_, classic := g.(*classicGroup)
-	removed := map[[2]string]bool{} // by member ID and instance ID
+	_, isClassicGroup := g.(*classicGroup) // otherwise g is nil, or a consumer group that serves classic members
+	removed := map[[2]string]bool{}        // by member ID and instance ID
 	for _, m := range members {
 		r := kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, InstanceID: m.InstanceID}
 		err := kerr.UnknownMemberID
@@ -63,7 +64,7 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 		switch {
 		case err == nil:
 			removed[ids] = true
-		case removed[ids] && !classic:
+		case removed[ids] && !isClassicGroup:
 			// The request names the member twice. As in Kafka, a consumer group reports success both times.
 		default:
 			r.ErrorCode = err.Code
@@ -73,6 +74,7 @@ func leaveAll(g classicServer, members []kmsg.LeaveGroupRequestMember) (results 
 	return results, len(removed) > 0
 }
 
+// membersLeft starts a rebalance after leaveClassic has removed members, unless the group is in the state Empty.
 func (g *classicGroup) membersLeft() {
 	if g.state != Empty {
 		g.rebalance("members left")

@@ -1,9 +1,11 @@
 package group
 
-// This file protects queues, and other topics with retention.consumed.groups, from a commit beyond the log end. If a group
-// commits offset 500 in a log that ends at 100, the records 100 to 499 count as consumed as soon as they arrive, and are
-// deleted unread. The partition's leader looks for such offsets too, but by its next check the log may have grown past 500.
-// The coordinator therefore compares each commit of a named group with the log before it stores the commit.
+// A topic with retention.consumed.groups, such as a queue, deletes its records once the groups named in that config have
+// consumed them. This file protects such a topic from a commit beyond the log end.
+//
+// If a named group commits offset 500 in a log that ends at 100, the records 100 to 499 count as consumed as soon as they
+// arrive, and are deleted unread. The partition's leader looks for such offsets too, but by its next check the log may have grown
+// past 500. The coordinator therefore compares each commit of a named group with the log before it stores the commit.
 //
 // The log end here is the high watermark. No consumer has read further, and a failover can replace the records above it.
 
@@ -15,9 +17,9 @@ import (
 	"millrace/broker/meta"
 )
 
-// logEndWait bounds the wait for a partition's leader. It is short, because the heartbeats of a connection wait behind its
-// commits.
-const logEndWait = time.Second
+// leaderQueryTimeout bounds the wait for the answer of a partition's leader. It is short, because a client's heartbeats wait
+// behind its commits on the same connection.
+const leaderQueryTimeout = time.Second
 
 // placement is the result of comparing an offset with the end of its log.
 type placement int8
@@ -39,8 +41,10 @@ const (
 // compareWithLogEnds blocks while it asks leaders. Waiting on the caller's goroutine keeps the requests of a connection in
 // order.
 func (s *Service) compareWithLogEnds(c *commit) {
-	fromQueueLeader, fromMirror := c.raises, c.copy != nil
-	if fromQueueLeader || fromMirror { // both send only offsets within the log
+	// Two kinds of commits come from brokers, and have only offsets within the log: those with which the leader of a queue
+	// moves a group, and those that a mirror has copied from another cluster.
+	fromMirror := c.copy != nil
+	if c.fromQueueLeader || fromMirror {
 		return
 	}
 
@@ -53,7 +57,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		t := im.TopicByID(o.topicID)
-		if !t.KeepsFor(c.req.Group) || t.Partition(o.partition) == nil { // KeepsFor reports that t names the group
+		if !t.KeepsFor(c.req.Group) || t.Partition(o.partition) == nil { // the topic does not name the group, or has no such partition
 			continue
 		}
 		switch p := &t.Partitions[o.partition]; {
@@ -69,7 +73,7 @@ func (s *Service) compareWithLogEnds(c *commit) {
 	}
 
 	// Ask all leaders at once. The end is -1 for a partition that was not asked for, or whose leader has not answered.
-	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
+	ctx, cancel := context.WithTimeout(context.Background(), leaderQueryTimeout)
 	defer cancel()
 	ends := requests.Ask(ctx, s.opts.Call)
 	for i := range c.offsets {

@@ -14,7 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// protocol is one protocol that a member supports. A member lists them in order of preference.
+// protocol is an entry of the Protocols of a JoinGroup. For a consumer, it is an assignor's name and the subscription. A member
+// lists its protocols in order of preference.
 type protocol struct {
 	name     string
 	metadata []byte // immutable
@@ -22,29 +23,32 @@ type protocol struct {
 
 // member is one member of a classic group. All fields are guarded by the shard's lock.
 type member struct {
-	id          string
-	instance    *string // group.instance.id of a static member
-	clientID    string
-	clientHost  string // with a leading slash, as Java prints an address and Kafka stores it
-	sessionMs   int32
-	rebalanceMs int32
-	protocols   []protocol
-	assignment  []byte // immutable
-	seq         uint64 // the position in the order of joining; older members have lower numbers
-	standby     bool   // the member gets no partitions and may not commit, because the group is exclusive
+	id                 string
+	instance           *string // group.instance.id of a static member
+	clientID           string
+	clientHost         string // with a leading slash, as Java prints an address and Kafka stores it
+	sessionTimeoutMs   int32
+	rebalanceTimeoutMs int32
+	protocols          []protocol
+	assignment         []byte // immutable
+	seq                uint64 // the position in the order of joining; older members have lower numbers
+
+	// standby is set if the member gets no partitions and may not commit. That happens only in an exclusive group, whose oldest
+	// member gets every partition (exclusive.go).
+	standby bool
 
 	// isNew is set until the member's first JoinGroup is answered. A member usually does not time out while one of its
 	// requests waits. A new member times out after newMemberJoinTimeout nevertheless, because its client may have given up.
 	isNew bool
-	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
-	unknownToClient bool
+	// idUnknownToClient is set if the client joined without a member ID and has not been told its ID yet.
+	idUnknownToClient bool
 
-	join    *parkedJoin // the JoinGroup that waits, nil if none
-	sync    *parkedSync // the SyncGroup that waits, nil if none
-	session coordinator.Timer
+	join    *parkedJoin       // the JoinGroup that waits, nil if none
+	sync    *parkedSync       // the SyncGroup that waits, nil if none
+	session coordinator.Timer // fires when the session times out
 }
 
-// metadata returns m's metadata for the protocol, or nil if m does not support it.
+// metadata returns m's metadata for the named protocol, or nil if m does not support it.
 func (m *member) metadata(name string) []byte {
 	for _, p := range m.protocols {
 		if p.name == name {
@@ -54,8 +58,8 @@ func (m *member) metadata(name string) []byte {
 	return nil
 }
 
-// matches reports whether the protocols of a JoinGroup equal those that m already has.
-func (m *member) matches(ps []kmsg.JoinGroupRequestProtocol) bool {
+// hasSameProtocols reports whether the protocols of a JoinGroup equal those that m already has.
+func (m *member) hasSameProtocols(ps []kmsg.JoinGroupRequestProtocol) bool {
 	return slices.EqualFunc(m.protocols, protocolsOf(ps), protocol.equal)
 }
 
@@ -77,7 +81,7 @@ func protocolsOf(ps []kmsg.JoinGroupRequestProtocol) []protocol {
 // update sets m's fields from a JoinGroup.
 func (m *member) update(c server.Client, req *kmsg.JoinGroupRequest) {
 	m.clientID, m.clientHost = c.ID, "/"+c.Host
-	m.sessionMs, m.rebalanceMs = req.SessionTimeoutMillis, rebalanceTimeout(req)
+	m.sessionTimeoutMs, m.rebalanceTimeoutMs = req.SessionTimeoutMillis, rebalanceTimeout(req)
 	m.protocols = cloneProtocols(req.Protocols)
 }
 
@@ -102,8 +106,8 @@ func rebalanceTimeout(req *kmsg.JoinGroupRequest) int32 {
 // ms converts milliseconds to a Duration.
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// maxIDPrefix bounds how many bytes of a client ID or instance ID become part of a member ID.
-const maxIDPrefix = 256
+// maxIDPrefixBytes bounds how many bytes of a client ID or instance ID become part of a member ID.
+const maxIDPrefixBytes = 256
 
 // newMemberID returns a member ID in Kafka's format: the instance ID or client ID, followed by a random UUID.
 func newMemberID(clientID string, instance *string) string {
@@ -111,8 +115,8 @@ func newMemberID(clientID string, instance *string) string {
 	if instance != nil {
 		prefix = *instance
 	}
-	prefix = prefix[:min(len(prefix), maxIDPrefix)]
-	prefix = strings.ToValidUTF8(prefix, "") // the cut may split a character, which a client would send back altered
+	prefix = prefix[:min(len(prefix), maxIDPrefixBytes)]
+	prefix = strings.ToValidUTF8(prefix, "") // drops a character that the cut has split, because a client would send it back altered
 	u := naming.NewID()
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x", prefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }

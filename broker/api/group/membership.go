@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Type is the protocol of a group. The names are Kafka's.
+// Type is the type of a group, which says how its members join it and get their assignments. The names are Kafka's.
 type Type int8
 
 const (
@@ -19,9 +19,11 @@ const (
 
 func (t Type) String() string { return [...]string{"classic", "consumer", "share", "streams"}[t] }
 
-// membership is the part of a group that depends on its protocol. A group of ClassicType has a classicGroup or offsetsOnly.
-// The other three protocols are the heartbeat protocols, and their groups have a heartbeatMembership.
+// membership is the part of a group that depends on its Type. A group of ClassicType has a classicGroup or offsetsOnly.
+// In groups of the other three types, members join and get their assignments through heartbeats alone. Those groups have a
+// heartbeatMembership.
 type membership interface {
+	// kind returns the type of the group.
 	kind() Type
 	summary() summary
 
@@ -49,13 +51,14 @@ type membership interface {
 
 // summary is what ListGroups and the metrics report of a membership.
 type summary struct {
-	state            State
-	protocolType     string
-	members, pending int // a pending member has been given a member ID and has not joined with it yet
+	state              State
+	protocolType       string // the protocol_type that clients see, such as "consumer"
+	memberCount        int
+	pendingMemberCount int // counts the clients that have been given a member ID and have not joined with it yet
 }
 
 // classicServer is a membership that serves members of the classic protocol: a classicGroup, or a consumerGroup during a
-// migration. The methods run under the shard's lock.
+// migration between the classic and the consumer protocol. The methods run under the shard's lock.
 type classicServer interface {
 	// joinClassic answers a JoinGroup, now or later.
 	joinClassic(j *joinOp)
@@ -68,14 +71,14 @@ type classicServer interface {
 	membersLeft()
 }
 
-// heartbeatMembership is the membership of a heartbeat protocol.
+// heartbeatMembership is the membership of a consumer, share or streams group.
 type heartbeatMembership interface {
 	membership
 	// replay applies one of the membership's records during a load. A nil value is a tombstone.
 	replay(k recordKey, value []byte) error
 }
 
-// newMembership returns an empty membership of a heartbeat protocol.
+// newMembership returns an empty membership of the given type, which must not be ClassicType.
 func newMembership(g *group, t Type) heartbeatMembership {
 	switch t {
 	case ShareType:
@@ -106,8 +109,8 @@ func (offsetsOnly) checkCommit(c *commit) *kerr.Error {
 	return nil
 }
 
-// tombstones returns the tombstone of a classic group, although the group has no metadata record. A load creates the group
-// when it replays the commits, and only this tombstone removes it again.
+// tombstones returns the tombstone of a classic group, although the group has no metadata record. Loading the log creates
+// the group when its commits are replayed, and only this tombstone removes the group again.
 func (o offsetsOnly) tombstones() []coordinator.Record {
 	return []coordinator.Record{groupTombstone(o.g.id)}
 }

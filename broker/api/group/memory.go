@@ -9,8 +9,9 @@ import (
 	"millrace/net/fair"
 )
 
-// This file keeps the groups within the coordinator's three limits: the number of groups (Service.groups), their memory
-// (Service.bytes), and the records that wait to be written (Service.queued). A whole group is charged to one user, its owner.
+// This file keeps the groups within the coordinator's three limits: the number of groups (Service.groupLedger), their memory
+// (Service.memoryLedger), and the records that wait to be written (Service.writeQueueLedger). A whole group is charged to
+// one user, its owner.
 //
 // Each limit is a fair.Ledger, which gives every user a share. A fair.Holding is an amount that one user holds of it.
 //   - Grow(holding, user, n, spare) adds n. It refuses unless the user's share has room for n and for spare more.
@@ -32,32 +33,35 @@ const (
 
 // usage is what a group holds of the service's limits. Its owner is the user who last made it grow.
 type usage struct {
-	count, bytes fair.Holding // of Service.groups and Service.bytes
-	inFlight     int64        // the part of bytes for commits that are being written, which a measurement cannot see yet
-	storedOwner  fair.User    // the owner according to the log (owner.go); fair.Node if the log has no record of one
+	groupCount fair.Holding // the group's one unit of Service.groupLedger
+	bytes      fair.Holding // the group's memory, as a part of Service.memoryLedger
+	// inFlightBytes is the part of the memory that is charged for commits that are being written. Their offsets are not in
+	// the group yet, so a measurement adds this amount.
+	inFlightBytes int64
+	storedOwner   fair.User // the owner according to the log (owner.go); fair.Node if the log has no record of one
 }
 
 func refuseOverLimit(err error) *refusal {
 	return refuse(kerr.GroupMaxSizeReached, "The coordinator is at a limit: %v.", err)
 }
 
-// admitGroup returns the group with the given ID. If there is none, it creates one that u owns. It refuses a new group
-// somewhat before u's share of the memory is used up, so that u's existing groups can still replace members and commit
-// further partitions.
-func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
+// admitGroup returns the group with the given ID. If there is none, it creates one that the user owns. It refuses a new group
+// unless the user's share of the memory would still have room for an eighth of what the user holds. The user's existing groups
+// can then still replace members and commit further partitions.
+func (sh *shard) admitGroup(user fair.User, id string) (*group, *refusal) {
 	if g := sh.groups[id]; g != nil {
 		return g, nil
 	}
 	s := sh.svc
 	var held usage
 	const oneGroup, noSpare = 1, 0
-	err := s.groups.Grow(&held.count, u, oneGroup, noSpare)
+	err := s.groupLedger.Grow(&held.groupCount, user, oneGroup, noSpare)
 	if err == nil {
-		spare := s.bytes.Held(u) / 8 // the room that must remain for u's existing groups
-		err = s.bytes.Grow(&held.bytes, u, emptyGroupBytes(id), spare)
+		spare := s.memoryLedger.Held(user) / 8 // the room that must remain for the user's existing groups
+		err = s.memoryLedger.Grow(&held.bytes, user, emptyGroupBytes(id), spare)
 	}
 	if err != nil {
-		s.groups.Release(&held.count) // held.bytes is empty, because a Grow that fails takes nothing
+		s.groupLedger.Release(&held.groupCount) // held.bytes is empty, because a Grow that fails takes nothing
 		return nil, refuseOverLimit(err)
 	}
 	g := sh.ensureGroup(id)
@@ -66,21 +70,21 @@ func (sh *shard) admitGroup(u fair.User, id string) (*group, *refusal) {
 	return g, nil
 }
 
-// grow adds n bytes to the group, and makes u its owner. A negative n counts as 0; only a measurement releases memory.
-// expectedBytes is what a later call will add, and is usually 0. It is not charged, but u's share must have room for it too.
-func (g *group) grow(u fair.User, n, expectedBytes int64) *refusal {
+// grow adds n bytes to the group, and makes the user its owner. A negative n counts as 0; only a measurement releases memory.
+// expectedBytes is what a later call will add, and is usually 0. It is not charged, but the user's share must have room for it too.
+func (g *group) grow(user fair.User, n, expectedBytes int64) *refusal {
 	n = max(n, 0)
 	if n+expectedBytes == 0 {
 		return nil // a request that adds nothing is never refused, and does not change the owner
 	}
 	s := g.sh.svc
-	err := s.bytes.Grow(&g.usage.bytes, u, n, expectedBytes)
+	err := s.memoryLedger.Grow(&g.usage.bytes, user, n, expectedBytes)
 	if err != nil {
 		return refuseOverLimit(err)
 	}
-	s.groups.Set(&g.usage.count, fair.Holding{User: u, Amount: 1}) // the group now counts among u's groups
+	s.groupLedger.Set(&g.usage.groupCount, fair.Holding{User: user, Amount: 1}) // the group now counts among the user's groups
 	g.storeOwner()
-	g.resized()
+	g.scheduleMeasurement()
 	return nil
 }
 
@@ -90,31 +94,31 @@ func (g *group) growAsOwner(n int64) bool {
 	return g.grow(g.usage.bytes.User, n, nothingExpected) == nil
 }
 
-// resized schedules a measurement of the group.
-func (g *group) resized() {
+// scheduleMeasurement schedules a measurement of the group.
+func (g *group) scheduleMeasurement() {
 	sh := g.sh
 	if g.dead || sh.State() != coordinator.Active {
 		return
 	}
-	sh.resized[g] = struct{}{}
-	if !sh.measuring.Armed() {
-		sh.Arm(&sh.measuring, measureDelay)
+	sh.resizedGroups[g] = struct{}{}
+	if !sh.measureTimer.Armed() {
+		sh.Arm(&sh.measureTimer, measureDelay)
 	}
 }
 
 // measureResized replaces the estimates of the groups that have changed by their measured sizes.
 func (sh *shard) measureResized() {
-	for g := range sh.resized {
-		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: g.usage.bytes.User, Amount: g.size()})
+	for g := range sh.resizedGroups {
+		sh.svc.memoryLedger.Set(&g.usage.bytes, fair.Holding{User: g.usage.bytes.User, Amount: g.size()})
 	}
-	sh.resized = map[*group]struct{}{}
+	sh.resizedGroups = map[*group]struct{}{}
 }
 
 // release removes the group and its memory from its owner's share of the limits.
 func (g *group) release() {
-	g.sh.svc.groups.Release(&g.usage.count)
-	g.sh.svc.bytes.Release(&g.usage.bytes)
-	delete(g.sh.resized, g)
+	g.sh.svc.groupLedger.Release(&g.usage.groupCount)
+	g.sh.svc.memoryLedger.Release(&g.usage.bytes)
+	delete(g.sh.resizedGroups, g)
 }
 
 // discard removes the group from its shard, and its owner from the log.
@@ -126,48 +130,52 @@ func (g *group) discard() {
 	}
 }
 
-// enqueue takes room in the write queue for n bytes of records, and notes it in held. The caller must release held when the
+// reserveWriteQueue takes room in the write queue for n bytes of records, and notes it in held. The caller must release held when the
 // write ends.
-func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error {
+func (s *Service) reserveWriteQueue(held *fair.Holding, u fair.User, n int64) *kerr.Error {
 	if n > maxWriteBytes {
 		return kerr.InvalidCommitOffsetSize
 	}
 	const noSpare = 0
-	err := s.queued.Grow(held, u, n, noSpare)
+	err := s.writeQueueLedger.Grow(held, u, n, noSpare)
 	if err != nil {
 		return kerr.CoordinatorLoadInProgress // clients retry this without looking for another coordinator
 	}
 	return nil
 }
 
-// reserveCommit takes the memory that c needs while it is written and afterwards. releaseCommit must follow a success.
+// reserveCommit takes room in the write queue for the records of an offset commit, and charges the group for its offsets. If
+// it succeeds, the caller must call releaseCommit when the write has ended.
 func (g *group) reserveCommit(c *commit) *kerr.Error {
 	var recordBytes int64
 	for i := range c.offsets {
 		recordBytes += offsetRecordBytes(g.id, c.offsets[i].topicPartition.topic) + int64(len(c.offsets[i].metadata))
 	}
-	err := g.sh.svc.enqueue(&c.queued, c.user, recordBytes)
+	err := g.sh.svc.reserveWriteQueue(&c.writeQueueShare, c.user, recordBytes)
 	if err != nil {
 		return err
 	}
 	growth, ok := g.commitGrowth(c)
-	const nothingExpected = 0
-	if !ok || g.grow(c.user, growth, nothingExpected) != nil {
-		g.sh.svc.queued.Release(&c.queued)
+	if ok {
+		const nothingExpected = 0
+		ok = g.grow(c.user, growth, nothingExpected) == nil
+	}
+	if !ok {
+		g.sh.svc.writeQueueLedger.Release(&c.writeQueueShare)
 		return kerr.InvalidCommitOffsetSize
 	}
-	c.growth = growth
-	g.usage.inFlight += growth
+	c.chargedBytes = growth
+	g.usage.inFlightBytes += growth
 	return nil
 }
 
 // releaseCommit gives back the room of c in the write queue when its write has ended. The memory for its offsets stays
 // charged, and the next measurement corrects it.
 func (g *group) releaseCommit(c *commit) {
-	g.sh.svc.queued.Release(&c.queued)
-	if c.growth > 0 {
-		g.usage.inFlight -= c.growth
-		g.resized()
+	g.sh.svc.writeQueueLedger.Release(&c.writeQueueShare)
+	if c.chargedBytes > 0 {
+		g.usage.inFlightBytes -= c.chargedBytes
+		g.scheduleMeasurement()
 	}
 }
 
@@ -187,8 +195,7 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 		}
 		old := committed[o.partition]
 		replacesOld := old != nil && (!transactional || len(pending) == 0)
-		// o.topicPartition.topic is the topic's name, whereas o.topic is its index in the response.
-		firstOfTopic := i == 0 || c.offsets[i-1].topic != o.topic
+		firstOfTopic := i == 0 || c.offsets[i-1].topicIndex != o.topicIndex
 		switch {
 		case replacesOld:
 			// Only longer metadata counts. Shorter metadata is not credited, because c may have a later entry for the same
@@ -207,25 +214,28 @@ func (g *group) commitGrowth(c *commit) (n int64, ok bool) {
 
 // reserve takes the memory that a heartbeat adds. Call it before heartbeatGroup.admit, which applies the heartbeat.
 //
-// growth returns by how many bytes the protocol's own fields enlarge a member. For a member that joins, it is called with
-// an empty one. topics are the topics to which the heartbeat subscribes. If one is new to the group, there must also be
-// room to assign its partitions, although that memory is taken only when the target assignment is computed.
+// The function growth returns by how many bytes the heartbeat's protocol-specific fields enlarge a member. For a member that
+// joins, growth is called with an empty member.
+//
+// topics are the topics to which the heartbeat subscribes. If a topic is new to the group, there must also be room to assign
+// its partitions, although that memory is taken only when the target assignment is computed.
 func (g *heartbeatGroup[M]) reserve(h *heartbeat, topics []string, growth func(M) int64) *refusal {
 	m, known := g.members[h.memberID]
 	if !known && h.instance != nil {
-		m, known = g.static[*h.instance]
+		m, known = g.staticMembers[*h.instance]
 	}
 	var n, expected int64
 	if !known {
 		if h.epoch != joinEpoch {
-			return nil // admit refuses it
+			return nil // an unknown member that does not join; admit refuses the heartbeat
 		}
 		m = g.rules.newMember()
 		n = g.emptyMemberBytes()
 	}
-	b := m.base()
-	n += growth(m) + stringGrowth(h.instance, b.instance) + stringGrowth(h.rack, b.rack)
-	n += int64(len(h.memberID) - len(b.id) + len(h.client.ID) - len(b.clientID))
+	stored := m.base()
+	n += growth(m) + stringGrowth(h.instance, stored.instance) + stringGrowth(h.rack, stored.rack)
+	n += int64(len(h.memberID) - len(stored.id))
+	n += int64(len(h.client.ID) - len(stored.clientID))
 	im := g.image()
 	for _, name := range topics {
 		if g.topics[name] == 0 { // no member subscribes to the topic yet
@@ -252,8 +262,9 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 	}
 	// n begins with the size of the request's fields.
 	n := int64(len(j.client.ID)) + protocolsBytes(req.ProtocolType, protocolsOf(req.Protocols))
-	// The group stores the protocol type once, so only its change counts. It is charged as a name that ListGroups returns.
-	n += listedBytes(req.ProtocolType) - listedBytes(g.protocolType)
+	// The group stores the protocol type once, so only its change counts. ListGroups returns it, so a long one
+	// costs extra (listedBytes).
+	n += listedNameBytes(req.ProtocolType) - listedNameBytes(g.protocolType)
 	switch {
 	case old != nil: // a member rejoins, or a static member is replaced
 		n -= int64(len(old.clientID)) + protocolsBytes(g.protocolType, old.protocols)
@@ -272,5 +283,5 @@ func (g *classicGroup) reserveJoin(j *joinOp) *refusal {
 
 // Refusals returns the latest refusal at each limit on groups. It omits the write queue, whose refusals clients retry.
 func (s *Service) Refusals() []fair.Refusal {
-	return []fair.Refusal{s.groups.LastRefusal(), s.bytes.LastRefusal()}
+	return []fair.Refusal{s.groupLedger.LastRefusal(), s.memoryLedger.LastRefusal()}
 }

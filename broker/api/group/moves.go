@@ -10,9 +10,10 @@ import (
 	"millrace/net/wire"
 )
 
-// The leader of a queue's partition deletes the records that the named groups have consumed, so it needs their positions. Instead of
-// fetching every position again and again, it asks each coordinator which groups have moved. A move is a change of a group's
-// position in a topic. The coordinator remembers the moves in a moveLog. This file has both sides of that request.
+// A queue is a topic that deletes its records once the groups in its config retention.consumed.groups have consumed them. The
+// leader of a queue's partition therefore needs the positions of those groups. Instead of fetching every position again and
+// again, the leader asks each coordinator which groups have moved. A move is a change of a group's position in a topic. The
+// coordinator remembers the moves in a moveLog. This file has both sides of that request.
 //
 // The request is an OffsetFetch without groups, whose tagged field nodeTag holds the leader's MoveCursor. In the response, the
 // same field holds the next cursor, followed by the 8-byte MoveKey of each group and topic that has moved.
@@ -28,14 +29,14 @@ func MoveKeyOf(group, topic string) MoveKey { return MoveKey(hash64([]byte(topic
 
 // MoveCursor marks how far a caller has read the moves of one coordinator. The zero value has read none.
 type MoveCursor struct {
-	history  uint64 // a random ID of the moveLog, which changes whenever the log forgets its moves
-	sequence uint64 // the number of the latest move that was read
+	logID    uint64 // random; the moveLog gets a new ID whenever it forgets its moves
+	sequence uint64 // the sequence number of the latest move that was read
 }
 
 const moveCursorBytes = 16
 
 func (c MoveCursor) encode() []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.history), c.sequence)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.logID), c.sequence)
 }
 
 // decodeMoveCursor decodes the cursor at the beginning of b. It returns the zero cursor if b is too short.
@@ -43,7 +44,7 @@ func decodeMoveCursor(b []byte) MoveCursor {
 	if len(b) < moveCursorBytes {
 		return MoveCursor{}
 	}
-	return MoveCursor{history: binary.BigEndian.Uint64(b), sequence: binary.BigEndian.Uint64(b[8:])}
+	return MoveCursor{logID: binary.BigEndian.Uint64(b), sequence: binary.BigEndian.Uint64(b[8:])}
 }
 
 // Request returns the request that asks a broker which groups have changed their position since c, in the topics that name
@@ -61,7 +62,7 @@ func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 	field := wire.TaggedField(&resp.(*kmsg.OffsetFetchResponse).UnknownTags, nodeTag)
 	before := *c
 	*c = decodeMoveCursor(field)
-	if c.history == 0 || c.history != before.history { // the history is 0 if the response has no cursor
+	if c.logID == 0 || c.logID != before.logID { // logID is 0 if the response has no cursor
 		return nil, true
 	}
 	for b := field[moveCursorBytes:]; len(b) >= 8; b = b[8:] {
@@ -70,42 +71,42 @@ func (c *MoveCursor) Advance(resp kmsg.Response) (moved []MoveKey, all bool) {
 	return moved, false
 }
 
-// moveLog remembers when each group has last moved in a topic that names it. The zero value is empty.
+// moveLog remembers the latest move of each group in each queue that keeps records for it. The zero value is empty.
 type moveLog struct {
-	mu     sync.Mutex
-	now    MoveCursor         // the cursor of a caller that has read all moves
-	latest map[MoveKey]uint64 // the sequence number of each key's latest move
+	mu       sync.Mutex
+	end      MoveCursor         // the cursor of a caller that has read all moves
+	lastMove map[MoveKey]uint64 // the sequence number of each key's latest move
 }
 
-// restart forgets all moves. Callers see a new history, and then fetch every position.
-func (l *moveLog) restart() {
-	l.now.history = rand.Uint64() | 1 // never 0, which is the history of the zero cursor
-	l.latest = map[MoveKey]uint64{}
+// reset forgets all moves. The partition leaders then see a new logID, and fetch every position.
+func (l *moveLog) reset() {
+	l.end.logID = rand.Uint64() | 1 // never 0, which is the logID of the zero cursor
+	l.lastMove = map[MoveKey]uint64{}
 }
 
 // add records a move. A full log first forgets all earlier moves.
 func (l *moveLog) add(k MoveKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.latest == nil || len(l.latest) >= maxMoves {
-		l.restart()
+	if l.lastMove == nil || len(l.lastMove) >= maxMoves {
+		l.reset()
 	}
-	l.now.sequence++
-	l.latest[k] = l.now.sequence
+	l.end.sequence++
+	l.lastMove[k] = l.end.sequence
 }
 
-// answer returns the response to MoveCursor.Request. A cursor of another history gets no keys, because its caller sees the
-// new history and then fetches every position.
+// answer returns the response to MoveCursor.Request. A cursor with another logID gets no keys, because its sender sees the
+// new logID and then fetches every position.
 func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.OffsetFetchResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.latest == nil {
-		l.restart()
+	if l.lastMove == nil {
+		l.reset()
 	}
 	since := decodeMoveCursor(cursor)
-	field := l.now.encode()
-	if since.history == l.now.history && since.sequence < l.now.sequence {
-		for k, sequence := range l.latest {
+	field := l.end.encode()
+	if since.logID == l.end.logID && since.sequence < l.end.sequence {
+		for k, sequence := range l.lastMove {
 			if sequence > since.sequence {
 				field = binary.BigEndian.AppendUint64(field, uint64(k))
 			}
@@ -116,9 +117,9 @@ func (l *moveLog) answer(req *kmsg.OffsetFetchRequest, cursor []byte) *kmsg.Offs
 	return resp
 }
 
-// moved notes that the group's position in a topic may have changed. Loading a group calls it too, because
+// noteMove notes that the group's position in a topic may have changed. Loading a group calls it too, because
 // queue leaders may have missed the last commits at the previous coordinator.
-func (g *group) moved(topic string) {
+func (g *group) noteMove(topic string) {
 	if g.isNamedBy(topic) {
 		g.sh.svc.moves.add(MoveKeyOf(g.id, topic))
 	}

@@ -16,7 +16,7 @@ import (
 
 // This file has the path of an offset commit:
 //
-//  1. beginCommit resolves the topics and locks the shard.
+//  1. beginCommit resolves the topics and locks the group's shard.
 //  2. checkCommit checks the sender against the group.
 //  3. commitChecked checks each offset and reserves memory.
 //  4. writeCommit appends the records.
@@ -25,12 +25,12 @@ import (
 //
 // A partition that fails on the way gets its error in the response and is removed from commit.offsets.
 //
-// TxnOffsetCommit takes the same path. So do two kinds of commits that nodes send, which a tagged field marks:
+// TxnOffsetCommit takes the same path. So do two kinds of commits that nodes of the cluster send. Each is marked with a tagged
+// field, which nodeField ignores if the sender is not a node:
 //
-//   - A mirror copies a group's offsets from another cluster (copyTag).
-//   - The leader of a queue's partition moves a group forward or back (nodeTag). See "Queues" in doc.go.
-//
-// nodeField returns such a field only if the sender is a node.
+//   - copyTag: a mirror, which copies topics from another cluster, also copies the offsets of their groups.
+//   - nodeTag: the leader of a queue's partition moves a group forward or back. A queue is a topic that deletes the records
+//     that its groups have consumed; see "Queues" in doc.go.
 
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
@@ -40,18 +40,19 @@ func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitReque
 		return
 	}
 	fromQueueLeader := nodeField(client, &req.UnknownTags, nodeTag) != nil
-	c := &commit{user: client.User(), req: req, reply: reply, raises: fromQueueLeader}
+	c := &commit{user: client.User(), req: req, reply: reply, fromQueueLeader: fromQueueLeader}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
 		sh.commit(c)
 	}
 }
 
-// beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has answered
-// c instead. For a commit in a queue it may block, while compareWithLogEnds asks the partition's leader for the log end.
+// beginCommit resolves the topics of a commit, starts its timeout and returns the group's shard, locked. It returns nil if it
+// has answered the commit instead. For a commit in a queue it may block, while compareWithLogEnds asks the partition's leader
+// for the log end offset.
 func (s *Service) beginCommit(c *commit) *shard {
 	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
-	c.deletions = s.deletions.Load()
+	c.topicDeletionsSeen = s.topicDeletionCount.Load()
 	c.resolve(s.opts.Topics)
 	if c.producer != nil && c.req.Group == "" { // only TxnOffsetCommit refuses the empty group ID
 		c.fail(kerr.InvalidGroupID)
@@ -85,8 +86,8 @@ func (sh *shard) commit(c *commit) {
 // commitChecked writes the offsets of a commit that its group accepts.
 func (sh *shard) commitChecked(g *group, c *commit) {
 	c.prepare(sh.svc)
-	// Note to which leader epoch's log each offset refers. After an unclean election, that keeps a queue from deleting
-	// records that the group has skipped (truncation.go).
+	// After an unclean election, an offset may name other records than before, and a queue must not delete those unread. So
+	// each offset is stored with its lineage, which tells to which leader epoch's log it refers (truncation.go).
 	g.setLineages(c)
 	err := g.reserveCommit(c)
 	if err != nil || len(c.offsets) == 0 { // in both cases c holds no memory, so releaseCommit is not needed
@@ -101,31 +102,31 @@ func (sh *shard) commitChecked(g *group, c *commit) {
 type commit struct {
 	wait.Links[commit] // in shard.commits until answered is set
 
-	user       fair.User
-	req        *kmsg.OffsetCommitRequest
-	resp       *kmsg.OffsetCommitResponse
-	reply      func(*kmsg.OffsetCommitResponse)
-	producer   *coordinator.Producer // nil outside a transaction
-	raises     bool                  // a queue's leader moves the offset, forward (NewRaiseRequest) or back (NewRewindRequest)
-	copy       *Copy                 // nil unless it comes from a mirror
-	offsets    []commitOffset
-	deadline   time.Duration
-	answered   bool
-	afterReply []func() // run after the reply; not appended to once answered is set
-	// deletions is Service.deletions at the time when the topics were resolved. If the count has changed by the time
-	// the commit is written, the topics are looked up again.
-	deletions uint64
+	user            fair.User
+	req             *kmsg.OffsetCommitRequest
+	resp            *kmsg.OffsetCommitResponse
+	reply           func(*kmsg.OffsetCommitResponse)
+	producer        *coordinator.Producer // nil outside a transaction
+	fromQueueLeader bool                  // it moves the group forward (NewRaiseRequest) or back (NewRewindRequest)
+	copy            *Copy                 // nil unless it comes from a mirror
+	offsets         []commitOffset
+	deadline        time.Duration
+	answered        bool
+	afterReply      []func() // run after the reply; not appended to once answered is set
+	// topicDeletionsSeen is the counter Service.topicDeletionCount at the time when the topics were resolved. If the counter has
+	// changed by the time the commit is written, a topic has been deleted, and the topics are looked up again.
+	topicDeletionsSeen uint64
 
-	queued fair.Holding // the room that the commit's records take among those that wait to be written
-	growth int64        // the bytes of memory that were charged to the group for the offsets
+	writeQueueShare fair.Holding // the commit's share of the memory for records that wait to be written
+	chargedBytes    int64        // the memory that was charged to the group for the offsets
 }
 
 // commitOffset is one partition of a commit that has not failed so far.
 type commitOffset struct {
 	topicPartition
 	offset
-	topic, part int       // indexes of the partition in the response; the topic's name is topicPartition.topic
-	placement   placement // whether the offset is beyond the log end; set only for queues, by compareWithLogEnds
+	topicIndex, partitionIndex int       // the partition's position in the response
+	placement                  placement // whether the offset is beyond the log end; set only for queues, by compareWithLogEnds
 }
 
 // resolve builds the response, and collects in c.offsets the partitions that exist. The others get their error.
@@ -148,7 +149,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 				rt.Partitions[pi].ErrorCode = kerr.UnknownTopicOrPartition.Code
 				continue
 			}
-			o := commitOffset{topicPartition: topicPartition{name, p.Partition}, topic: len(c.resp.Topics), part: pi}
+			o := commitOffset{topicPartition: topicPartition{name, p.Partition}, topicIndex: len(c.resp.Topics), partitionIndex: pi}
 			o.offset = offset{offset: p.Offset, leaderEpoch: -1, expireMs: -1, topicID: id}
 			if c.req.Version >= 6 {
 				o.leaderEpoch = p.LeaderEpoch
@@ -177,7 +178,7 @@ func resolveTopic(topics coordinator.Topics, byID bool, name string, id [16]byte
 }
 
 func (c *commit) setError(o commitOffset, err *kerr.Error) {
-	c.resp.Topics[o.topic].Partitions[o.part].ErrorCode = err.Code
+	c.resp.Topics[o.topicIndex].Partitions[o.partitionIndex].ErrorCode = err.Code
 }
 
 // fail sets err on every partition that has not failed yet.
@@ -194,8 +195,8 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 	switch {
 	case g != nil && g.deleting:
 		return nil, kerr.CoordinatorNotAvailable
-	case c.raises: // from a queue's leader; checkRaise accepts a nil g
-		return g, g.checkRaise(c)
+	case c.fromQueueLeader: // from a queue's leader; checkLeaderCommit accepts a nil g
+		return g, g.checkLeaderCommit(c)
 	case sh.deletesUnread(g, c): // for example an offset reset that would make a queue delete unread records
 		return nil, kerr.PolicyViolation
 	case g != nil:
@@ -226,11 +227,11 @@ func (c *commit) prepare(s *Service) {
 	now := s.opts.ClusterTime().UnixMilli()
 	kept := c.offsets[:0]
 	for _, o := range c.offsets {
-		if utf16Len(o.metadata) > int(s.opts.Config.MetadataMaxBytes) || len(o.metadata) > maxString {
+		if utf16Len(o.metadata) > int(s.opts.Config.MetadataMaxBytes) || len(o.metadata) > maxStringBytes {
 			c.setError(o, kerr.OffsetMetadataTooLarge)
 			continue
 		}
-		if c.copy == nil { // selectCopied has set the time of a mirror's offset
+		if c.copy == nil { // selectOffsetsToChange has set the time of a mirror's offset
 			o.commitMs = now
 		}
 		if c.req.Version <= 4 && c.req.RetentionTimeMillis >= 0 {
@@ -256,10 +257,10 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	for i, o := range c.offsets {
 		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
 	}
-	g.latestCommit = c // an OffsetFetch waits for its reply
-	g.writing = append(g.writing, c)
-	// An offset beyond the end of a queue's log is marked with NoLogEpoch (truncation.go). Later commits must know of such
-	// offsets while they are being written, so count them in g.writingMarked.
+	g.latestCommit = c // an OffsetFetch waits until this commit is answered
+	g.commitsInFlight = append(g.commitsInFlight, c)
+	// An offset beyond the end of a queue's log is marked with NoLogEpoch (truncation.go). The lineage of a later commit depends
+	// on such an offset even while it is being written, so count the marked offsets in g.markedInFlight.
 	g.countMarked(c, 1)
 	written := func(err *kerr.Error) {
 		g.endWriting(c)
@@ -268,7 +269,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 			sh.applyCommit(g, c)
 		}
 		sh.endCommit(c, err)
-		if len(g.writing) == 0 {
+		if len(g.commitsInFlight) == 0 {
 			g.latestCommit = nil
 			g.runIdleWaiters()
 			g.removeIfUnused()
@@ -281,14 +282,16 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	}
 }
 
-// endWriting removes c from g.writing. c is usually the first element. Otherwise the first element takes its place, so the
+// endWriting removes c from g.commitsInFlight. c is usually the first element. Otherwise the first element takes its place, so the
 // order is not preserved.
 func (g *group) endWriting(c *commit) {
 	g.countMarked(c, -1) // undoes the count of writeCommit
-	i := slices.Index(g.writing, c)
-	g.writing[i], g.writing[0] = g.writing[0], nil
-	if g.writing = g.writing[1:]; len(g.writing) == 0 {
-		g.writing, g.writingMarked = nil, nil
+	i := slices.Index(g.commitsInFlight, c)
+	g.commitsInFlight[i] = g.commitsInFlight[0]
+	g.commitsInFlight[0] = nil
+	g.commitsInFlight = g.commitsInFlight[1:]
+	if len(g.commitsInFlight) == 0 {
+		g.commitsInFlight, g.markedInFlight = nil, nil
 	}
 }
 
@@ -303,15 +306,15 @@ func (sh *shard) applyCommit(g *group, c *commit) {
 		g.setOffset(o.topicPartition.topic, o.partition, o.offset)
 		g.pendingOffsets.supersede(o.topicPartition) // this record is later in the log, so it wins over open transactions
 	}
-	if sh.svc.deletions.Load() != c.deletions { // some topic was deleted since c was resolved
+	if sh.svc.topicDeletionCount.Load() != c.topicDeletionsSeen { // some topic was deleted since c was resolved
 		// The names of the deleted topics are not needed, because these offsets have topic IDs.
 		g.whenIdle(func() { g.deleteOrphanedOffsets(nil /* deleted */) })
 	}
 }
 
-// whenIdle runs f, under the lock, as soon as the group has no commit in flight.
+// whenIdle runs f, under the shard's lock, as soon as the group has no commit in flight.
 func (g *group) whenIdle(f func()) {
-	if len(g.writing) == 0 {
+	if len(g.commitsInFlight) == 0 {
 		f()
 		return
 	}

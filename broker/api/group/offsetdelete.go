@@ -41,20 +41,20 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 		sh.AfterUnlock(func() { answer(err) })
 		return
 	}
-	gone := g.fillOffsetDelete(resp, req)
+	toDelete := g.fillOffsetDelete(resp, req)
 	// The tombstones count against the user's share of the write queue until they are written.
-	var size int64
-	for _, tp := range gone {
-		size += offsetRecordBytes(g.id, tp.topic)
+	var tombstoneBytes int64
+	for _, tp := range toDelete {
+		tombstoneBytes += offsetRecordBytes(g.id, tp.topic)
 	}
-	var held fair.Holding
-	err = s.enqueue(&held, c.User(), size)
+	var writeQueueShare fair.Holding
+	err = s.reserveWriteQueue(&writeQueueShare, c.User(), tombstoneBytes)
 	if err != nil {
 		sh.AfterUnlock(func() { answer(err) })
 		return
 	}
-	g.deleteOffsets(gone, func(err *kerr.Error) {
-		s.queued.Release(&held)
+	g.deleteOffsets(toDelete, func(err *kerr.Error) {
+		s.writeQueueLedger.Release(&writeQueueShare)
 		sh.AfterUnlock(func() { answer(err) })
 	})
 }
@@ -63,7 +63,7 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 // not an error, and usually needs none. While any commit of the group is being written, however, it gets a tombstone too,
 // because that commit may be about to store an offset for it.
 func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.OffsetDeleteRequest) []topicPartition {
-	var gone []topicPartition
+	var toDelete []topicPartition
 	for _, t := range req.Topics {
 		rt := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		count, _ := g.sh.svc.opts.Topics.PartitionCount(t.Topic) // 0 for an unknown topic
@@ -71,14 +71,14 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 			rp := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
 			tp := topicPartition{t.Topic, p.Partition}
 			_, committed := g.offsets[t.Topic][p.Partition]
-			commitInFlight := len(g.writing) > 0
+			commitInFlight := len(g.commitsInFlight) > 0
 			switch {
 			case p.Partition < 0 || p.Partition >= count:
 				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case g.membership.subscribes(t.Topic):
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			case committed || g.pendingOffsets.has(tp) || commitInFlight:
-				gone = append(gone, tp)
+				toDelete = append(toDelete, tp)
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
@@ -86,15 +86,15 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 			resp.Topics = append(resp.Topics, rt)
 		}
 	}
-	return gone
+	return toDelete
 }
 
-// deleteOffsets writes tombstones for offsets. Once they are written, it removes the offsets from memory and calls
-// done. The caller must hold the lock. done runs later, also under the lock.
-func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
-	g.sh.Append(g.offsetTombstones(gone), func(err *kerr.Error) {
+// deleteOffsets writes tombstones for the offsets of the given partitions. Once they are written, it removes the offsets
+// from memory and calls done. The caller must hold the lock. done runs later, also under the lock.
+func (g *group) deleteOffsets(toDelete []topicPartition, done func(*kerr.Error)) {
+	g.sh.Append(g.offsetTombstones(toDelete), func(err *kerr.Error) {
 		if err == nil {
-			for _, tp := range gone {
+			for _, tp := range toDelete {
 				g.dropOffset(tp.topic, tp.partition)
 			}
 		}
@@ -102,8 +102,8 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	})
 }
 
-func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.Record) {
-	for _, tp := range gone {
+func (g *group) offsetTombstones(toDelete []topicPartition) (records []coordinator.Record) {
+	for _, tp := range toDelete {
 		records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
 	}
 	return records
@@ -112,9 +112,10 @@ func (g *group) offsetTombstones(gone []topicPartition) (records []coordinator.R
 // TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be
 // written. It makes one pass over the groups for all topics.
 func (s *Service) TopicsDeleted(names ...string) {
-	s.deletions.Add(1)                        // tells the commits in progress to look their topics up again
-	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
-		s.Refresh() // unloads the shards
+	s.topicDeletionCount.Add(1) // tells the commits in progress to look their topics up again
+	if slices.Contains(names, OffsetsTopic) {
+		// All groups are gone with __consumer_offsets, so unload the shards. The next FindCoordinator recreates the topic.
+		s.Refresh()
 	}
 	deleted := make(map[string]struct{}, len(names))
 	for _, name := range names {
@@ -128,7 +129,7 @@ func (s *Service) TopicsDeleted(names ...string) {
 				g.deleteOrphanedOffsets(deleted)
 			}
 		default: // the groups are not loaded yet; shard.Activated deletes the offsets
-			maps.Copy(sh.deleted, deleted)
+			maps.Copy(sh.deletedTopicNames, deleted)
 		}
 	}
 }
@@ -136,12 +137,12 @@ func (s *Service) TopicsDeleted(names ...string) {
 // deleteOrphanedOffsets deletes the group's offsets of topics that no longer exist. Otherwise a new topic of the same
 // name could be consumed from those offsets. deleted names the topics that are known to have been deleted lately.
 func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
-	remove := func(gone []topicPartition) {
-		if len(gone) > 0 && !g.deleting && !g.dead {
-			g.deleteOffsets(gone, func(*kerr.Error) {}) // after a failure, the next load finds the offsets again
+	remove := func(toDelete []topicPartition) {
+		if len(toDelete) > 0 && !g.deleting && !g.dead {
+			g.deleteOffsets(toDelete, func(*kerr.Error) {}) // after a failure, the next load finds the offsets again
 		}
 	}
-	// A missing topic has no successor of the same name, and a replaced one has.
+	// For the partitions in missing, no topic has the name now. For those in replaced, a new topic has taken the name.
 	missing, replaced := g.orphanedOffsets(deleted)
 	remove(missing)
 	if len(replaced) > 0 {

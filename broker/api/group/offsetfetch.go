@@ -14,9 +14,11 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1. If the topic is a queue that names the
-// group in retention.consumed.groups, the group gets the log start offset instead (see addLogStarts). With RequireStable, a
-// partition for which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
+// version 10). An unknown group or partition is not an error and has offset -1. With RequireStable, a partition for which an
+// open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
+//
+// A queue is a topic that deletes records once the groups in its retention.consumed.groups have consumed them. Such a group
+// gets the log start offset in place of -1 (see addLogStarts).
 //
 // OffsetFetch calls reply once. A consumer that is given an outdated offset consumes records twice, so the reply waits for
 // two things:
@@ -27,8 +29,9 @@ import (
 // A client's request has a cost.Ticket, which holds the memory of its response. OffsetFetch blocks for such a request,
 // because a ticket may wait for memory only on the caller's goroutine. A request of another node has no ticket.
 func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	// Other nodes use this request, with a tagged field, for two purposes of their own. The leader of a queue asks which
-	// groups have changed their position (moves.go), and a mirror lists the positions in a topic (Listing).
+	// Other nodes use this request, with a tagged field, for two purposes of their own. The leader of a queue's partition
+	// asks which groups have changed their committed offsets (moves.go). A mirror, which copies topics between clusters, lists
+	// the committed offsets in a topic (Listing).
 	if since := nodeField(c, &req.UnknownTags, nodeTag); since != nil {
 		reply(s.moves.answer(req, since))
 		return
@@ -85,8 +88,8 @@ func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused [
 // may be nil, and then grants everything.
 func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket *cost.Ticket) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	// The request does not bound the size of a response with all offsets, so first wait for the memory of the largest
-	// response. If the ticket refuses, here or in add, the dispatcher sends an error in place of resp.
+	// If the request asks for all offsets, its size says nothing about the size of the response. So first reserve memory for
+	// the largest response allowed. If the ticket refuses, here or in add, the dispatcher sends an error in place of resp.
 	if asksForAllOffsets(req) && !ticket.Reserve() {
 		return resp
 	}
@@ -100,7 +103,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		return ticket.Add(out)
 	}
 	if req.Version >= 8 {
-		withinRepeatLimit := wire.LimitRepeats[string]() // counts each call with a group's name
+		withinRepeatLimit := wire.LimitRepeats[string]() // false once the request has repeated groups too often
 		for i, g := range req.Groups {
 			if !withinRepeatLimit(g.Group) {
 				refused[i] = kerr.InvalidRequest
@@ -124,7 +127,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 	}
 	out := s.fetchGroup(req, one, refused[0])
 	if add(&out) {
-		flatten(resp, out, one.Topics)
+		toSingleGroupResponse(resp, out, one.Topics)
 	}
 	return resp
 }
@@ -137,12 +140,12 @@ func asksForAllOffsets(req *kmsg.OffsetFetchRequest) bool {
 	return slices.ContainsFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
 }
 
-// flatten converts the response for one group to the form of versions 1-7. Version 1 has no top-level error code, so
-// each partition carries the error.
-func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, asked []kmsg.OffsetFetchRequestGroupTopic) {
+// toSingleGroupResponse fills in resp, in the form of versions 1-7, from the response for one group. Version 1 has no
+// top-level error code, so each partition of the requested topics carries the error.
+func toSingleGroupResponse(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, requested []kmsg.OffsetFetchRequestGroupTopic) {
 	resp.ErrorCode = g.ErrorCode
 	if g.ErrorCode != 0 && resp.Version < 2 {
-		for _, t := range asked {
+		for _, t := range requested {
 			g.Topics = append(g.Topics, missingOffsets(t, g.ErrorCode))
 		}
 	}
@@ -187,14 +190,14 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	// Answer for the topics that the request names.
 	//
 	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
-	// response huge. left is how many more committed offsets the response may have.
-	left := g.offsetCount() + wire.MaxRepeats
+	// response huge. offsetsLeft is how many more committed offsets the response may have.
+	offsetsLeft := g.offsetCount() + wire.MaxRepeats
 	// The leader of a queue sets logEpochTag to get each offset's lineage: the leader epoch to whose log the offset refers.
 	// From the lineage it can tell whether the group may have skipped records after an unclean election (truncation.go).
 	withLineage := wire.TaggedField(&req.UnknownTags, logEpochTag) != nil
 	for _, t := range req.Topics {
 		name, id, topicErr := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
-		if byID && topicErr != nil { // an unknown name is not an error
+		if byID && topicErr != nil { // an unknown topic ID is an error, but an unknown name is not
 			out.Topics = append(out.Topics, missingOffsets(t, topicErr.Code))
 			continue
 		}
@@ -203,15 +206,15 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 		for _, p := range t.Partitions {
 			o, ok := g.committed(name, id, p)
 			if ok {
-				left--
+				offsetsLeft--
 			}
 			switch {
-			case left < 0: // the request repeats partitions too often
-				x.Partitions = append(x.Partitions, notFetched(p, kerr.InvalidRequest.Code))
+			case offsetsLeft < 0: // the request repeats partitions too often
+				x.Partitions = append(x.Partitions, noOffsetEntry(p, kerr.InvalidRequest.Code))
 			case unstable.has(topicPartition{name, p}):
-				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
+				x.Partitions = append(x.Partitions, noOffsetEntry(p, kerr.UnstableOffsetCommit.Code))
 			default:
-				x.Partitions = append(x.Partitions, fetched(p, o, ok))
+				x.Partitions = append(x.Partitions, offsetEntry(p, o, ok))
 				if withLineage {
 					o.lineage.store(&x.Partitions[len(x.Partitions)-1].UnknownTags)
 				}
@@ -246,16 +249,17 @@ func (g *group) committed(topic string, id [16]byte, partition int32) (offset, b
 
 type fetchedPartition = kmsg.OffsetFetchResponseGroupTopicPartition
 
-// fetched returns the entry for a partition, given the results of group.committed.
-func fetched(partition int32, o offset, ok bool) fetchedPartition {
+// offsetEntry returns the response's entry for a partition, given the results of group.committed.
+func offsetEntry(partition int32, o offset, ok bool) fetchedPartition {
 	if !ok {
-		return notFetched(partition, 0)
+		return noOffsetEntry(partition, 0)
 	}
 	return fetchedPartition{Partition: partition, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: new(o.metadata)}
 }
 
-// notFetched returns the entry for a partition without an offset. code is 0 if the group has simply not committed one.
-func notFetched(partition int32, code int16) fetchedPartition {
+// noOffsetEntry returns the response's entry for a partition without an offset. code is the error code, or 0 if the group has
+// simply not committed an offset.
+func noOffsetEntry(partition int32, code int16) fetchedPartition {
 	return fetchedPartition{Partition: partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code}
 }
 
@@ -263,7 +267,7 @@ func notFetched(partition int32, code int16) fetchedPartition {
 func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
 	x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
-		x.Partitions = append(x.Partitions, notFetched(p, code))
+		x.Partitions = append(x.Partitions, noOffsetEntry(p, code))
 	}
 	return x
 }
@@ -289,9 +293,9 @@ func (g *group) allOffsets(byID bool, unstable pendingOffsets) []kmsg.OffsetFetc
 		}
 		for _, p := range slices.Sorted(maps.Keys(g.offsets[topic])) {
 			if unstable.has(topicPartition{topic, p}) {
-				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
+				x.Partitions = append(x.Partitions, noOffsetEntry(p, kerr.UnstableOffsetCommit.Code))
 			} else if o, ok := g.committed(topic, id, p); ok {
-				x.Partitions = append(x.Partitions, fetched(p, o, ok))
+				x.Partitions = append(x.Partitions, offsetEntry(p, o, ok))
 			}
 		}
 		if len(x.Partitions) > 0 {

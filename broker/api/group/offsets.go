@@ -3,23 +3,28 @@ package group
 // This file keeps a group's offsets in memory. Its methods apply records that are already in the log, either after a
 // write or during a load. They announce their changes with two calls:
 //
-//   - group.resized, if the group's size has changed. The memory limits need that (memory.go).
-//   - group.moved, if its position in a topic has changed. The leaders of queues need that (moves.go).
+//   - group.scheduleMeasurement, if the group's size has changed. The memory limits need that (memory.go).
+//   - group.noteMove, if its position in a topic has changed. If that topic is a queue, the leaders of its partitions need
+//     that (moves.go).
 
 // offset is one committed offset.
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
-	lineage           // which leader's log the offset refers to; a queue needs that after an unclean election (truncation.go)
-	copied      bool  // a mirror has copied the offset from its source cluster; commitMs is then the time of the mirror's query
-	metadata    string
-	commitMs    int64    // wall-clock time of the commit
-	expireMs    int64    // expiry time requested by an old client, or -1
-	topicID     [16]byte // ID of the topic at the time of the commit; zero if unknown
+	// lineage says which leader's log the offset refers to. After an unclean election, the same offset may hold another
+	// record, and a queue must detect that (truncation.go).
+	lineage
+	// copied is set if no member has committed the offset, but a mirror has copied it from another cluster. commitMs is then
+	// the time at which the mirror asked that cluster.
+	copied   bool
+	metadata string
+	commitMs int64    // wall-clock time of the commit
+	expireMs int64    // expiry time requested by an old client, or -1
+	topicID  [16]byte // ID of the topic at the time of the commit; zero if unknown
 }
 
-// offsetTable holds the committed offsets of a group, by topic and partition. The values are pointers because even
-// the smallest map has room for eight, and most groups have few partitions of each topic.
+// offsetTable holds the committed offsets of a group, by topic and partition. The values are pointers to save
+// memory: even the smallest Go map allocates room for eight values, and most groups have fewer partitions of each topic.
 type offsetTable map[string]map[int32]*offset
 
 // setOffset applies a commit that is in the log.
@@ -34,16 +39,16 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 	if stored == nil {
 		stored = new(offset)
 		t[partition] = stored
-		g.resized()
+		g.scheduleMeasurement()
 	} else if len(stored.metadata) != len(o.metadata) {
-		g.resized()
+		g.scheduleMeasurement()
 	}
 	*stored = o
-	g.moved(topic)
+	g.noteMove(topic)
 }
 
-// addPendingOffset applies a transactional commit that is in the log. It also lists the offset's key under the producer
-// in shard.transactions, where the transaction's marker will find it.
+// addPendingOffset applies a transactional commit that is in the log. The offset is pending until its transaction ends. Its
+// key is also listed under the producer in shard.transactions, so that the offset can be found when the marker arrives.
 func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 	g.persisted = true
 	g.pendingOffsets.add(tp, o)
@@ -51,7 +56,7 @@ func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 		g.sh.transactions[o.producerID] = map[groupPartition]struct{}{}
 	}
 	g.sh.transactions[o.producerID][groupPartition{g.id, tp}] = struct{}{}
-	g.resized()
+	g.scheduleMeasurement()
 }
 
 // dropPendingOffsets discards the offsets that open transactions have committed for a partition.
@@ -65,8 +70,8 @@ func (g *group) dropPendingOffsets(tp topicPartition) {
 // dropOffset applies a tombstone, which also deletes the partition's pending offsets.
 func (g *group) dropOffset(topic string, partition int32) {
 	g.dropPendingOffsets(topicPartition{topic, partition})
-	g.resized()
-	g.moved(topic)
+	g.scheduleMeasurement()
+	g.noteMove(topic)
 	t := g.offsets[topic]
 	delete(t, partition)
 	if len(t) == 0 {

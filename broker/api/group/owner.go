@@ -12,7 +12,7 @@ import (
 // groups. This file stores the owners in __consumer_offsets, so that the shares still hold after a failover. fair.Node,
 // the zero User, stands for a group without a stored owner.
 
-// ownerKeyVersion marks a record of Millrace's own, which names the user whose share a group uses. Kafka and its tools
+// ownerKeyVersion marks a record of Millrace's own, which names the owner of a group. Kafka and its tools
 // skip records of unknown types. A tagged field would not do, because not all of a group's records can have one.
 //
 //	key:   version int16 | group string
@@ -30,7 +30,7 @@ func decodeOwnerKey(b []byte) (recordKey, error) {
 	return k, r.Complete()
 }
 
-// storeOwner writes the group's owner if the log names a different one, and one of these conditions holds:
+// storeOwner writes the group's owner if __consumer_offsets has a different one or none, and one of these conditions holds:
 //
 //   - The owner is authenticated.
 //   - The owner holds more than 1/64 of the limit on memory.
@@ -38,12 +38,13 @@ func decodeOwnerKey(b []byte) (recordKey, error) {
 //
 // An ordinary cluster without authentication meets none of them, and so writes exactly Kafka's records.
 func (g *group) storeOwner() {
-	s, owner := g.sh.svc, g.usage.bytes.User
+	s := g.sh.svc
+	owner := g.usage.bytes.User // the user to whom the group's memory is charged now
 	if owner == g.usage.storedOwner {
 		return
 	}
-	holdsMuchMemory := func() bool { return s.bytes.Held(owner) > s.bytes.Size/64 }
-	holdsManyGroups := func() bool { return s.groups.Held(owner) > max(s.groups.Size/64, 1) }
+	holdsMuchMemory := func() bool { return s.memoryLedger.Held(owner) > s.memoryLedger.Size/64 }
+	holdsManyGroups := func() bool { return s.groupLedger.Held(owner) > max(s.groupLedger.Size/64, 1) }
 	if owner.Authenticated || holdsMuchMemory() || holdsManyGroups() {
 		g.writeOwner(owner)
 	}
@@ -64,8 +65,8 @@ func (g *group) writeOwner(owner fair.User) {
 	})
 }
 
-// replayOwner applies an owner record during a load. The group's own records may come later, so the owner is kept in
-// loadedOwners until countLoaded runs. A nil value is a tombstone.
+// replayOwner applies an owner record while the shard loads its partition of __consumer_offsets. The group's own records may
+// come later, so the owner is kept in loadedOwners until chargeLoadedGroups runs. A nil value is a tombstone.
 func (sh *shard) replayOwner(group string, value []byte) {
 	if value == nil {
 		delete(sh.loadedOwners, group)
@@ -74,15 +75,15 @@ func (sh *shard) replayOwner(group string, value []byte) {
 	}
 }
 
-// countLoaded runs at the end of a load. It charges the groups to their owners, even beyond the limits. A group without an
-// owner record belongs to fair.Node until it grows.
-func (sh *shard) countLoaded() {
+// chargeLoadedGroups runs at the end of a load. It charges the groups to their owners, even beyond the limits. A group
+// without an owner record belongs to fair.Node until it grows.
+func (sh *shard) chargeLoadedGroups() {
 	for id, g := range sh.groups {
 		owner := sh.loadedOwners[id]
 		delete(sh.loadedOwners, id)
 		g.usage.storedOwner = owner
-		sh.svc.groups.Set(&g.usage.count, fair.Holding{User: owner, Amount: 1})
-		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: owner, Amount: g.size()})
+		sh.svc.groupLedger.Set(&g.usage.groupCount, fair.Holding{User: owner, Amount: 1})
+		sh.svc.memoryLedger.Set(&g.usage.bytes, fair.Holding{User: owner, Amount: g.size()})
 	}
 	// The owner records that are left belong to groups that no longer exist. If the write of their tombstones fails, the
 	// next load tries again.

@@ -24,7 +24,7 @@ type (
 	parkedSync = parked[kmsg.SyncGroupResponse]
 )
 
-// send replies once the lock of sh is released.
+// send arranges for p.resp to be sent as soon as the shard's lock is released.
 func (p *parked[Response]) send(sh *shard) { sh.AfterUnlock(func() { p.reply(p.resp) }) }
 
 // parkJoin makes a JoinGroup wait for the rebalance. It first answers any earlier JoinGroup of the member, which this
@@ -34,8 +34,8 @@ func (g *classicGroup) parkJoin(m *member, j *parkedJoin) {
 	m.join = j
 	g.awaitingJoin++
 	g.resetSession(m)
-	// whenGone runs the function once the client's connection closes, and returns a function that cancels this.
-	j.stopWatching = g.sh.svc.whenGone(j.client, func() { g.joinDisconnected(m, j) })
+	// afterDisconnect runs the function once the client's connection closes, and returns a function that cancels this.
+	j.stopWatching = g.sh.svc.afterDisconnect(j.client, func() { g.joinDisconnected(m, j) })
 }
 
 // joinDisconnected is called when the connection of a waiting JoinGroup closes. The member no longer counts as joined, and
@@ -48,16 +48,17 @@ func (g *classicGroup) joinDisconnected(m *member, j *parkedJoin) {
 	}
 	g.answerJoinError(m, kerr.RebalanceInProgress) // nobody receives the answer, but every request must get its reply
 	// A new member cannot come back if its client knows neither its member ID nor an instance ID. Remove it at once.
-	cannotRejoin := m.isNew && m.unknownToClient && m.instance == nil
+	cannotRejoin := m.isNew && m.idUnknownToClient && m.instance == nil
 	if cannotRejoin {
 		g.removeAndRebalance(m)
 		return
 	}
-	m.isNew = false // its first JoinGroup is over
+	m.isNew = false // its first JoinGroup has been answered
 	g.resetSession(m)
 }
 
-// answerJoin answers the member's waiting JoinGroup, if there is one, and restarts its session timeout.
+// answerJoin answers the member's waiting JoinGroup, if there is one, and restarts its session timeout. fill sets the
+// fields of the response.
 func (g *classicGroup) answerJoin(m *member, fill func(*kmsg.JoinGroupResponse)) {
 	j := m.join
 	if j == nil {
@@ -81,33 +82,34 @@ func (g *classicGroup) answerJoinError(m *member, err *kerr.Error) {
 }
 
 // parkSync makes a SyncGroup wait for the assignment. It first answers any earlier SyncGroup of the member.
-func (g *classicGroup) parkSync(m *member, y *parkedSync) {
+func (g *classicGroup) parkSync(m *member, s *parkedSync) {
 	g.answerSyncError(m, kerr.RebalanceInProgress)
-	m.sync = y
-	y.stopWatching = g.sh.svc.whenGone(y.client, func() { g.syncDisconnected(m, y) })
+	m.sync = s
+	s.stopWatching = g.sh.svc.afterDisconnect(s.client, func() { g.syncDisconnected(m, s) })
 }
 
 // syncDisconnected is called when the connection of a waiting SyncGroup closes. The member's session timeout, which did
 // not apply during the wait, starts again.
-func (g *classicGroup) syncDisconnected(m *member, y *parkedSync) {
+func (g *classicGroup) syncDisconnected(m *member, s *parkedSync) {
 	g.sh.Lock()
 	defer g.sh.Unlock()
-	if m.sync == y && g.members[m.id] == m {
+	stillParked := m.sync == s && g.members[m.id] == m
+	if stillParked {
 		g.answerSyncError(m, kerr.RebalanceInProgress)
 	}
 }
 
 // answerSync is like answerJoin, for a waiting SyncGroup.
 func (g *classicGroup) answerSync(m *member, fill func(*kmsg.SyncGroupResponse)) {
-	y := m.sync
-	if y == nil {
+	s := m.sync
+	if s == nil {
 		return
 	}
 	m.sync = nil
-	y.stopWatching()
+	s.stopWatching()
 	g.resetSession(m)
-	fill(y.resp)
-	y.send(g.sh)
+	fill(s.resp)
+	s.send(g.sh)
 }
 
 func (g *classicGroup) answerSyncError(m *member, err *kerr.Error) {

@@ -5,11 +5,12 @@ import "slices"
 // pendingOffsets holds the offsets that open transactions have committed for one group. Each partition has at most one
 // entry for each producer, and the entries are in log order.
 //
-// Of two commits for a partition, the one whose record is later in the log wins, whenever their transactions end. That
-// is the record which compaction keeps. coordinator.Load applies the same rule.
+// Of two commits for a partition, the one whose record is later in the log wins, regardless of the order in which
+// their transactions end, because compaction keeps the later record. coordinator.Load applies the same rule when it replays
+// the log.
 type pendingOffsets map[topicPartition][]pendingOffset
 
-// pendingOffset is an offset that waits for the marker of its producer's transaction.
+// pendingOffset is an offset that waits for the commit or abort marker of its producer's transaction.
 type pendingOffset struct {
 	offset
 	producerID int64
@@ -30,7 +31,8 @@ func (ps *pendingOffsets) add(tp topicPartition, o pendingOffset) {
 
 func (ps pendingOffsets) has(tp topicPartition) bool { return len(ps[tp]) > 0 }
 
-// supersede records that a commit outside any transaction has taken effect for the partition.
+// supersede marks all of the partition's entries as superseded. It is called when a commit outside any transaction has taken
+// effect for the partition.
 func (ps pendingOffsets) supersede(tp topicPartition) { markSuperseded(ps[tp]) }
 
 // end applies a commit or abort marker: it removes the producer's entry for the partition. takesEffect reports whether

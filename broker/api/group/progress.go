@@ -22,7 +22,7 @@ type Progress struct {
 type PartitionOffset struct {
 	Partition int32
 	Offset    int64
-	CommitMs  int64 // 0 in a share group, and for an offset that a mirror has copied
+	CommitMs  int64 // 0 in a share group, and for an offset that a mirror has copied from another cluster
 }
 
 // Progress returns the progress of every group that this broker coordinates. It visits every offset, so it is meant for
@@ -47,7 +47,7 @@ func (s *Service) Progress() (all []Progress) {
 func (g *group) progress() Progress {
 	out := Progress{ID: g.id, Type: g.membership.kind(), Topics: map[string][]PartitionOffset{}}
 	if m, ok := g.membership.(subscriber); ok {
-		hasMembers := g.membership.summary().members > 0
+		hasMembers := g.membership.summary().memberCount > 0
 		out.Subscribed = map[string]bool{}
 		for topic := range m.knownTopics() {
 			if g.membership.subscribes(topic) {
@@ -87,6 +87,6 @@ type subscriber interface {
 	knownTopics() iter.Seq[string]
 }
 
-func (g *classicGroup) knownTopics() iter.Seq[string] { return maps.Keys(g.subscribed) }
+func (g *classicGroup) knownTopics() iter.Seq[string] { return maps.Keys(g.subscribedTopics) }
 
 func (g *heartbeatGroup[M]) knownTopics() iter.Seq[string] { return maps.Keys(g.topics) }

@@ -218,8 +218,8 @@ func checkGroup(t *rapid.T, g *classicGroup) {
 	switch {
 	case awaiting != g.awaitingJoin:
 		t.Fatalf("awaiting is %d, %d wait", g.awaitingJoin, awaiting)
-	case fmt.Sprint(supported) != fmt.Sprint(g.supported):
-		t.Fatalf("supported is %v, not %v", g.supported, supported)
+	case fmt.Sprint(supported) != fmt.Sprint(g.protocolSupport):
+		t.Fatalf("supported is %v, not %v", g.protocolSupport, supported)
 	case len(g.members) > 0 && g.members[g.leader] == nil && (g.leader != "" || g.state != PreparingRebalance):
 		t.Fatalf("leader %s is no member", g.leader)
 	case len(g.members) == 0 && (g.state == Stable || g.state == CompletingRebalance):

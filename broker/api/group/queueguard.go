@@ -1,8 +1,10 @@
 package group
 
-// A topic may name groups in retention.consumed.groups, as every queue does. It then keeps its records for those groups
-// (meta.Topic.KeepsFor), and deletes the records below their positions. This file keeps such a position from passing records
-// that no consumer has received, for example by an offset reset.
+// A topic may name groups in retention.consumed.groups. It then keeps its records for those groups (meta.Topic.KeepsFor), and
+// deletes the records below their positions. A queue is such a topic, consumed by the share group of the same name.
+//
+// An offset reset could move such a position past records that no consumer has received, and the topic would then delete
+// them. This file prevents that, and similar accidents.
 
 import (
 	"cmp"
@@ -32,30 +34,31 @@ func (s *Service) isQueueGroup(id string) bool {
 // back to the queue, and the offsets of the redrive group say which dead letters have been sent or discarded. Deleting
 // the offsets would bring those dead letters back.
 func (s *Service) isRedriveOfQueue(id string) bool {
-	// The ID is the redrive prefix and the name of the dead-letter topic, which is its own prefix and the queue's name.
+	// The ID is RedrivePrefix + the name of the dead-letter topic, and that name is DeadLetterPrefix + the name of the queue.
 	queue, ok := strings.CutPrefix(id, naming.RedrivePrefix+s.opts.Image().Config.Groups.DeadLetterPrefix)
 	return ok && s.isQueueGroup(queue)
 }
 
-// admitAs returns the group that a member of the type t wants to join, and creates it within u's limits if necessary (see
-// admitGroup). It refuses the IDs that queues reserve: a redrive group cannot have members, and the ID of a queue's group
-// can only become a share group.
-func (sh *shard) admitAs(u fair.User, id string, t Type) (*group, *refusal) {
+// admitAs returns the group that a client wants to join as a group of the given type. If necessary, it creates the group
+// within the user's limits (see admitGroup). It refuses the IDs that queues reserve: a redrive group cannot have members, and
+// the ID of a queue's group can only become a share group.
+func (sh *shard) admitAs(user fair.User, id string, groupType Type) (*group, *refusal) {
 	switch {
 	case naming.IsRedriveGroup(id):
 		return nil, refuse(kerr.InvalidGroupID, "The group stores the progress of a redrive, and cannot consume.")
-	case t != ShareType && sh.groups[id] == nil && sh.svc.isQueueGroup(id):
-		return nil, refuse(kerr.InvalidGroupID, "%s", queueNeedsWorkers(id))
+	case groupType != ShareType && sh.groups[id] == nil && sh.svc.isQueueGroup(id):
+		return nil, refuse(kerr.InvalidGroupID, "%s", queueRefusalMessage(id))
 	}
-	return sh.admitGroup(u, id)
+	return sh.admitGroup(user, id)
 }
 
-// isChecked reports whether the commit has naming.CheckedTag, with which Millrace's own tools mark offsets that they chose on purpose.
-func (c *commit) isChecked() bool {
+// hasCheckedTag reports whether the commit has naming.CheckedTag, with which Millrace's own tools mark offsets that they
+// chose on purpose.
+func (c *commit) hasCheckedTag() bool {
 	return wire.TaggedField(&c.req.UnknownTags, naming.CheckedTag) != nil
 }
 
-// deletesUnread reports whether c must be refused to protect a queue. The usual case is an offset reset with Kafka's
+// deletesUnread reports whether a commit must be refused to protect a queue. The usual case is an offset reset with Kafka's
 // tools, which moves a stopped group forward and does not know that the skipped records would be deleted. g is nil if the
 // group does not exist.
 func (sh *shard) deletesUnread(g *group, c *commit) bool {
@@ -63,7 +66,7 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	case g == nil && sh.svc.isQueueGroup(c.req.Group):
 		// The commit would also create a classic group with the ID that the queue's share consumers need.
 		return true
-	case c.isChecked(): // Millrace's own tools know what they skip
+	case c.hasCheckedTag(): // Millrace's own tools know what they skip
 		return false
 	case naming.IsRedriveGroup(c.req.Group): // only Millrace's own tools may move it
 		return true
@@ -79,16 +82,18 @@ func (sh *shard) deletesUnread(g *group, c *commit) bool {
 	}
 	// A consumer that assigns its partitions itself sends commits that look like a reset, and they must pass. The offsets
 	// that such a consumer replaces are usually its own, not a member's. So refuse the commit only if it raises an offset
-	// that a member has committed, in a topic that names the group.
+	// that a member has committed, in a topic that keeps its records for the group.
 	return slices.ContainsFunc(c.offsets, func(o commitOffset) bool {
 		topic := o.topicPartition.topic
 		stored, exists := g.committed(topic, o.topicID, o.partition)
-		return exists && stored.origin == fromMember && o.offset.offset > stored.offset && g.isNamedBy(topic)
+		raisesMemberOffset := exists && stored.origin == fromMember && o.offset.offset > stored.offset
+		return raisesMemberOffset && g.isNamedBy(topic)
 	})
 }
 
-// askLogStarts asks the leaders of partitions for their log start offsets, all at once. The function that it returns gives -1 for a
-// partition whose leader has not answered. askLogStarts blocks for at most logEndWait.
+// askLogStarts asks the leaders of partitions for their log start offsets, all at once. It returns a function that looks up the
+// answer for a partition, and gives -1 for a partition whose leader has not answered.
+// askLogStarts blocks for at most leaderQueryTimeout.
 func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition) func(meta.TopicPartition) int64 {
 	queries := coordinator.OffsetQueries{}
 	asked := map[meta.TopicPartition]bool{}
@@ -101,7 +106,7 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 			queries.Add(tp, leader, anyLeaderEpoch, coordinator.EarliestTimestamp)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), logEndWait)
+	ctx, cancel := context.WithTimeout(context.Background(), leaderQueryTimeout)
 	defer cancel()
 	return queries.Ask(ctx, s.opts.Call).Offset
 }
@@ -115,7 +120,7 @@ func (s *Service) askLogStarts(im *meta.Image, partitions []meta.TopicPartition)
 func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	im := s.opts.Image()
 	var partitions []meta.TopicPartition
-	var offsets []*int64 // in out, one for each of partitions
+	var offsets []*int64 // offsets[i] points to the field of out that gets the log start offset of partitions[i]
 	for _, asked := range out.Topics {
 		t := cmp.Or(im.Topic(asked.Topic), im.TopicByID(asked.TopicID)) // the version decides which of the two is set
 		if !t.KeepsFor(out.Group) {
@@ -131,9 +136,9 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	if len(partitions) == 0 {
 		return
 	}
-	logStart := s.askLogStarts(im, partitions)
+	logStartOf := s.askLogStarts(im, partitions)
 	for i, tp := range partitions {
-		*offsets[i] = logStart(tp)
+		*offsets[i] = logStartOf(tp)
 		if *offsets[i] < 0 {
 			out.Topics, out.ErrorCode = nil, kerr.CoordinatorLoadInProgress.Code
 			return
@@ -141,9 +146,9 @@ func (s *Service) addLogStarts(out *kmsg.OffsetFetchResponseGroup) {
 	}
 }
 
-// keptTargets returns the new start offsets (targets) in req that could delete records: those above 0 in topics that keep
-// records for the group (KeepsFor). For a partition that req repeats, it returns the highest.
-func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
+// targetsThatDelete returns the new start offsets (targets) in req that could delete records: those above 0 in topics that
+// keep records for the group (KeepsFor). For a partition that req repeats, it returns the highest.
+func targetsThatDelete(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sharestate.Key]int64 {
 	targets := map[sharestate.Key]int64{}
 	for _, asked := range req.Topics {
 		t := im.Topic(asked.Topic)
@@ -160,7 +165,7 @@ func keptTargets(im *meta.Image, req *kmsg.AlterShareGroupOffsetsRequest) map[sh
 	return targets
 }
 
-// checkNoSkip refuses a reset of a share group that may skip unfinished records. A target, from keptTargets, is safe if
+// checkNoSkip refuses a reset of a share group that may skip unfinished records. A target, from targetsThatDelete, is safe if
 // it is at most the group's present start offset or the partition's log start offset. checkNoSkip blocks while it asks
 // the share coordinators for the group's start offsets, and the partitions' leaders for the log start offsets.
 func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) *refusal {
@@ -179,7 +184,7 @@ func (s *Service) checkNoSkip(im *meta.Image, targets map[sharestate.Key]int64) 
 		if logStart < 0 {
 			return refusalOf(kerr.LeaderNotAvailable)
 		}
-		if position.Err != nil { // its StartOffset is -1, so the test above has not skipped it
+		if position.Err != nil { // a failed lookup has the StartOffset -1, so it always gets this far
 			return refusalOf(position.Err)
 		}
 		if skipped := targets[k] - max(logStart, position.StartOffset); skipped > 0 {

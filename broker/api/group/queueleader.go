@@ -16,7 +16,8 @@ import (
 )
 
 // This file has three requests that the leader of a partition sends to a group coordinator, and the code that serves them.
-// Each is one of Kafka's requests with the tagged field nodeTag.
+// Each is one of Kafka's requests with the tagged field nodeTag. Two of them are for queues. A queue is a topic that deletes
+// a record once the groups in its retention.consumed.groups have consumed it.
 //
 //   - NewRaiseRequest moves a group past records of a queue that nobody can receive.
 //   - NewStartRequest gives a share group its first position in a queue.
@@ -26,7 +27,7 @@ import (
 const nodeTag = 10100
 
 // nodeField returns the value of a tagged field, or nil if the request has none or does not come from a node.
-// These fields bypass checks that apply to clients, so a client's field is ignored.
+// A request with such a field bypasses the checks that apply to clients, so the field is ignored if a client sends it.
 func nodeField(c server.Client, tags *kmsg.Tags, tag uint32) []byte {
 	if tags.Len() == 0 || c.User() != fair.Node {
 		return nil
@@ -41,17 +42,18 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		TopicID: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: leaderEpoch}},
 	}}}
-	req.UnknownTags.Set(nodeTag, []byte{1}) // the value means nothing; it is too short to be taken for a NewRewindRequest
+	// Only the presence of the tag matters. NewRewindRequest uses the same tag, and is told apart by its longer value.
+	req.UnknownTags.Set(nodeTag, []byte{1})
 	return req
 }
 
-// checkRaise replaces the usual checks for a commit from a queue's leader. The commit is either a NewRaiseRequest, or a
-// NewRewindRequest, which moves a group back after an unclean election. checkRaise returns the error that rejects c, or
-// nil. g may be nil.
+// checkLeaderCommit replaces the usual checks for a commit from a queue's leader. The commit is either a raise
+// (NewRaiseRequest) or a rewind (NewRewindRequest), which moves a group back after an unclean election. checkLeaderCommit
+// returns the error that rejects the commit, or nil. g is nil if the group does not exist.
 //
-// checkRaise also completes the offsets in c. Each inherits the fields metadata and lineage (see truncation.go) from the
-// stored offset. For a rewind, checkRewind may then change those fields.
-func (g *group) checkRaise(c *commit) *kerr.Error {
+// checkLeaderCommit also completes the commit's offsets. Each inherits the metadata and the lineage of the stored offset.
+// The lineage says to which leader's log an offset refers (truncation.go). For a rewind, checkRewind may then change both.
+func (g *group) checkLeaderCommit(c *commit) *kerr.Error {
 	if g == nil {
 		return kerr.GroupIDNotFound
 	}
@@ -59,9 +61,9 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	for i := range c.offsets {
 		o := &c.offsets[i]
 		stored := g.offsets[o.topicPartition.topic][o.partition]
-		// c can be compared only with the stored offset, so refuse it while another commit is being written or is pending
-		// in a transaction. c would come later in the log, and would replace that commit even if it is higher.
-		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.isWriting(o.topicPartition) {
+		// The new offset is compared only with the stored one. So refuse it while another commit is being written or is
+		// pending in a transaction: it would come later in the log, and would replace even a higher offset of that commit.
+		if stored == nil || g.pendingOffsets.has(o.topicPartition) || g.hasCommitInFlight(o.topicPartition) {
 			return kerr.UnstableOffsetCommit
 		}
 		if !isRewind && stored.offset >= o.offset.offset { // a raise must move the offset forward
@@ -79,16 +81,16 @@ func (g *group) checkRaise(c *commit) *kerr.Error {
 	return nil
 }
 
-// isWriting reports whether a commit for the partition is being written.
-func (g *group) isWriting(tp topicPartition) bool {
-	return slices.ContainsFunc(g.writing, func(c *commit) bool {
+// hasCommitInFlight reports whether a commit for the partition is being written.
+func (g *group) hasCommitInFlight(tp topicPartition) bool {
+	return slices.ContainsFunc(g.commitsInFlight, func(c *commit) bool {
 		return slices.ContainsFunc(c.offsets, func(o commitOffset) bool { return o.topicPartition == tp })
 	})
 }
 
 // NewStartRequest returns a request that creates a share group's state in those partitions of a topic in which it has none,
-// as the group's first member would. It fails with GROUP_ID_NOT_FOUND if the group has another type, or does not exist and
-// create is false.
+// as the group's first member would. If create is set, a missing group is created. The request fails with
+// GROUP_ID_NOT_FOUND if the group is not a share group, or if it is missing and create is false.
 //
 // The tagged field holds create in one byte, followed by the topic's name.
 func NewStartRequest(group, topic string, create bool) *kmsg.AlterShareGroupOffsetsRequest {
@@ -118,6 +120,7 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 	id := req.GroupID
 	create := field[0] != 0
 	topic := string(field[1:])
+	// A redrive group only tracks which dead letters have been sent back or discarded, so it gets no share state.
 	if ShareType.checkEnabled(s.opts.Image()) != nil || naming.IsRedriveGroup(id) {
 		done(kerr.GroupIDNotFound)
 		return
@@ -138,17 +141,17 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 
 // recreate serves NewRecreateRequest.
 func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition, done func(*kerr.Error)) {
-	if topic == nil || !g.stored[topic.ID].has(p.Partition) {
+	if topic == nil || !g.stored[topic.ID].isInitialized(p.Partition) {
 		done(kerr.GroupIDNotFound)
 		return
 	}
-	t := &topicCalls{topic: topic} // collects the calls to share coordinators, one for each partition
-	t.add(g.id, p.Partition, p.StartOffset)
+	calls := &topicCalls{topic: topic} // collects the calls to share coordinators, one for each partition
+	calls.add(g.id, p.Partition, p.StartOffset)
 	g.operation = initializing
 	const stateEpoch = 0 // below every group epoch, so the call cannot replace state that the group has set meanwhile
-	g.callInitialize([]*topicCalls{t}, stateEpoch, func(err *kerr.Error) {
+	g.callInitialize([]*topicCalls{calls}, stateEpoch, func(err *kerr.Error) {
 		g.endOperation()
-		done(cmp.Or(err, t.err()))
+		done(cmp.Or(err, calls.err()))
 	})
 }
 
@@ -160,7 +163,7 @@ func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 		done(kerr.CoordinatorLoadInProgress)
 		return
 	}
-	topics := g.uninitialized(slices.Values([]string{topic}))
+	topics := g.planInitialization(slices.Values([]string{topic}))
 	if len(topics) == 0 {
 		done(nil)
 		return
@@ -168,7 +171,7 @@ func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 	g.mark(groupPart | assignmentPart) // writes the group's own records, which a new group does not have yet
 	g.operation = initializing
 	g.setState(topics, func(err *kerr.Error) {
-		g.initialized(topics, err) // lists the partitions that now have state, and calls endOperation
+		g.finishInitialization(topics, err) // lists the partitions that now have state, and calls endOperation
 		done(cmp.Or(err, topics[0].err()))
 	})
 }

@@ -16,8 +16,8 @@ import (
 //	completeJoin      ends that phase, chooses the leader and the protocol, and writes the new generation
 //	beginGeneration   answers the JoinGroup requests once the generation is written
 //
-// A generation is written before any member learns of it, so that a restart cannot use its number again. Two flags are set
-// during that write:
+// A generation is written to __consumer_offsets before any member learns of it, so that a restart cannot use its number
+// again. Two flags are set during that write:
 //
 //   - generationPending holds back the JoinGroup responses. A new rebalance clears it early.
 //   - writingGeneration holds back the next generation. Only the end of the write clears it.
@@ -59,7 +59,7 @@ func (g *classicGroup) prepareRebalance(reason string) {
 		// timeout.
 		g.newMemberAdded = false
 		delay := ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs)
-		g.initialLeft = max(g.rebalanceTimeout()-delay, 0) // the time that is left for extensions
+		g.initialDelayLeft = max(g.rebalanceTimeout()-delay, 0) // the time that is left for extensions
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
@@ -72,7 +72,7 @@ func (g *classicGroup) prepareRebalance(reason string) {
 	g.armJoin(g.rebalanceTimeout(), g.completeJoin)
 }
 
-// armJoin sets the timer of the join phase to call f after d, in place of its previous function.
+// armJoin sets the timer of the join phase to call f after d, replacing any earlier setting.
 func (g *classicGroup) armJoin(d time.Duration, f func()) {
 	g.joinTimer.Fire = f
 	g.sh.Arm(&g.joinTimer, d)
@@ -80,10 +80,10 @@ func (g *classicGroup) armJoin(d time.Duration, f func()) {
 
 // expireInitialDelay ends the initial delay, or extends it if members joined meanwhile.
 func (g *classicGroup) expireInitialDelay() {
-	if g.newMemberAdded && g.initialLeft > 0 {
+	if g.newMemberAdded && g.initialDelayLeft > 0 {
 		g.newMemberAdded = false
-		delay := min(ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs), g.initialLeft)
-		g.initialLeft -= delay
+		delay := min(ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs), g.initialDelayLeft)
+		g.initialDelayLeft -= delay
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
@@ -127,13 +127,14 @@ func (g *classicGroup) completeJoin() {
 	}
 	g.generation++
 	g.protocol = g.selectProtocol()
-	g.chooseSharing() // picks the standbys, which get no partitions, if the group is exclusive (exclusive.go)
+	// With the group config "exclusive", only the oldest member gets partitions (exclusiveclassic.go).
+	g.chooseSharing()
 	g.updateSubscriptions()
 	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
 		m.assignment = nil
-		// expireSync removes the members in unsynced. A static member that has not rejoined is left out, so that it
-		// keeps its full session timeout.
+		// The members in unsynced must send SyncGroup in time, or expireSync removes them. A static member that has not
+		// rejoined is left out, so that it keeps its full session timeout.
 		if m.join != nil {
 			g.unsynced[m.id] = struct{}{}
 		}
@@ -172,7 +173,7 @@ func (g *classicGroup) electLeader() bool {
 func (g *classicGroup) becomeEmpty() {
 	g.protocol = ""
 	g.leader = ""
-	g.assignmentRoom = 0 // the memory that the group kept for its members' assignments
+	g.assignmentBytes = 0 // the group is no longer charged for the memory of its members' assignments
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
 	// A failed write is ignored. A later load would merely restore the old members, which would then time out.
@@ -183,15 +184,16 @@ func (g *classicGroup) becomeEmpty() {
 // them in place of the members' present assignments.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
-	g.resized() // the group's memory may have changed
+	g.scheduleMeasurement() // has the group's memory measured again, because it may have changed
 	svc := g.sh.svc
 	record := g.groupRecord(assignments)
-	// Until it is written, the record counts against the share of the write queue that the group's owner has. The record of
-	// an empty group is exempt, because it is small and must not be lost.
-	var held fair.Holding
+	// The memory of unwritten records (the write queue) is divided among users. Until it is written, the record counts against
+	// the share of the user who is charged for the group. The record of an empty group is exempt, because it is small and
+	// must not be lost.
+	var writeQueueShare fair.Holding
 	if len(g.members) > 0 {
-		size := min(int64(len(record.Key)+len(record.Value)), maxWriteBytes) // enqueue would always refuse more
-		refused := svc.enqueue(&held, g.usage.bytes.User, size)
+		size := min(int64(len(record.Key)+len(record.Value)), maxWriteBytes) // reserveWriteQueue would always refuse more
+		refused := svc.reserveWriteQueue(&writeQueueShare, g.usage.bytes.User, size)
 		if refused != nil {
 			// Write nothing, but report the refusal as a write would: after the earlier writes have completed.
 			var noRecords []coordinator.Record
@@ -200,7 +202,7 @@ func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Er
 		}
 	}
 	g.appendAfterChanges([]coordinator.Record{record}, func(err *kerr.Error) {
-		svc.queued.Release(&held)
+		svc.writeQueueLedger.Release(&writeQueueShare)
 		done(err)
 	})
 }
@@ -226,7 +228,7 @@ func (g *classicGroup) beginGeneration(err *kerr.Error) {
 
 // answerJoinGeneration answers a waiting JoinGroup with the current generation.
 func (g *classicGroup) answerJoinGeneration(m *member) {
-	m.isNew, m.unknownToClient = false, false
+	m.isNew, m.idUnknownToClient = false, false
 	g.answerJoin(m, func(r *kmsg.JoinGroupResponse) { g.fillGeneration(r, m) })
 }
 
@@ -238,7 +240,7 @@ func (g *classicGroup) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 	if g.leader != m.id {
 		return
 	}
-	for _, x := range g.assignable() { // all members, or only the oldest if the group is exclusive
+	for _, x := range g.membersShownToLeader() { // all members, or only the oldest if the group is exclusive
 		listed := kmsg.JoinGroupResponseMember{MemberID: x.id, InstanceID: x.instance, ProtocolMetadata: x.metadata(g.protocol)}
 		r.Members = append(r.Members, listed)
 	}
@@ -263,7 +265,7 @@ func (g *classicGroup) resetSession(m *member) {
 		g.sh.Arm(&m.session, newMemberJoinTimeout)
 		return
 	}
-	g.sh.Arm(&m.session, ms(m.sessionMs))
+	g.sh.Arm(&m.session, ms(m.sessionTimeoutMs))
 }
 
 // expireSession removes a member whose session has timed out, unless the member is waiting for the coordinator's

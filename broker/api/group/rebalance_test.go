@@ -274,7 +274,7 @@ func TestAGroupIsNotWrittenForEachMemberThatComesDuringAWrite(t *testing.T) {
 		for _, p := range b.disk.partitions {
 			for _, x := range p.batches {
 				if err := batch.ForEach(x, 1<<20, func(r *batch.Record) error {
-					if v, err := keyVersion(r.Key); err == nil && v == groupKeyVersion {
+					if v, err := leadingVersion(r.Key); err == nil && v == groupKeyVersion {
 						n++
 					}
 					return nil

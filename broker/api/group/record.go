@@ -15,7 +15,8 @@ import (
 // format. decodeKey also recognizes the keys of all other records.
 
 // Versions of the keys and values of __consumer_offsets. Key versions 0 and 1 are offset commits, and version 2 is
-// group metadata. Higher key versions belong to the heartbeat protocols (heartbeatrecord.go).
+// group metadata. Higher key versions belong to the heartbeat protocols, which are those of consumer, share and streams
+// groups (heartbeatrecord.go). The exception is ownerKeyVersion, which is Millrace's own.
 const (
 	offsetKeyVersion = 1
 	groupKeyVersion  = 2
@@ -30,13 +31,16 @@ const (
 	maxGroupValueVersion  = 4
 )
 
-// maxString is the maximum length of a string in these records, in bytes. Flexible request versions can carry longer
-// strings.
-const maxString = math.MaxInt16
+// maxStringBytes is the maximum length of a string in these records. Flexible request versions can carry longer strings,
+// so the handlers must check the length.
+const maxStringBytes = math.MaxInt16
 
-// offsetRecord returns the record for one committed offset. Millrace adds two tagged fields: a flag for an offset that a mirror
-// has copied, and the lineage, which says to which leader's log the offset refers (truncation.go). Only the version with a
-// topic ID has tagged fields, so the other versions drop them.
+// offsetRecord returns the record for one committed offset. Millrace adds two tagged fields to Kafka's format:
+//
+//   - A flag for an offset that a mirror has copied from another cluster.
+//   - The lineage, which says to which leader's log the offset refers (truncation.go).
+//
+// Only the value version with a topic ID has tagged fields, so the other versions drop both.
 func offsetRecord(group, topic string, partition int32, o offset) coordinator.Record {
 	v := kmsg.OffsetCommitValue{Version: offsetValueVersion}
 	if o.topicID != ([16]byte{}) {
@@ -69,7 +73,7 @@ func offsetKey(group, topic string, partition int32) []byte {
 }
 
 // groupRecord returns the metadata record for the group's current state. If assignments is not nil, it replaces the
-// members' assignments. While the group waits for the leader's assignments, the record has a null leader. That marks a
+// members' assignments. While the group waits for the leader's assignments, the record has a null leader, which marks a
 // rebalance in progress.
 func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Record {
 	v := kmsg.NewGroupMetadataValue()
@@ -86,19 +90,21 @@ func (g *classicGroup) groupRecord(assignments map[string][]byte) coordinator.Re
 		v.Leader = &g.leader
 	}
 	for _, m := range g.membersInJoinOrder() {
-		x := kmsg.NewGroupMetadataValueMember()
-		x.MemberID, x.InstanceID = m.id, m.instance
-		x.ClientID, x.ClientHost = m.clientID, m.clientHost
-		x.SessionTimeoutMillis, x.RebalanceTimeoutMillis = m.sessionMs, m.rebalanceMs
-		x.Subscription = m.metadata(g.protocol)
-		x.Assignment = m.assignment
+		stored := kmsg.NewGroupMetadataValueMember()
+		stored.MemberID, stored.InstanceID = m.id, m.instance
+		stored.ClientID, stored.ClientHost = m.clientID, m.clientHost
+		stored.SessionTimeoutMillis, stored.RebalanceTimeoutMillis = m.sessionTimeoutMs, m.rebalanceTimeoutMs
+		stored.Subscription = m.metadata(g.protocol)
+		stored.Assignment = m.assignment
 		if assignments != nil {
-			x.Assignment = assignments[m.id]
+			stored.Assignment = assignments[m.id]
 		}
 		if m.standby {
-			x.Assignment = storedStandby // a placeholder by which a load recognizes a standby of an exclusive group
+			// In an exclusive group, one member gets every partition and the others are standbys. This placeholder tells the
+			// next coordinator which members are the standbys.
+			stored.Assignment = storedStandby
 		}
-		v.Members = append(v.Members, x)
+		v.Members = append(v.Members, stored)
 	}
 	return coordinator.Record{Key: groupKey(g.id), Value: v.AppendTo(nil)}
 }
@@ -113,23 +119,23 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// keyVersion returns the version with which a key begins. A value begins in the same way, so it is used for values too.
-func keyVersion(key []byte) (int16, error) {
-	if len(key) < 2 {
-		return 0, fmt.Errorf("record key is too short: %d bytes", len(key))
+// leadingVersion returns the version with which the key or the value of a record begins.
+func leadingVersion(keyOrValue []byte) (int16, error) {
+	if len(keyOrValue) < 2 {
+		return 0, fmt.Errorf("record key is too short: %d bytes", len(keyOrValue))
 	}
-	return int16(binary.BigEndian.Uint16(key)), nil
+	return int16(binary.BigEndian.Uint16(keyOrValue)), nil
 }
 
 // recordKind is the kind of a record in __consumer_offsets.
 type recordKind int8
 
 const (
-	otherKind     recordKind = iota // a record that this version does not know
+	otherKind     recordKind = iota // a record that this version of Millrace does not know
 	offsetKind                      // an offset commit
 	groupKind                       // metadata of a classic group
 	heartbeatKind                   // a record of a heartbeat protocol
-	ownerKind                       // the owner of a group
+	ownerKind                       // the user against whose limits a group counts (owner.go)
 )
 
 // recordKey is a decoded record key.
@@ -146,7 +152,7 @@ type recordKey struct {
 
 // decodeKey decodes a record key of any version. An unknown version is not an error, and yields otherKind.
 func decodeKey(key []byte) (recordKey, error) {
-	version, err := keyVersion(key)
+	version, err := leadingVersion(key)
 	if err != nil {
 		return recordKey{}, err
 	}
@@ -174,9 +180,9 @@ func decodeKey(key []byte) (recordKey, error) {
 // decodeOffset decodes the value of an offset commit record of any version.
 func decodeOffset(value []byte) (offset, error) {
 	v := kmsg.OffsetCommitValue{LeaderEpoch: -1, ExpireTimestamp: -1} // for the versions that lack these fields
-	ver, err := keyVersion(value)
-	if err != nil || ver < 0 || ver > maxOffsetValueVersion {
-		return offset{}, fmt.Errorf("decode offset commit value: unsupported version %d", ver)
+	version, err := leadingVersion(value)
+	if err != nil || version < 0 || version > maxOffsetValueVersion {
+		return offset{}, fmt.Errorf("decode offset commit value: unsupported version %d", version)
 	}
 	if err := v.ReadFrom(value); err != nil {
 		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
@@ -188,9 +194,9 @@ func decodeOffset(value []byte) (offset, error) {
 
 // decodeGroup decodes the value of a group metadata record of any version.
 func decodeGroup(value []byte) (*kmsg.GroupMetadataValue, error) {
-	ver, err := keyVersion(value)
-	if err != nil || ver < 0 || ver > maxGroupValueVersion {
-		return nil, fmt.Errorf("decode group metadata value: unsupported version %d", ver)
+	version, err := leadingVersion(value)
+	if err != nil || version < 0 || version > maxGroupValueVersion {
+		return nil, fmt.Errorf("decode group metadata value: unsupported version %d", version)
 	}
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(value); err != nil {

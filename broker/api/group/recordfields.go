@@ -13,8 +13,9 @@ import (
 // fields holds the fields of a record's key or value, by the names under which tools show them.
 type fields = map[string]any
 
-// partNames names the kinds of record that a heartbeat protocol has. The type that is shown is the group's type followed
-// by this name, as in "consumer_member".
+// Consumer, share and streams groups, which use the heartbeat protocols, are each stored in several records, called parts.
+// partNames has the display name of each part. The field "type" of such a record shows the group's type followed by this
+// name, as in "consumer_member".
 var partNames = map[recordPart]string{
 	groupPart: "group", assignmentPart: "assignment", memberPart: "member", targetPart: "target_assignment",
 	currentPart: "current_assignment", regexPart: "regex", extraPart: "topics",
@@ -31,31 +32,31 @@ func RecordFields(key, value []byte) (keyFields, valueFields map[string]any, err
 		return nil, nil, err
 	}
 	keyFields = fields{"group": k.group}
-	var read func([]byte) (fields, error)
+	var decodeValue func([]byte) (fields, error)
 	switch k.kind {
 	case offsetKind:
 		keyFields["type"] = "offset"
 		keyFields["topic"], keyFields["partition"] = k.topic, k.partition
-		read = offsetFields
+		decodeValue = offsetFields
 	case groupKind:
 		keyFields["type"] = "classic_group"
-		read = classicFields
-	case ownerKind:
+		decodeValue = classicFields
+	case ownerKind: // names the user whose limits the group counts against
 		keyFields["type"] = "owner"
-		read = ownerFields
+		decodeValue = ownerFields
 	case heartbeatKind:
 		keyFields["type"] = k.groupType.String() + "_" + partNames[k.part]
-		read = k.heartbeatFields
+		decodeValue = k.heartbeatFields
 		if k.part == regexPart {
 			keyFields["regex"] = k.name
-		} else if k.part&namedParts != 0 { // the other kinds of record with a name in their key belong to one member
+		} else if k.part&namedParts != 0 { // any other name in a key is a member ID
 			keyFields["member"] = k.name
 		}
 	}
 	if value == nil {
 		return keyFields, nil, nil
 	}
-	valueFields, err = read(value)
+	valueFields, err = decodeValue(value)
 	if err != nil {
 		return keyFields, nil, err
 	}
@@ -90,15 +91,15 @@ func classicFields(value []byte) (fields, error) {
 	}, nil
 }
 
-// heartbeatFields decodes a value of a heartbeat protocol. It reads only the leading fields, in the order of Kafka's
-// schemas, and returns an error for the kinds of record that it does not decode. It cannot use the decoders that load a shard
-// (heartbeatRules.decode), because those apply the value to a group.
+// heartbeatFields decodes the value of a record of a consumer, share or streams group. It reads only the leading fields, in the
+// order of Kafka's schemas, and returns an error for the parts that it does not decode. It cannot use the decoders that load a
+// shard (heartbeatRules.decode), because those apply the value to a group.
 func (k recordKey) heartbeatFields(value []byte) (f fields, err error) {
 	err = readValue(value, func(r *kbin.Reader) {
 		switch {
 		case k.part == groupPart, k.part == assignmentPart:
 			f = fields{"epoch": r.Int32()}
-		case k.groupType == StreamsType: // its other records have their own layouts, and are not decoded
+		case k.groupType == StreamsType: // the other parts of a streams group have their own layouts, and are not decoded
 		case k.part == memberPart:
 			f = fields{}
 			if k.groupType == ConsumerType {

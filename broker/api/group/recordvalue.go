@@ -1,9 +1,9 @@
 package group
 
-// This file has the helpers that encode the values which groups of the heartbeat protocols store in __consumer_offsets. All
-// those values have version 0 and use the flexible encoding. In that encoding every struct ends with its tagged fields: their
-// number, and then the tag, the length and the bytes of each. Numbers, tags and lengths are unsigned varints, so a value below
-// 128 is a single byte.
+// This file has the helpers that encode and decode the record values which consumer, share and streams groups store in
+// __consumer_offsets. All those values have version 0 and use the flexible encoding. In that encoding every struct ends with
+// its tagged fields: their count, and then the tag, the length and the bytes of each. Counts, tags and lengths are unsigned
+// varints, which take a single byte below 128.
 
 import (
 	"bytes"
@@ -38,8 +38,8 @@ func readValue(value []byte, read func(*kbin.Reader)) error {
 // noTags is the encoding of a struct's tagged fields if it has none.
 const noTags = 0
 
-// appendTag appends the tagged fields of a struct that has exactly one, whose tag is 0 and whose bytes are field.
-func appendTag(b, field []byte) []byte {
+// appendTagZero appends the tagged fields of a struct that has exactly one, whose tag is 0 and whose bytes are field.
+func appendTagZero(b, field []byte) []byte {
 	const count, tag = 1, 0
 	b = append(b, count, tag)
 	b = kbin.AppendUvarint(b, uint32(len(field)))
@@ -50,19 +50,19 @@ func appendTag(b, field []byte) []byte {
 // joining an exclusive group. Kafka does not define the field, and skips it.
 const rankTag = 10_000
 
-// appendMemberTags appends the tagged fields of a member record. first is the value of tag 0, and is left out if it is
+// appendMemberTags appends the tagged fields of a member record. tagZero is the value of tag 0, and is left out if it is
 // nil. The rank is left out if it is 0.
-func appendMemberTags(b, first []byte, rank int64) []byte {
+func appendMemberTags(b, tagZero []byte, rank int64) []byte {
 	countAt := len(b) // the index of the byte that holds the number of tagged fields
-	if first != nil {
-		b = appendTag(b, first)
+	if tagZero != nil {
+		b = appendTagZero(b, tagZero)
 	} else {
 		b = append(b, noTags)
 	}
 	if rank == 0 {
 		return b
 	}
-	b[countAt]++
+	b[countAt]++ // the rank is one more tagged field
 	const rankBytes = 8
 	b = kbin.AppendUvarint(b, rankTag)
 	b = append(b, rankBytes)
@@ -74,8 +74,8 @@ func tagReader(tags kmsg.Tags, tag uint32) *kbin.Reader {
 	return &kbin.Reader{Src: wire.TaggedField(&tags, tag)}
 }
 
-// readTag reads tagged fields and returns the tagReader of tag 0.
-func readTag(r *kbin.Reader) *kbin.Reader { return tagReader(kmsg.ReadTags(r), 0) }
+// readTagZero reads all tagged fields of a struct, and returns a reader of the one with tag 0, as tagReader does.
+func readTagZero(r *kbin.Reader) *kbin.Reader { return tagReader(kmsg.ReadTags(r), 0) }
 
 // appendInt64Tag appends the tagged fields of a struct whose only one is the int64 v, with tag 0. The field is left out
 // if v is 0, its default.
@@ -83,7 +83,7 @@ func appendInt64Tag(b []byte, v int64) []byte {
 	if v == 0 {
 		return append(b, noTags)
 	}
-	return appendTag(b, kbin.AppendInt64(nil, v))
+	return appendTagZero(b, kbin.AppendInt64(nil, v))
 }
 
 // appendArray appends an array, with one call of appendOne for each element.
@@ -103,7 +103,7 @@ func readArray[T any](r *kbin.Reader, readOne func(*kbin.Reader) T) (all []T) {
 	return all
 }
 
-// topicIDs returns the topics of an assignment in order.
+// topicIDs returns the topic IDs of an assignment, sorted.
 func topicIDs(a assign.Assignment) []assign.TopicID {
 	return slices.SortedFunc(maps.Keys(a), func(x, y assign.TopicID) int { return bytes.Compare(x[:], y[:]) })
 }

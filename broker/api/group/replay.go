@@ -19,7 +19,8 @@ func (sh *shard) Replay(key, value []byte) error {
 	return nil
 }
 
-// ReplayOpen restores the pending offsets from the records of the transactions that are still open.
+// ReplayOpen applies the records of the transactions that are still open. Their offsets become pending offsets, which take
+// effect only if the transaction commits.
 func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
 	for _, r := range records {
 		if err := sh.replayPending(r); err != nil {
@@ -31,9 +32,10 @@ func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
 // maxUnreadableLogged bounds how many unreadable records of one partition are logged.
 const maxUnreadableLogged = 10
 
+// skipUnreadable counts a record that could not be applied, and logs it if it is among the first maxUnreadableLogged.
 func (sh *shard) skipUnreadable(key []byte, err error) {
-	sh.unreadable++
-	if sh.unreadable <= maxUnreadableLogged {
+	sh.unreadableRecords++
+	if sh.unreadableRecords <= maxUnreadableLogged {
 		sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", sh.Index,
 			"key", string(key[:min(len(key), 100)]), "err", err)
 	}
@@ -42,13 +44,14 @@ func (sh *shard) skipUnreadable(key []byte, err error) {
 // skipMisplaced warns, once for each load, of a record whose group ID now hashes to another partition. That happens when
 // partitions are added to the offsets topic. The group's requests go to the other partition, so the record is not used.
 func (sh *shard) skipMisplaced(group string) {
-	sh.misplaced++
-	if sh.misplaced == 1 {
+	sh.misplacedRecords++
+	if sh.misplacedRecords == 1 {
 		sh.svc.log.Warn("ignoring groups that were stored before partitions were added to "+OffsetsTopic+"; their old offsets are not used",
 			"partition", sh.Index, "first_group", group)
 	}
 }
 
+// replay applies one record according to the kind of its key.
 func (sh *shard) replay(key, value []byte) error {
 	k, err := decodeKey(key)
 	if err != nil {
@@ -73,6 +76,7 @@ func (sh *shard) replay(key, value []byte) error {
 	return sh.replayOffset(k, value)
 }
 
+// replayOffset applies a committed offset or its tombstone.
 func (sh *shard) replayOffset(k recordKey, value []byte) error {
 	if value == nil {
 		if g := sh.groups[k.group]; g != nil {
@@ -95,8 +99,8 @@ func (sh *shard) replayPending(r coordinator.OpenRecord) error {
 	if err != nil || k.kind != offsetKind {
 		return err
 	}
-	if owner := coordinator.PartitionFor(k.group, sh.Partitions); owner != sh.Index {
-		return fmt.Errorf("offset of an open transaction belongs in partition %d and cannot be moved", owner)
+	if expected := coordinator.PartitionFor(k.group, sh.Partitions); expected != sh.Index {
+		return fmt.Errorf("offset of an open transaction belongs in partition %d and cannot be moved", expected)
 	}
 	o, err := decodeOffset(r.Value)
 	if err != nil {
@@ -109,7 +113,8 @@ func (sh *shard) replayPending(r coordinator.OpenRecord) error {
 // replayClassic applies the metadata record of a classic group, which replaces the whole membership.
 func (sh *shard) replayClassic(id string, value []byte) error {
 	if value == nil {
-		// If the group has another type by now, the tombstone is only that of its former classic membership.
+		// If the group has since been converted to another type, the tombstone only removes the outdated classic record, and
+		// the group stays.
 		if g := sh.groups[id]; g != nil && g.membership.kind() == ClassicType {
 			g.replayDeletion()
 		}
@@ -128,7 +133,7 @@ func (sh *shard) replayClassic(id string, value []byte) error {
 
 // replayHeartbeat applies a record of a group that does not use the classic protocol, such as a consumer group of KIP-848.
 // Such a group is stored in many records. The latest one that is not a tombstone decides the type of the group. Compaction
-// can remove any earlier record, so each one must be able to create its group and its member.
+// can remove any earlier record, so every record must be able to create its group and its member.
 func (sh *shard) replayHeartbeat(k recordKey, value []byte) error {
 	g := sh.groups[k.group]
 	if g == nil || g.membership.kind() != k.groupType {

@@ -16,38 +16,43 @@ import (
 )
 
 // Service is the group coordinator of one broker. See the package documentation.
+//
+// A shard holds the groups of one partition of the offsets topic. The embedded Runtime loads and unloads the shards.
 type Service struct {
 	*coordinator.Runtime[*shard]
-	opts  Options
-	log   *slog.Logger
-	moves moveLog      // which groups that consume a queue have changed their position; the queue's leaders ask for it
+	opts Options
+	log  *slog.Logger
+	// moves records which of the groups that consume a queue have changed their position. The leaders of the queue's partitions
+	// ask for these changes.
+	moves moveLog
 	spawn func(func()) // runs a function on a new goroutine; tests replace it
-	// whenGone runs a function, without a lock, once a client's connection has closed. Its result stop cancels that.
-	// Tests replace it.
-	whenGone func(server.Client, func()) (stop func() bool)
+	// afterDisconnect arranges for a function to run, with no lock held, once a client's connection has closed. Calling stop
+	// cancels that. Tests replace it.
+	afterDisconnect func(server.Client, func()) (stop func() bool)
 
 	// Each Ledger is a limit of which every user gets a share.
-	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
-	queued        fair.Ledger // the bytes of the records that wait to be written
+	groupLedger      fair.Ledger // the number of groups in all shards
+	memoryLedger     fair.Ledger // the memory of those groups
+	writeQueueLedger fair.Ledger // the bytes of the records that wait to be written
 
-	deletions   atomic.Uint64 // counts the calls of TopicsDeleted, so that work in progress can notice one
-	creations   atomic.Uint64 // counts the calls of TopicsCreated, likewise
-	assignments atomic.Int64  // counts computed target assignments
-	promotions  atomic.Int64  // standbys that became the exclusive consumer
+	topicDeletionCount atomic.Uint64 // counts the calls of TopicsDeleted, so that work in progress can notice one
+	topicCreationCount atomic.Uint64 // counts the calls of TopicsCreated, likewise
+	assignmentCount    atomic.Int64  // counts computed target assignments
+	promotionCount     atomic.Int64  // counts the standby members that have become the active member of an exclusive group
 
-	open    context.Context // ends at Close
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	lifetime    context.Context // ends at Close
+	endLifetime context.CancelFunc
+	running     sync.WaitGroup
 }
 
 // New returns a Service. It coordinates no groups until Start is called.
 func New(o Options) *Service {
 	s := &Service{opts: o, log: o.Logger, spawn: func(f func()) { go f() }}
-	s.open, s.stop = context.WithCancel(context.Background())
-	s.groups = fair.Ledger{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
-	s.bytes = fair.Ledger{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
-	s.queued = fair.Ledger{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
-	s.whenGone = func(c server.Client, f func()) func() bool { return context.AfterFunc(c.Context(), f) }
+	s.lifetime, s.endLifetime = context.WithCancel(context.Background())
+	s.groupLedger = fair.Ledger{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
+	s.memoryLedger = fair.Ledger{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
+	s.writeQueueLedger = fair.Ledger{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
+	s.afterDisconnect = func(c server.Client, f func()) func() bool { return context.AfterFunc(c.Context(), f) }
 	s.Runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic:      OffsetsTopic,
 		Partitions: o.Config.OffsetsTopicPartitions,
@@ -73,7 +78,7 @@ func (s *Service) Start() {
 // Close stops the service. Waiting requests get NOT_COORDINATOR. Records that were already handed to the log may still
 // be written. Close can be called more than once.
 func (s *Service) Close() {
-	s.stop()
+	s.endLifetime()
 	s.running.Wait()
 	s.Runtime.Close()
 }
@@ -81,7 +86,7 @@ func (s *Service) Close() {
 // lockShard locks and returns the shard of a group. The lock is fair among users: they get it in turns, and this call
 // waits for the turn of u. If the group cannot be served here, lockShard takes no lock and returns the error for the client.
 func (s *Service) lockShard(u fair.User, group string) (*shard, *kerr.Error) {
-	if len(group) > maxString { // too long for a record's key
+	if len(group) > maxStringBytes { // too long for a record's key
 		return nil, kerr.InvalidGroupID
 	}
 	return s.LockKey(u, group)

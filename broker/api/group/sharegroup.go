@@ -21,14 +21,13 @@ type shareGroup struct {
 
 	stored storedTopics // the partitions that have state at the share coordinators
 
-	// One operation on the share state runs at a time (sharestate.go). queued has the functions that start the others, oldest
-	// first.
-	operation shareOperation
-	queued    []func()
+	// One operation on the state at the share coordinators runs at a time (sharestate.go).
+	operation        shareOperation // the one that is running, or noOperation
+	queuedOperations []func()       // each starts an operation that is waiting; oldest first
 
 	// checkedEpoch is the group epoch at which the group last looked for partitions without state.
 	checkedEpoch int32
-	retryAtMs    int64 // when a failed initialization may be repeated; 0 after a success
+	retryAtMs    int64 // when a failed creation of that state may be repeated; 0 after a success
 }
 
 // shareMember is a member of a share group. target is its part of the latest target assignment, and assigned is what it
@@ -79,7 +78,9 @@ func (g *shareGroup) computeTarget(im *meta.Image) {
 	input := make([]assign.Member, len(members))
 	for i, m := range members {
 		input[i] = assign.Member{ID: m.id, Current: m.target}
-		if !isStandby(m) { // a standby of an exclusive group is given no topics, and so gets no partitions
+		// In an exclusive group only the oldest member consumes. The others are standbys, which are given no topics here, and so
+		// get no partitions.
+		if !isStandby(m) {
 			input[i].Topics = appendTopicIDs(nil, im, m.topics)
 		}
 	}
@@ -104,7 +105,7 @@ func (g *shareGroup) reconcile(m *shareMember) (changed bool) {
 
 // summary reports one of the two states that Kafka's share groups have.
 func (g *shareGroup) summary() summary {
-	sum := summary{state: Stable, protocolType: ShareType.String(), members: len(g.members)}
+	sum := summary{state: Stable, protocolType: ShareType.String(), memberCount: len(g.members)}
 	if len(g.members) == 0 {
 		sum.state = Empty
 	}
@@ -118,7 +119,7 @@ func (g *shareGroup) checkOffsetDelete() *kerr.Error        { return kerr.GroupI
 func (g *shareGroup) checkFetch(*string, int32) *kerr.Error { return nil }
 
 // retention reports whether the group may expire; see membership.retention. Only a group without share state may. The state
-// is the only record of what a queue has yet to deliver, so it stays until the group or the topic is deleted.
+// is the only record of which messages are yet to be delivered, so it stays until the group or the topic is deleted.
 func (g *shareGroup) retention() (fromMs int64, expires bool) {
 	const noStartTime = -1          // the group has no time of its own from which the retention counts
 	g.stored.dropDeleted(g.image()) // the state of a deleted topic must not keep the group
@@ -129,8 +130,8 @@ func (g *shareGroup) retention() (fromMs int64, expires bool) {
 func (g *shareGroup) stop(cause *kerr.Error) {
 	g.heartbeatGroup.stop(cause)
 	// The group is dead by now, so an operation that is started only answers its request with an error.
-	for _, start := range slices.Clone(g.queued) {
+	for _, start := range slices.Clone(g.queuedOperations) {
 		start()
 	}
-	g.queued = nil
+	g.queuedOperations = nil
 }

@@ -100,7 +100,7 @@ func (b *shareBench) want(member string, epoch, intervalMs int32, partitions ...
 // startMember makes "a" the only member, with both partitions.
 func (b *shareBench) startMember() int32 {
 	b.t.Helper()
-	epoch := b.want("a", 0, promptHeartbeatMs)
+	epoch := b.want("a", 0, shortHeartbeatIntervalMs)
 	b.answer(nil, nil)
 	return b.want("a", epoch, 5000, 0, 1)
 }
@@ -137,7 +137,7 @@ func (b *shareBench) deleteGroup(results ...*kerr.Error) int16 {
 func TestShareMembersGetTheirPartitionsPromptly(t *testing.T) {
 	b := newShareBench(t, nil)
 	a := b.startMember() // without any time passing
-	second := b.want("b", 0, promptHeartbeatMs)
+	second := b.want("b", 0, shortHeartbeatIntervalMs)
 	b.advance(time.Second) // the assignment interval
 	b.want("b", second, 5000, 1)
 	b.want("a", a, 5000, 0)
@@ -155,7 +155,7 @@ func TestShareStateIsNotInitializedAgainAfterAFailover(t *testing.T) {
 
 	b.growTopic("t", 3)
 	b.advance(time.Second)
-	epoch = b.want("a", epoch, promptHeartbeatMs, 0, 1)
+	epoch = b.want("a", epoch, shortHeartbeatIntervalMs, 0, 1)
 	b.answer(nil)
 	b.want("a", epoch, 5000, 0, 1, 2)
 	b.wantStartOffsets(-1, -1, 0)
@@ -163,10 +163,10 @@ func TestShareStateIsNotInitializedAgainAfterAFailover(t *testing.T) {
 
 func TestInterruptedShareInitializationIsRepeated(t *testing.T) {
 	b := newShareBench(t, nil)
-	epoch := b.want("a", 0, promptHeartbeatMs)
+	epoch := b.want("a", 0, shortHeartbeatIntervalMs)
 	b.failOver()
 	b.answer(nil, nil) // too late for the previous coordinator
-	b.want("a", epoch, promptHeartbeatMs)
+	b.want("a", epoch, shortHeartbeatIntervalMs)
 	b.answer(nil, kerr.CoordinatorNotAvailable)
 	b.want("a", epoch, 5000)
 	b.answer()
@@ -179,7 +179,7 @@ func TestInterruptedShareInitializationIsRepeated(t *testing.T) {
 
 func TestShareMemberCannotJoinDuringAReset(t *testing.T) {
 	b := newShareBench(t, nil)
-	b.want("a", 0, promptHeartbeatMs)
+	b.want("a", 0, shortHeartbeatIntervalMs)
 	b.beat("a", leaveEpoch)
 	altered := b.alter(7)
 	b.answer(nil, nil) // the initialization, for which the reset has waited

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// promptHeartbeatMs is the heartbeat interval of a member whose partitions are about to be ready. With the regular
-// interval, the first member of a group would be idle for five seconds.
-const promptHeartbeatMs = 100
+// shortHeartbeatIntervalMs is the heartbeat interval of a member whose partitions are about to be ready. With the
+// regular interval, the first member of a group would be idle for five seconds.
+const shortHeartbeatIntervalMs = 100
 
 // maxShareMemberIDBytes is the length of a UUID. A member with a longer ID could not open a share session.
 const maxShareMemberIDBytes = 36
@@ -29,7 +29,7 @@ func (s *Service) ShareGroupHeartbeat(c server.Client, req *kmsg.ShareGroupHeart
 	const noRebalanceTimeout = -1 // the share protocol has none
 	h := &heartbeat{
 		client: c, group: req.GroupID, memberID: req.MemberID, epoch: req.MemberEpoch,
-		rack: req.RackID, rebalanceMs: noRebalanceTimeout,
+		rack: req.RackID, rebalanceTimeoutMs: noRebalanceTimeout,
 	}
 	if r := s.checkShareHeartbeat(h, req.SubscribedTopicNames); r != nil {
 		done(r)
@@ -60,7 +60,8 @@ func (s *Service) checkShareHeartbeat(h *heartbeat, topics []string) *refusal {
 			return refuse(kerr.InvalidRequest, "A share group cannot read the view %s. Subscribe to its source and set the group config share.filter.", name)
 		}
 	}
-	const otherBytes = 0 // the subscription has only topic names, which must fit into the member's record
+	// The subscription must fit into the member's record.
+	const otherBytes = 0 // a share subscription consists of topic names only
 	return checkSubscription(topics, otherBytes)
 }
 
@@ -70,10 +71,10 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if h.epoch == leaveEpoch {
 		return g.leave(h, nil /* suspend */) // only static members are suspended, and share groups have none
 	}
-	if h.epoch == joinEpoch && g.operation == administering { // an administrator's change needs an empty group
+	if h.epoch == joinEpoch && g.operation == administering { // the group must stay empty while its offsets are changed
 		return refuse(kerr.CoordinatorLoadInProgress, "The offsets of the group are being changed.")
 	}
-	// Take the memory for the member and its subscription first, because the changes of admit below cannot be undone.
+	// Reserve the memory for the member and its subscription first. That may fail, and g.admit below cannot be undone.
 	r := g.reserve(h, topics, func(m *shareMember) int64 {
 		if topics == nil {
 			return 0
@@ -107,12 +108,13 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	resp.MemberEpoch = m.epoch
 	resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
 	// Ask for an early heartbeat if the member is about to get partitions: their state is being created, or a new target
-	// assignment is due. After a failure to create the state, the next attempt may fail too, so it does not count.
+	// assignment is due. If the last attempt to create the state has failed, the present one may fail too, so it is no
+	// reason for an early heartbeat.
 	lastAttemptFailed := g.retryAtMs != 0
 	awaitsState := g.operation == initializing && !lastAttemptFailed
 	awaitsTarget := g.assignmentEpoch < g.epoch && len(m.assigned) == 0
 	if awaitsState || awaitsTarget {
-		resp.HeartbeatIntervalMillis = min(resp.HeartbeatIntervalMillis, promptHeartbeatMs)
+		resp.HeartbeatIntervalMillis = min(resp.HeartbeatIntervalMillis, shortHeartbeatIntervalMs)
 	}
 	return nil
 }

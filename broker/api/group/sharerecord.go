@@ -15,8 +15,8 @@ import (
 // that have state at the share coordinators, which is the content of one of those records. A recordPart says which record
 // is meant; see heartbeatrecord.go.
 
-// encode appends the value of a record, without its version. m is nil for groupPart. The other parts are a member's
-// subscription, its target assignment and its current assignment.
+// encode appends the value of a record, without its version. For groupPart, m is nil. The other parts describe the member m:
+// its subscription (memberPart), its target assignment (targetPart) and its current assignment (currentPart).
 func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 	switch part {
 	case groupPart:
@@ -27,7 +27,8 @@ func (g *shareGroup) encode(b []byte, part recordPart, m *shareMember) []byte {
 		b = kbin.AppendCompactString(b, m.clientID)
 		b = kbin.AppendCompactString(b, m.clientHost)
 		b = appendArray(b, m.topics, kbin.AppendCompactString)
-		// The only tagged field is the member's rank, its place in the join order of an exclusive group.
+		// The only tagged field is the member's rank, which is its place in the join order. An exclusive group uses the
+		// rank to give every partition to its oldest member (exclusive.go).
 		return appendMemberTags(b, nil, m.rank)
 	case targetPart:
 		b = appendAssignment(b, m.target)
@@ -68,7 +69,8 @@ func (g *shareGroup) decode(r *kbin.Reader, part recordPart, m *shareMember) {
 	kmsg.SkipTags(r)
 }
 
-// replay applies one record during a load. The extraPart of a share group is its storedTopics.
+// replay applies one record while the coordinator loads __consumer_offsets. For a share group, the record extraPart holds
+// g.stored. All other records are handled as for any group with a heartbeat protocol.
 func (g *shareGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
@@ -81,13 +83,13 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 }
 
 // writeStored queues g.stored, as the ShareGroupStatePartitionMetadata record, for the group's next write. It first drops
-// the deleted topics, and clears storedTopic.marks for the topics that are no longer mirrored.
+// the deleted topics, and clears storedTopic.startMarks for the topics that are no longer mirrored.
 func (g *shareGroup) writeStored() {
 	im := g.image()
 	g.stored.dropDeleted(im)
 	for id, t := range g.stored {
 		if !isCopy(im.TopicByID(id)) { // not mirrored
-			t.marks = nil
+			t.startMarks = nil
 		}
 	}
 	const noMemberID = "" // the record belongs to the whole group
@@ -98,6 +100,7 @@ func (g *shareGroup) writeStored() {
 // created and removed after its state is deleted, so that a failover cannot leave state that nothing refers to.
 type storedTopics map[meta.ID]*storedTopic
 
+// storedTopic is the entry of one topic in storedTopics.
 type storedTopic struct {
 	name string
 	// initializing has the partitions whose state has been requested, and initialized those whose state is known to
@@ -105,9 +108,9 @@ type storedTopic struct {
 	initializing, initialized []int32
 	// deleting is set once the deletion of all the partitions' state has begun.
 	deleting bool
-	// marks says, by partition, whether the mirror or a local client last set the start offset (copyshare.go). It is
-	// kept only while the topic is mirrored.
-	marks map[int32]startMark
+	// startMarks is kept only while the topic is mirrored, which means copied from another cluster. It says, by partition,
+	// whether the mirror or a local client last set the group's start offset (copyshare.go).
+	startMarks map[int32]startMark
 }
 
 // leadingInitialized returns how many partitions, from 0 on and without a gap, have state. t may be nil.
@@ -118,8 +121,8 @@ func (t *storedTopic) leadingInitialized() (n int32) {
 	return n
 }
 
-// has reports whether a partition has state. t may be nil.
-func (t *storedTopic) has(partition int32) bool {
+// isInitialized reports whether a partition has state. t may be nil.
+func (t *storedTopic) isInitialized(partition int32) bool {
 	if t == nil {
 		return false
 	}
@@ -127,6 +130,7 @@ func (t *storedTopic) has(partition int32) bool {
 	return found
 }
 
+// ensure returns the entry of a topic, creating it if necessary.
 func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 	if s[id] == nil {
 		s[id] = &storedTopic{name: name}
@@ -134,19 +138,19 @@ func (s storedTopics) ensure(id meta.ID, name string) *storedTopic {
 	return s[id]
 }
 
-// begin lists partitions as initializing, before their state is set. A partition that is already initialized stays so.
-func (s storedTopics) begin(topic *meta.Topic, partitions []int32) {
+// markInitializing lists partitions as initializing, before their state is set. A partition that is already initialized stays so.
+func (s storedTopics) markInitializing(topic *meta.Topic, partitions []int32) {
 	t := s.ensure(topic.ID, topic.Name)
 	t.deleting = false
 	requested := sortedSet(append(t.initializing, partitions...))
-	t.initializing = slices.DeleteFunc(requested, t.has)
+	t.initializing = slices.DeleteFunc(requested, t.isInitialized)
 }
 
-// complete notes that partitions have state.
-func (s storedTopics) complete(id meta.ID, partitions []int32) {
+// markInitialized records that partitions have state, and so are no longer initializing.
+func (s storedTopics) markInitialized(id meta.ID, partitions []int32) {
 	if t := s[id]; t != nil { // nil if the topic was deleted meanwhile
 		t.initialized = sortedSet(append(t.initialized, partitions...))
-		t.initializing = slices.DeleteFunc(t.initializing, t.has)
+		t.initializing = slices.DeleteFunc(t.initializing, t.isInitialized)
 	}
 }
 
@@ -155,65 +159,65 @@ func (s storedTopics) dropDeleted(im *meta.Image) {
 	maps.DeleteFunc(s, func(id meta.ID, _ *storedTopic) bool { return im.TopicByID(id) == nil })
 }
 
-// storedBytes is an upper bound on the bytes that a topic takes in the record, where it can occur in two lists.
-func storedBytes(t *meta.Topic) int {
-	// An entry has the name and at most 24 bytes for the ID, the lengths and the tag count. A partition is in only one of
-	// the lists, as an int32.
+// maxStoredTopicBytes returns an upper bound on the bytes that a topic takes in the ShareGroupStatePartitionMetadata record.
+func maxStoredTopicBytes(t *meta.Topic) int {
+	// A topic can have an entry in two of the record's lists. Each entry has the name, and at most 24 bytes for the ID, the
+	// lengths and the tag count. A partition is in only one of the lists, as an int32.
 	n := 2*(24+len(t.Name)) + 4*len(t.Partitions)
-	if isCopy(t) { // a mirrored topic also has marks, in a tagged field with at most 16 bytes of framing
+	if isCopy(t) { // a mirrored topic also has start marks, in a tagged field with at most 16 bytes of framing
 		n += 16 + startMarkBytes*len(t.Partitions)
 	}
 	return n
 }
 
-// room returns how many bytes of further topics fit into the record.
-func (s storedTopics) room(im *meta.Image) int {
+// freeBytes returns how many bytes are left for further topics in the ShareGroupStatePartitionMetadata record.
+func (s storedTopics) freeBytes(im *meta.Image) int {
 	// Leave space for the longest possible group ID in the key, and 32 bytes for the versions and the lengths.
-	left := maxRecordBytes - maxString - 32
+	left := maxRecordBytes - maxStringBytes - 32
 	for id := range s {
 		if t := im.TopicByID(id); t != nil {
-			left -= storedBytes(t)
+			left -= maxStoredTopicBytes(t)
 		}
 	}
 	return left
 }
 
-// reserve reports whether the record has room for the partitions of t, and if so subtracts their size from *room. The
-// caller sets *room to the result of the method room before its first call. A topic that is already listed needs no room.
-func (s storedTopics) reserve(t *meta.Topic, room *int) bool {
+// reserve reports whether the partitions of t fit into *bytesLeft, and if so subtracts their size from it. The caller
+// initializes *bytesLeft with s.freeBytes. A topic that is already listed needs no further bytes.
+func (s storedTopics) reserve(t *meta.Topic, bytesLeft *int) bool {
 	need := 0
 	if s[t.ID] == nil {
-		need = storedBytes(t)
+		need = maxStoredTopicBytes(t)
 	}
-	if need > *room {
+	if need > *bytesLeft {
 		return false
 	}
-	*room -= need
+	*bytesLeft -= need
 	return true
 }
 
-// ids returns, in order, the topics that match.
-func (s storedTopics) ids(match func(*storedTopic) bool) []meta.ID {
+// sortedIDs returns the IDs of the topics for which match is true, in ascending order.
+func (s storedTopics) sortedIDs(match func(*storedTopic) bool) []meta.ID {
 	ids := slices.DeleteFunc(slices.Collect(maps.Keys(s)), func(id meta.ID) bool { return !match(s[id]) })
 	slices.SortFunc(ids, func(x, y meta.ID) int { return bytes.Compare(x[:], y[:]) })
 	return ids
 }
 
 // encode appends three arrays of topics: those with initializing partitions, those with initialized partitions, and those
-// that are being deleted. The marks are a tagged field of the entries in the second array.
+// that are being deleted. The start marks are a tagged field of the entries in the second array.
 func (s storedTopics) encode(b []byte) []byte {
 	appendTopic := func(b []byte, id meta.ID) []byte { return kbin.AppendCompactString(kbin.AppendUuid(b, id), s[id].name) }
-	initializing := s.ids(func(t *storedTopic) bool { return len(t.initializing) > 0 })
+	initializing := s.sortedIDs(func(t *storedTopic) bool { return len(t.initializing) > 0 })
 	b = appendArray(b, initializing, func(b []byte, id meta.ID) []byte {
 		b = appendArray(appendTopic(b, id), s[id].initializing, kbin.AppendInt32)
 		return append(b, noTags)
 	})
-	initialized := s.ids(func(t *storedTopic) bool { return len(t.initialized) > 0 })
+	initialized := s.sortedIDs(func(t *storedTopic) bool { return len(t.initialized) > 0 })
 	b = appendArray(b, initialized, func(b []byte, id meta.ID) []byte {
 		b = appendArray(appendTopic(b, id), s[id].initialized, kbin.AppendInt32)
 		return s[id].appendMarks(b)
 	})
-	deleting := s.ids(func(t *storedTopic) bool { return t.deleting })
+	deleting := s.sortedIDs(func(t *storedTopic) bool { return t.deleting })
 	b = appendArray(b, deleting, func(b []byte, id meta.ID) []byte {
 		return append(appendTopic(b, id), noTags)
 	})

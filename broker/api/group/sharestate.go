@@ -16,7 +16,7 @@ import (
 
 // The positions of a share group, its share state, are stored by the share coordinators, which may be on other brokers.
 // This file creates, replaces and deletes that state. The group lists the partitions that may have state in g.stored,
-// which is a record of its own. An operation has three steps:
+// which it writes to __consumer_offsets as a separate record. An operation has three steps:
 //
 //  1. Write the list, with every partition that the operation may give state.
 //  2. Call the share coordinators, once for each partition and without the shard's lock.
@@ -47,11 +47,11 @@ const (
 // initializeBackoff is how long a group waits after a failed initialization.
 const initializeBackoff = time.Second
 
-// stateCall is the part of an operation that concerns one partition.
+// stateCall is one call to a share coordinator: the part of an operation that concerns one partition.
 type stateCall struct {
 	key         sharestate.Key
-	startOffset int64
-	err         *kerr.Error
+	startOffset int64       // the start offset to set, or sharestate.NoOffset
+	err         *kerr.Error // the result of the call
 }
 
 // topicCalls holds the calls for the partitions of one topic.
@@ -66,8 +66,9 @@ func (t *topicCalls) add(group string, partition int32, startOffset int64) *stat
 	return c
 }
 
-// succeeded returns the partitions whose calls have not failed. Before the calls are made, that is all partitions of t.
-func (t *topicCalls) succeeded() (partitions []int32) {
+// partitionsWithoutError returns the partitions whose calls have not failed. Before the calls are made, that is all
+// partitions of t.
+func (t *topicCalls) partitionsWithoutError() (partitions []int32) {
 	for _, c := range t.calls {
 		if c.err == nil {
 			partitions = append(partitions, c.key.Partition)
@@ -101,8 +102,10 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 			if g.dead {
 				err = kerr.NotCoordinator
 			}
+			// A queue is a topic that deletes the records that its groups have consumed. If a topic is a queue of this group,
+			// its leaders must learn that the group's position may have changed.
 			for _, t := range topics {
-				g.moved(t.topic.Name) // tells the leaders of a queue that the group's position may have changed
+				g.noteMove(t.topic.Name)
 			}
 			done(err)
 		})
@@ -119,18 +122,19 @@ func (g *shareGroup) callShareState(topics []*topicCalls, call func(*stateCall, 
 }
 
 // setState creates or replaces the state of partitions. It uses the group epoch as the state epoch, the version with which
-// a share coordinator fences older requests. After a success, the caller must call storedTopics.complete.
+// a share coordinator fences older requests. After a success, the caller must call storedTopics.markInitialized.
 func (g *shareGroup) setState(topics []*topicCalls, done func(*kerr.Error)) {
 	for _, t := range topics {
-		g.stored.begin(t.topic, t.succeeded())
-		g.markLocal(t) // in a mirrored topic, notes that the start offsets do not come from the mirror
+		g.stored.markInitializing(t.topic, t.partitionsWithoutError())
+		// If a mirror copies the topic from another cluster, note that these start offsets do not come from the mirror.
+		g.markLocal(t)
 	}
 	g.callInitialize(topics, g.epoch, done)
 }
 
 // callInitialize has the share coordinators create or replace the state of partitions. They refuse with
-// FENCED_STATE_EPOCH if the existing state has a higher state epoch than epoch. The state is charged to the group's
-// owner.
+// FENCED_STATE_EPOCH if the existing state has a higher state epoch than epoch. The memory of the state is charged to
+// the group's owner, who is the user that is charged for the group's own memory.
 func (g *shareGroup) callInitialize(topics []*topicCalls, epoch int32, done func(*kerr.Error)) {
 	owner := g.usage.bytes.User
 	g.callShareState(topics, func(c *stateCall, done func(*kerr.Error)) {
@@ -180,7 +184,7 @@ func (g *shareGroup) confirmCoordinator(done func(*kerr.Error)) {
 }
 
 // initializeSubscribed starts to create the state of the subscribed partitions that have none. Each heartbeat calls it.
-// It looks once in each group epoch.
+// It looks for such partitions once in each group epoch.
 func (g *shareGroup) initializeSubscribed() {
 	if g.checkedEpoch == g.epoch {
 		return
@@ -189,22 +193,21 @@ func (g *shareGroup) initializeSubscribed() {
 		return // a heartbeat after the operation, or after the backoff, looks again
 	}
 	g.checkedEpoch = g.epoch // a change of subscriptions or topics raises the epoch
-	if topics := g.uninitialized(maps.Keys(g.topics)); len(topics) > 0 {
+	if topics := g.planInitialization(maps.Keys(g.topics)); len(topics) > 0 {
 		g.operation = initializing
-		g.setState(topics, func(err *kerr.Error) { g.initialized(topics, err) })
+		g.setState(topics, func(err *kerr.Error) { g.finishInitialization(topics, err) })
 	}
 }
 
-// uninitialized returns the calls that create state for the partitions of the named topics that have none, and charges
-// the group for their memory. It leaves out a topic that exceeds the memory limit or does not fit into the record of
-// g.stored.
+// planInitialization returns the calls that create the missing state of the named topics' partitions, and charges the
+// group for their memory. It leaves out a topic that exceeds the memory limit or does not fit into the record of g.stored.
 //
 // A topic that is new to the group starts at NoOffset, which lets each partition's leader choose by
 // share.auto.offset.reset. As in Kafka, a partition that was added to a topic later starts at offset 0, so that the group
 // misses none of its records.
-func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls) {
+func (g *shareGroup) planInitialization(names iter.Seq[string]) (topics []*topicCalls) {
 	im := g.image()
-	room := g.stored.room(im)
+	freeBytes := g.stored.freeBytes(im)
 	for name := range names {
 		topic := im.Topic(name)
 		if topic == nil {
@@ -217,18 +220,18 @@ func (g *shareGroup) uninitialized(names iter.Seq[string]) (topics []*topicCalls
 		}
 		t := &topicCalls{topic: topic}
 		for p := range int32(len(topic.Partitions)) {
-			if !stored.has(p) {
+			if !stored.isInitialized(p) {
 				t.add(g.id, p, startOffset)
 			}
 		}
 		if len(t.calls) == 0 {
 			continue // all partitions have state
 		}
-		if charged := g.growAsOwner(g.newStatesBytes(topic)); !charged { // the group's owner is at the memory limit
+		if charged := g.growAsOwner(g.newShareStateBytes(topic)); !charged { // the group's owner is at the memory limit
 			g.retryInitializationLater()
 			continue
 		}
-		if fits := g.stored.reserve(topic, &room); !fits {
+		if fits := g.stored.reserve(topic, &freeBytes); !fits {
 			g.sh.svc.log.Warn("not assigning a topic because the share group has too many partitions",
 				"group", coordinator.TruncateForLog(g.id), "topic", name)
 			continue
@@ -244,12 +247,12 @@ func (g *shareGroup) retryInitializationLater() {
 	g.retryAtMs = g.sh.svc.opts.Now().Add(initializeBackoff).UnixMilli()
 }
 
-// initialized is called with the result of setState, and ends an initialization.
+// finishInitialization is called with the result of setState, and ends the operation.
 //
 // It lists the partitions of a topic as initialized only if all of the topic's calls have succeeded. Suppose that it listed
 // partition 0 of a new topic after the call for partition 1 had failed. The next attempt would take partition 1 for one that
 // was added later, and start it at offset 0 instead of NoOffset.
-func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
+func (g *shareGroup) finishInitialization(topics []*topicCalls, err *kerr.Error) {
 	if g.dead {
 		return // endOperation is not needed, because shareGroup.stop has failed the queued operations
 	}
@@ -266,7 +269,7 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 		}
 		failure = cmp.Or(failure, t.err())
 		if err == nil && t.err() == nil {
-			g.stored.complete(t.topic.ID, t.succeeded())
+			g.stored.markInitialized(t.topic.ID, t.partitionsWithoutError())
 			partitions += len(t.calls)
 		}
 	}
@@ -296,9 +299,9 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 // endOperation ends the running operation and starts the queued ones, until one of them is running.
 func (g *shareGroup) endOperation() {
 	g.operation = noOperation
-	for len(g.queued) > 0 && g.operation == noOperation {
-		start := g.queued[0]
-		g.queued = g.queued[1:]
+	for len(g.queuedOperations) > 0 && g.operation == noOperation {
+		start := g.queuedOperations[0]
+		g.queuedOperations = g.queuedOperations[1:]
 		start()
 	}
 }
@@ -313,7 +316,7 @@ func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refus
 	case len(g.members) > 0:
 		answer(refuse(kerr.NonEmptyGroup, "The group is not empty."))
 	case g.operation != noOperation:
-		g.queued = append(g.queued, func() { g.administer(op, done) })
+		g.queuedOperations = append(g.queuedOperations, func() { g.administer(op, done) })
 	default:
 		g.operation = administering
 		op(func(err *kerr.Error) {

@@ -10,7 +10,7 @@ const (
 	Stable
 	Dead
 
-	// The heartbeat protocols have these states besides Empty and Stable.
+	// The heartbeat protocols (consumer, share and streams) have these states besides Empty and Stable.
 	Assigning   // the target assignment is older than the group epoch
 	Reconciling // members have yet to reach the target assignment
 	NotReady    // the topics of a streams group are missing or unsuitable

@@ -11,14 +11,14 @@ import (
 type Stats struct {
 	Groups       map[State]int        // by state; every state but Dead has an entry
 	Types        [StreamsType + 1]int // groups by Type
-	Assignments  int64                // target assignments computed since the start
+	Assignments  int64                // target assignments computed since the Service started
 	Bytes        int64                // memory of all groups, as group.coordinator.max.bytes counts it
-	Promotions   int64                // standbys that have become the exclusive consumer since the start
+	Promotions   int64                // times that a standby has taken over in an exclusive group, which has one active member
 	Members      int                  // members of all groups
 	Pending      int                  // member IDs that were handed out and not yet used to join
 	Offsets      int                  // committed offsets
-	Transactions int                  // open transactions with pending offsets, counted once for each partition of the offsets topic
-	Partitions   int                  // partitions of the offsets topic that are being served
+	Transactions int                  // open transactions with pending offsets; one counts in each offsets partition that it wrote to
+	Partitions   int                  // offsets partitions (of __consumer_offsets) that this coordinator serves
 }
 
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
@@ -26,35 +26,36 @@ func (s *Service) Stats() Stats {
 	st := Stats{Groups: map[State]int{
 		Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0,
 	}}
-	st.Bytes = s.bytes.Total()
-	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
+	st.Bytes = s.memoryLedger.Total()
+	st.Assignments = s.assignmentCount.Load()
+	st.Promotions = s.promotionCount.Load()
 	for sh := range s.EachLocked {
 		if sh.State() == coordinator.Active {
 			st.Partitions++
 			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
-				sum := g.membership.summary()
-				// A redrive group is not counted as a group, because it has no consumers. It only records which dead letters
-				// of a queue have been sent back or discarded.
+				summary := g.membership.summary()
+				// A redrive sends the dead letters of a queue back to the queue, and stores its progress as the offsets of a
+				// redrive group. Such a group has no consumers, so it is not counted as a group.
 				if !naming.IsRedriveGroup(g.id) {
-					st.Groups[sum.state]++
+					st.Groups[summary.state]++
 					st.Types[g.membership.kind()]++
 				}
 				st.Offsets += g.offsetCount()
-				st.Members += sum.members
-				st.Pending += sum.pending
+				st.Members += summary.memberCount
+				st.Pending += summary.pendingMemberCount
 			}
 		}
 	}
 	return st
 }
 
-// emitOffsets reads the metric group_offset. It calls emit for every committed offset, with the labels group, topic and
+// emitOffsets produces the samples of the metric group_offset. It calls emit for every committed offset, with the labels group, topic and
 // partition. It copies the offsets of one shard at a time, so that no lock is held while emit runs.
 func (s *Service) emitOffsets(emit func(float64, ...string)) {
 	type row struct {
 		group     string
-		at        topicPartition
+		tp        topicPartition
 		committed int64
 	}
 	var rows []row
@@ -70,7 +71,7 @@ func (s *Service) emitOffsets(emit func(float64, ...string)) {
 		}
 		sh.Unlock()
 		for _, r := range rows {
-			emit(float64(r.committed), r.group, r.at.topic, strconv.Itoa(int(r.at.partition)))
+			emit(float64(r.committed), r.group, r.tp.topic, strconv.Itoa(int(r.tp.partition)))
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// descriptionNotStored is the TopologyDescriptionStatus of every response that is asked for a topology description. Millrace
-// stores no such descriptions.
+// descriptionNotStored is the TopologyDescriptionStatus with which Millrace answers every request for a topology
+// description, because it stores no such descriptions.
 const descriptionNotStored = 1
 
 // StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
@@ -20,16 +20,16 @@ func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDe
 	resp.Groups = describeEach(c, req.Groups, func(name string) kmsg.StreamsGroupDescribeResponseGroup {
 		out := kmsg.NewStreamsGroupDescribeResponseGroup()
 		out.Group = name
-		r := describeAs(s, name, StreamsType, func(g *streamsGroup) { g.describe(req, &out) })
-		if r != nil { // a refusal, and describe was not called
-			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		refused := describeAs(s, name, StreamsType, func(g *streamsGroup) { g.describe(req, &out) })
+		if refused != nil { // describe was not called
+			out.ErrorCode, out.ErrorMessage = refused.err.Code, refused.message
 		}
 		return out
 	})
 	return resp
 }
 
-// describe fills in the group's state, topology and members. The caller must hold the lock.
+// describe fills in the group's state, topology and members. The caller must hold the shard's lock.
 func (g *streamsGroup) describe(req *kmsg.StreamsGroupDescribeRequest, out *kmsg.StreamsGroupDescribeResponseGroup) {
 	out.State = g.summary().state.String()
 	out.Epoch, out.AssignmentEpoch = g.epoch, g.assignmentEpoch

@@ -26,9 +26,9 @@ type streamsGroup struct {
 	topology      *streams.Topology // from the first member; it stays until the group is deleted
 	topologyBytes int64             // estimated memory of the topology
 	layout        *streams.Layout   // cached by currentLayout
-	layoutAt      int64             // version of the image for which layout was last checked
+	layoutVersion int64             // version of the metadata image for which layout was last checked
 	holders       streams.Holders   // the members that may be running each task
-	creation      topicCreation     // of the topology's missing internal topics
+	creation      topicCreation     // the state of creating the topology's missing internal topics
 
 	// These two fields are stored with the group epoch, and a change of either raises the group epoch.
 	validatedEpoch int32 // the topology's epoch if the layout has no problem, and otherwise notValidated
@@ -36,11 +36,11 @@ type streamsGroup struct {
 
 	// The remaining fields are lost in a failover.
 	delayedUntil time.Time     // end of the initial rebalance delay
-	shutdownBy   string        // the member that asked to shut down the application, until the group is empty
+	shutdownBy   string        // the member that asked to shut down the application; cleared when the group is empty
 	endpoints    endpointTable // which instance of the application serves which partitions
 }
 
-// notValidated stands in for a topology epoch that is not known to be valid. It is below every real one.
+// notValidated stands in for a topology epoch that is not known to be valid. It is below every real epoch.
 const notValidated = -1
 
 // assignorSettings holds the group configs whose change starts a rebalance, in the form in which they are stored.
@@ -53,7 +53,7 @@ func assignorSettingsOf(c *config.StreamsGroup) assignorSettings {
 type streamsMember struct {
 	heartbeatMember
 	streams.Member
-	partitions *streams.EndpointPartitions // the member's entry in the endpointTable; nil if it has to be computed
+	endpointEntry *streams.EndpointPartitions // the member's entry in the endpointTable; nil if it has to be computed
 }
 
 // endpointTable tells the members which instance to ask in an interactive query. A member reports the epoch of the
@@ -81,8 +81,8 @@ func (g *streamsGroup) newMember() *streamsMember {
 	return m
 }
 
-// setTopology replaces the topology, and watches its topics, so that a change to one of them raises the group epoch. t
-// may be nil.
+// setTopology replaces the topology, and watches its topics, so that a change to one of them raises the group epoch. A nil
+// topology removes the current one.
 func (g *streamsGroup) setTopology(t *streams.Topology) {
 	if g.topology != nil {
 		g.watch(g.topology.Topics(), -1) // stop watching the old topics
@@ -99,12 +99,12 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 // currentLayout returns the topology applied to the topics of im. The group must have a topology.
 // The layout is computed again only if the partition count of one of its topics has changed.
 func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
-	count := func(name string) (int32, bool) {
+	partitionsOf := func(name string) (count int32, exists bool) {
 		return int32(partitionCount(im, name)), im.Topic(name) != nil
 	}
-	outdated := g.layout != nil && g.layoutAt != im.Version && g.layout.Outdated(count)
+	outdated := g.layout != nil && g.layoutVersion != im.Version && g.layout.Outdated(partitionsOf)
 	if g.layout == nil || outdated {
-		g.layout = g.topology.Configure(count)
+		g.layout = g.topology.Configure(partitionsOf)
 		if p := g.layout.Problem; p != nil {
 			g.logInfo("the topics of a streams group are not ready", "reason", p.StatusDetail)
 		}
@@ -112,7 +112,7 @@ func (g *streamsGroup) currentLayout(im *meta.Image) *streams.Layout {
 			g.endpointChanged(m)
 		}
 	}
-	g.layoutAt = im.Version
+	g.layoutVersion = im.Version
 	return g.layout
 }
 
@@ -169,9 +169,9 @@ func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed
 	if changed {
 		g.endpointChanged(m)
 	}
-	// advance sets the member's epoch and state, and has its record written.
+	// g.advance sets the member's epoch and state, and has its record written.
 	switch progress {
-	case streams.StillRevoking: // nothing changes
+	case streams.StillRevoking: // the member has yet to give up the tasks that an earlier response took away
 	case streams.Revoking: // the member keeps its epoch until it has given up tasks
 		g.advance(m, m.epoch, memberUnrevoked)
 	case streams.Waiting: // the member waits for tasks that others hold
@@ -187,7 +187,7 @@ func (g *streamsGroup) reconcile(m *streamsMember, owned streams.Lists) (changed
 
 // endpointChanged notes that the member's entry in the endpoint table, if it has one, is out of date.
 func (g *streamsGroup) endpointChanged(m *streamsMember) {
-	m.partitions = nil
+	m.endpointEntry = nil
 	g.endpoints.stale = g.endpoints.stale || m.Endpoint != nil
 }
 
@@ -201,10 +201,10 @@ func (g *streamsGroup) refreshEndpoints() bool {
 		if m.Endpoint == nil {
 			continue
 		}
-		if m.partitions == nil {
-			m.partitions = new(g.layout.PartitionsAt(*m.Endpoint, m.Assigned()))
+		if m.endpointEntry == nil {
+			m.endpointEntry = new(g.layout.PartitionsAt(*m.Endpoint, m.Assigned()))
 		}
-		entries = append(entries, *m.partitions)
+		entries = append(entries, *m.endpointEntry)
 	}
 	g.endpoints.entries = entries
 	g.endpoints.stale = false
@@ -254,7 +254,7 @@ func (g *streamsGroup) checkCommit(c *commit) *kerr.Error {
 	})
 }
 
-// resume starts the timers after a load, and gives the endpoint table a random epoch.
+// resume starts the timers after the group has been loaded from the log, and gives the endpoint table a random epoch.
 //
 // The table is not stored, but the members still have the previous coordinator's table and report its epoch. If the epoch
 // restarted at 0, it could soon equal the reported one, and those members would not get the new table.

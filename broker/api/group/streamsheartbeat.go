@@ -25,10 +25,10 @@ const (
 // streamsHeartbeat is one StreamsGroupHeartbeat request and its response.
 type streamsHeartbeat struct {
 	heartbeat
-	req      *kmsg.StreamsGroupHeartbeatRequest
-	resp     *kmsg.StreamsGroupHeartbeatResponse
-	topology *streams.Topology // nil unless the member joins
-	encoded  []byte            // the topology as a record value
+	req             *kmsg.StreamsGroupHeartbeatRequest
+	resp            *kmsg.StreamsGroupHeartbeatResponse
+	topology        *streams.Topology // nil unless the member joins
+	encodedTopology []byte            // the topology as a record value
 }
 
 // StreamsGroupHeartbeat handles the StreamsGroupHeartbeat request (key 88, versions 0-1). It calls reply once, when the
@@ -41,7 +41,7 @@ func (s *Service) StreamsGroupHeartbeat(c server.Client, req *kmsg.StreamsGroupH
 	}
 	h := &streamsHeartbeat{req: req, resp: newResponse(), heartbeat: heartbeat{
 		client: c, group: req.Group, memberID: req.MemberID, epoch: req.MemberEpoch,
-		instance: req.InstanceID, rack: req.RackID, rebalanceMs: req.RebalanceTimeoutMillis,
+		instance: req.InstanceID, rack: req.RackID, rebalanceTimeoutMs: req.RebalanceTimeoutMillis,
 	}}
 	done := func(r *refusal) {
 		if r != nil {
@@ -59,7 +59,8 @@ func (s *Service) StreamsGroupHeartbeat(c server.Client, req *kmsg.StreamsGroupH
 	}
 }
 
-// validateStreams checks the request without looking at the group. If the member joins, it sets h.topology and h.encoded.
+// validateStreams checks the request without looking at the group. If the member joins, it sets h.topology
+// and h.encodedTopology.
 func (h *streamsHeartbeat) validateStreams() *refusal {
 	if r := h.validate(); r != nil {
 		return r
@@ -85,7 +86,7 @@ func (h *streamsHeartbeat) validateStreams() *refusal {
 func (h *streamsHeartbeat) validateJoining() *refusal {
 	req := h.req
 	switch {
-	case h.rebalanceMs < 0:
+	case h.rebalanceTimeoutMs < 0:
 		return refuse(kerr.InvalidRequest, "A joining member must send RebalanceTimeoutMs.")
 	case req.ActiveTasks == nil || len(req.ActiveTasks)+len(req.StandbyTasks)+len(req.WarmupTasks) > 0:
 		return refuse(kerr.InvalidRequest, "A joining member must send empty lists of tasks.")
@@ -93,8 +94,8 @@ func (h *streamsHeartbeat) validateJoining() *refusal {
 		return refuse(kerr.InvalidRequest, "Streams groups do not support regular expressions for source topics.")
 	}
 	h.topology = streams.NewTopology(req.Topology.Epoch, req.Topology.Subtopologies)
-	h.encoded = appendTopology(newValue(), h.topology)
-	if len(h.encoded) > maxTopologyBytes {
+	h.encodedTopology = appendTopology(newValue(), h.topology)
+	if len(h.encodedTopology) > maxTopologyBytes {
 		return refuse(kerr.StreamsInvalidTopology, "The topology is larger than %d bytes.", maxTopologyBytes)
 	}
 	for _, name := range h.topology.Names() {
@@ -136,7 +137,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		return g.leave(&h.heartbeat, func(m *streamsMember) { g.holders.Suspend(&m.Member) })
 	}
 	im := g.image()
-	owned := streams.OwnedBy(h.req)
+	owned := streams.OwnedBy(h.req) // the tasks that the member says it runs
 	firstMember := len(g.members) == 0
 
 	// Check the request, reserve its memory, and find or add the member. Nothing may refuse the heartbeat after admit.
@@ -144,7 +145,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		return r
 	}
 	// reserve gets no subscribed topics, because a streams member does not subscribe.
-	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growth(m, h) })
+	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growthBytes(m, h) })
 	if r != nil {
 		return r
 	}
@@ -160,7 +161,7 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if g.topology == nil {
 		g.setTopology(h.topology)
 		const noMemberID = ""
-		g.write(g.record(extraPart, noMemberID, h.encoded)) // the topology's record
+		g.write(g.record(extraPart, noMemberID, h.encodedTopology)) // the topology's record
 	}
 	if firstMember {
 		g.delayedUntil = g.sh.svc.opts.Now().Add(conf.InitialRebalanceDelay)
@@ -176,9 +177,9 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		tasks := m.Assigned().Describe()
 		h.resp.ActiveTasks, h.resp.StandbyTasks, h.resp.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
-	// The endpoint table tells the members where to send interactive queries. A member gets it when it joins, and when
-	// its copy has another epoch. The epoch rises with each change, except when the first member joins and nobody has a
-	// copy yet.
+	// The endpoint table tells the members where to send interactive queries. The table has an epoch of its own, which rises
+	// with each change, except when the first member joins and nobody has a copy yet. A member gets the table when it joins,
+	// and when its copy has another epoch.
 	endpointsChanged := g.refreshEndpoints()
 	if endpointsChanged && !firstMember {
 		g.endpoints.epoch++
@@ -191,14 +192,14 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
 	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
 	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
-	// Report the conditions of the group. Unlike an error, a status leaves the member in the group. Each is nil if it does not
-	// apply.
+	// Report the conditions of the group. Unlike an error, a status leaves the member in the group. A status that does not
+	// apply is nil.
 	statuses := []*streams.Status{
-		g.staleTopology(m),
+		g.staleTopologyStatus(m),
 		delayStatus,
 		g.topicProblem(h.client), // also starts to create missing internal topics
-		g.shutdownRequest(),
-		missingTags(h.req, m, conf),
+		g.shutdownStatus(),
+		missingTagsStatus(h.req, m, conf),
 	}
 	for _, status := range statuses {
 		if status != nil {
@@ -214,7 +215,7 @@ func (g *streamsGroup) checkAgainstTopology(im *meta.Image, h *streamsHeartbeat)
 	// Such a member may join, and gets the status StaleTopology.
 	if h.topology != nil {
 		mustMatch := g.topology != nil && h.topology.Epoch >= g.topology.Epoch
-		if mustMatch && !bytes.Equal(h.encoded, appendTopology(newValue(), g.topology)) {
+		if mustMatch && !bytes.Equal(h.encodedTopology, appendTopology(newValue(), g.topology)) {
 			return refuse(kerr.InvalidRequest, "The group has a different topology. Streams groups do not support topology updates.")
 		}
 		return nil
@@ -224,7 +225,7 @@ func (g *streamsGroup) checkAgainstTopology(im *meta.Image, h *streamsHeartbeat)
 	if r != nil {
 		return r
 	}
-	if g.topology == nil { // the load could not read the topology's record
+	if g.topology == nil { // the topology's record was unreadable when the coordinator loaded the group
 		return refuse(kerr.FencedMemberEpoch, "The coordinator has no topology. The member must rejoin.")
 	}
 	if err := g.currentLayout(im).CheckOwned(&m.Member, streams.OwnedBy(h.req)); err != nil {
@@ -240,12 +241,12 @@ func (g *streamsGroup) updateInstance(m *streamsMember, req *kmsg.StreamsGroupHe
 	m.EndOffsets = g.topology.UpdatedOffsets(m.EndOffsets, req.TaskEndOffsets)
 	next := m.Updated(req)
 	if !next.SameForAssignor(m.Instance) { // a new member always differs, because its topology epoch is not set yet
-		g.invalidate() // raises the group epoch at the next refresh
-		g.markMember(m, memberPart)
+		g.invalidate()              // raises the group epoch at the next refresh
+		g.markMember(m, memberPart) // the member's record must be written again
 	}
 	if !next.SameEndpoint(m.Instance) {
-		// Have the endpoint table built again. m.partitions caches the member's entry in that table.
-		m.partitions = nil
+		// Have the endpoint table built again. m.endpointEntry caches the member's entry in that table.
+		m.endpointEntry = nil
 		g.endpoints.stale = true
 		g.markMember(m, memberPart)
 	}
@@ -261,23 +262,25 @@ func (g *streamsGroup) noteShutdown(h *streamsHeartbeat) {
 	}
 }
 
-func (g *streamsGroup) shutdownRequest() *streams.Status {
+// shutdownStatus returns the status ShutdownApplication if a member has asked for the shutdown, and otherwise nil.
+func (g *streamsGroup) shutdownStatus() *streams.Status {
 	if g.shutdownBy == "" {
 		return nil
 	}
 	return streams.NewStatus(streams.ShutdownApplication, "Member %s had a fatal error and asked to shut down the application.", g.shutdownBy)
 }
 
-func (g *streamsGroup) staleTopology(m *streamsMember) *streams.Status {
+// staleTopologyStatus returns the status StaleTopology if the member's topology is older than the group's, and otherwise nil.
+func (g *streamsGroup) staleTopologyStatus(m *streamsMember) *streams.Status {
 	if m.TopologyEpoch >= g.topology.Epoch {
 		return nil
 	}
 	return streams.NewStatus(streams.StaleTopology, "The member has topology epoch %d, and the group has %d.", m.TopologyEpoch, g.topology.Epoch)
 }
 
-// missingTags returns a status if the member lacks client tags that the group's config lists for rack-aware assignment.
+// missingTagsStatus returns a status if the member lacks client tags that the group's config lists for rack-aware assignment.
 // Version 0 of the heartbeat does not have that status.
-func missingTags(req *kmsg.StreamsGroupHeartbeatRequest, m *streamsMember, conf *config.StreamsGroup) *streams.Status {
+func missingTagsStatus(req *kmsg.StreamsGroupHeartbeatRequest, m *streamsMember, conf *config.StreamsGroup) *streams.Status {
 	missing := slices.DeleteFunc(slices.Clone(conf.RackAwareTags), func(key string) bool { _, ok := m.Tags[key]; return ok })
 	if len(missing) == 0 || req.Version < 1 {
 		return nil

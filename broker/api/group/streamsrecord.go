@@ -75,7 +75,7 @@ func (g *streamsGroup) decode(r *kbin.Reader, part recordPart, m *streamsMember)
 	}
 	switch part {
 	case memberPart:
-		g.setInstance(m, r.CompactNullableString())
+		g.setInstance(m, r.CompactNullableString()) // group.instance.id; not related to m.Instance
 		m.rack = r.CompactNullableString()
 		m.clientID, m.clientHost = r.CompactString(), r.CompactString()
 		m.rebalanceMs = r.Int32()
@@ -116,8 +116,8 @@ func (g *streamsGroup) replay(k recordKey, value []byte) error {
 	return nil
 }
 
-// appendGroup appends the group epoch and the metadata hash, followed by the validated epoch and the assignor's settings
-// as tagged fields.
+// appendGroup appends the group epoch and the metadata hash, followed by two tagged fields: the epoch of the topology if it has
+// passed validation (otherwise notValidated), and the assignor's settings.
 func (g *streamsGroup) appendGroup(b []byte) []byte {
 	settings := map[string]string{standbyReplicasKey: g.settings.standbyReplicas}
 	if g.settings.rackAwareTags != "" {
@@ -151,6 +151,7 @@ func (g *streamsGroup) readGroup(r *kbin.Reader) {
 	}
 }
 
+// appendInstance appends what a member has declared about its application instance.
 func appendInstance(b []byte, in streams.Instance) []byte {
 	const null, present = -1, 1 // the first byte of a nullable struct
 	b = kbin.AppendInt32(b, in.TopologyEpoch)
@@ -213,7 +214,7 @@ func appendTasks(b []byte, tasks streams.Tasks, withEpochs bool) []byte {
 			epochs := appendArray(nil, ids.Partitions, func(b []byte, p int32) []byte {
 				return kbin.AppendInt32(b, tasks[streams.Task{Subtopology: ids.SubtopologyID, Partition: p}].Epoch)
 			})
-			return appendTag(b, epochs)
+			return appendTagZero(b, epochs)
 		})
 	}
 	return b
@@ -224,8 +225,9 @@ func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
 	tasks := streams.Tasks{}
 	for role := range streams.NumRoles {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-			subtopology, partitions := r.CompactString(), readArray(r, (*kbin.Reader).Int32)
-			epochs := readArray(readTag(r), (*kbin.Reader).Int32) // empty if the entry has no tagged field
+			subtopology := r.CompactString()
+			partitions := readArray(r, (*kbin.Reader).Int32)
+			epochs := readArray(readTagZero(r), (*kbin.Reader).Int32) // empty if the entry has no tagged field
 			for i, p := range partitions {
 				grant := streams.Grant{Role: role}
 				if i < len(epochs) {
@@ -240,6 +242,7 @@ func readTasks(r *kbin.Reader, defaultEpoch int32) streams.Tasks {
 	return tasks
 }
 
+// appendTopology appends the value of the extraPart record, without its version.
 func appendTopology(b []byte, t *streams.Topology) []byte {
 	b = kbin.AppendInt32(b, t.Epoch)
 	b = appendArray(b, t.Subtopologies, func(b []byte, s streams.Subtopology) []byte {

@@ -32,7 +32,7 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 		}
 	}
 	g := sh.groups["g"].membership.(*streamsGroup)
-	m := g.static["i"]
+	m := g.staticMembers["i"]
 	since, _ := m.ActiveSince(streams.Task{Subtopology: "0", Partition: 1})
 	got := fmt.Sprintln(g.epoch, g.validatedEpoch, g.settings, g.topology.Topics(), m.epoch, m.state == memberUnrevoked, m.ProcessID, m.Endpoint.Port, m.Tags, since)
 	if want := "7 1 {1 zone} [r store t1] 6 true p 40000 map[zone:z] 4\n"; got != want {

@@ -25,21 +25,23 @@ type topicCreation struct {
 const creationRetryDelay = 5 * time.Second
 
 // topicProblem returns the status that tells a member what is wrong with the group's topics, or nil. If internal topics are
-// missing, it starts to create them with the permissions of c, the client that sent the heartbeat. The shard must be
+// missing, it starts to create them with the permissions of the client that sent the heartbeat. The group's shard must be
 // locked, and g.layout (the topology applied to the existing topics) must be up to date.
-func (g *streamsGroup) topicProblem(c server.Client) *streams.Status {
-	problem, creation := g.layout.Problem, &g.creation
+func (g *streamsGroup) topicProblem(client server.Client) *streams.Status {
+	problem := g.layout.Problem
+	creation := &g.creation
 	if len(g.layout.Missing) == 0 {
 		creation.failure, creation.retryAt = "", time.Time{}
 		return problem
 	}
-	// If c may not create the topics, tell only this member so. That does not count as an attempt, so a member with the
-	// permission need not wait for creationRetryDelay.
-	if denied := g.layout.Denied(func(topic string) bool { return g.sh.svc.mayCreate(c, topic) }); denied != nil {
+	// If the client may not create the topics, tell only this member so. That does not count as an attempt, so a member with
+	// the permission need not wait for creationRetryDelay.
+	mayCreate := func(topic string) bool { return g.sh.svc.mayCreate(client, topic) }
+	if denied := g.layout.Denied(mayCreate); denied != nil {
 		return denied
 	}
 	if !creation.inFlight && !g.sh.svc.opts.Now().Before(creation.retryAt) { // the next attempt is due
-		g.createTopics(c, g.layout.Missing)
+		g.createTopics(client, g.layout.Missing)
 	}
 	if creation.failure != "" {
 		return streams.NewStatus(problem.StatusCode, "%s; failed to create %s", problem.StatusDetail, creation.failure)
@@ -51,7 +53,7 @@ func (s *Service) mayCreate(c server.Client, topic string) bool {
 	return s.opts.MayCreate == nil || s.opts.MayCreate(c, topic)
 }
 
-// createTopics sends the request on a new goroutine, because it may block, and stores the outcome in g.creation.
+// createTopics sends a CreateTopics request on a new goroutine, because it may block, and stores the outcome in g.creation.
 func (g *streamsGroup) createTopics(c server.Client, topics []kmsg.CreateTopicsRequestTopic) {
 	svc := g.sh.svc
 	req := kmsg.NewPtrCreateTopicsRequest()

@@ -12,7 +12,7 @@ import (
 
 // SyncGroup handles the SyncGroup request (key 14, versions 0-5), with which the group's leader submits the assignment of a
 // generation and every member asks for its part. It calls reply once. If the request has to wait for the leader's
-// assignment, that happens on another goroutine, when the assignment has been written or the wait has failed.
+// assignment, reply is called on another goroutine, when the assignment has been written or the wait has failed.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	// parked holds what is needed to answer the request, which may have to wait for the leader's assignment.
 	parked := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, client: c}
@@ -53,32 +53,32 @@ func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, parked *parkedSyn
 	}
 	m := g.members[req.MemberID]
 	if g.state == Stable { // the assignment is already written
-		g.synced(m)
-		g.fillSync(parked.resp, m)
+		g.markSynced(m)
+		g.fillSyncResponse(parked.resp, m)
 		parked.send(g.sh)
 		return nil
 	}
 	// The group is in CompletingRebalance, so the request waits for the assignment. The leader's request brings that
 	// assignment, unless it is a repetition that arrives while the first one is being written.
-	assigns := g.leader == m.id && !g.writingAssignment
-	if assigns {
-		// The group is already charged for assignmentRoom, the size of its previous assignment. Only the excess must fit
+	bringsAssignment := g.leader == m.id && !g.writingAssignment
+	if bringsAssignment {
+		// The group is already charged for assignmentBytes, the size of its previous assignment. Only the excess must fit
 		// into the user's share of the memory for groups.
 		var size int64
 		for _, a := range req.GroupAssignment {
 			size += int64(len(a.MemberAssignment))
 		}
 		const noLaterGrowth = 0 // the request adds nothing beyond the assignment
-		r := g.grow(parked.client.User(), size-g.assignmentRoom, noLaterGrowth)
-		if r != nil {
-			return r.err
+		refused := g.grow(parked.client.User(), size-g.assignmentBytes, noLaterGrowth)
+		if refused != nil {
+			return refused.err
 		}
-		g.assignmentRoom = size
+		g.assignmentBytes = size
 	}
-	g.synced(m)
+	g.markSynced(m)
 	g.parkSync(m, parked)
-	if assigns {
-		g.assign(req.GroupAssignment)
+	if bringsAssignment {
+		g.writeAssignment(req.GroupAssignment)
 	}
 	return nil
 }
@@ -102,32 +102,33 @@ func (g *classicGroup) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 	return nil
 }
 
-// synced records that the member has sent SyncGroup. After the last member it stops syncTimer, which would remove the
+// markSynced records that the member has sent SyncGroup. After the last member it stops syncTimer, which would remove the
 // members that have not sent one.
-func (g *classicGroup) synced(m *member) {
+func (g *classicGroup) markSynced(m *member) {
 	delete(g.unsynced, m.id)
 	if len(g.unsynced) == 0 {
 		g.sh.Disarm(&g.syncTimer)
 	}
 }
 
-// fillSync fills in the current assignment of the member.
-func (g *classicGroup) fillSync(r *kmsg.SyncGroupResponse, m *member) {
+// fillSyncResponse sets the group's protocol and the member's current assignment in a response.
+func (g *classicGroup) fillSyncResponse(r *kmsg.SyncGroupResponse, m *member) {
 	r.ProtocolType, r.Protocol = new(g.protocolType), new(g.protocol)
 	r.MemberAssignment = m.assignment
 }
 
-// assign writes the leader's assignment. The group then becomes Stable and each waiting member gets its assignment.
-// Members that the leader left out get an empty one.
-func (g *classicGroup) assign(all []kmsg.SyncGroupRequestGroupAssignment) {
+// writeAssignment writes the leader's assignment to the log. The group then becomes Stable and each waiting member gets
+// its assignment. Members that the leader left out get an empty one.
+func (g *classicGroup) writeAssignment(fromLeader []kmsg.SyncGroupRequestGroupAssignment) {
 	assignments := make(map[string][]byte, len(g.members))
-	for _, a := range all {
+	for _, a := range fromLeader {
 		if g.members[a.MemberID] != nil {
 			assignments[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
-	// In an exclusive group, the members that must not consume get an empty assignment, whatever the leader has sent.
-	g.withhold(assignments)
+	// In a group with the config "exclusive", at most one member consumes. The others get an empty assignment, whatever the
+	// leader has sent.
+	g.withholdAssignments(assignments)
 	g.writingAssignment = true
 	generation := g.generation
 	g.persist(assignments, func(err *kerr.Error) {
@@ -145,7 +146,7 @@ func (g *classicGroup) assign(all []kmsg.SyncGroupRequestGroupAssignment) {
 		g.transitionTo(Stable)
 		for _, m := range g.members {
 			m.assignment = assignments[m.id]
-			g.answerSync(m, func(r *kmsg.SyncGroupResponse) { g.fillSync(r, m) })
+			g.answerSync(m, func(r *kmsg.SyncGroupResponse) { g.fillSyncResponse(r, m) })
 		}
 	})
 }

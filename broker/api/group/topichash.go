@@ -17,9 +17,9 @@ import (
 // the sum again, and compares the two. An idle group therefore does no work. The stored sum also reveals a change that
 // happens during a failover.
 //
-// Kafka uses another hash function, so a group that moves between Kafka and Millrace gets one new epoch.
+// Kafka uses another hash function, so a group that moves between Kafka and Millrace gets one needless new group epoch.
 type topicHashes struct {
-	version int64
+	version int64 // of the metadata image
 	byName  map[string]int64
 }
 
@@ -54,7 +54,7 @@ func hashTopic(im *meta.Image, t *meta.Topic) int64 {
 	return int64(hash64(b))
 }
 
-// hash64 must not change, because its results are stored and are sent between nodes.
+// hash64 returns the 64-bit FNV-1a hash of b. It must not change, because its results are stored and are sent between nodes.
 func hash64(b []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(b)

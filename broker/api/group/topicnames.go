@@ -10,7 +10,7 @@ import (
 // maxSubscriptionBytes bounds the subscription in a member's record. The rest of the record is left for its key and its
 // other strings, such as the member ID and the rack: enough for six strings of the maximum length, each with a length
 // prefix of 3 bytes.
-const maxSubscriptionBytes = maxRecordBytes - 6*(maxString+3)
+const maxSubscriptionBytes = maxRecordBytes - 6*(maxStringBytes+3)
 
 // checkSubscription refuses a subscription that is too large for the member's record in __consumer_offsets. otherBytes is
 // the encoded size of what the subscription has apart from the topic names. The error code is the one with which Kafka

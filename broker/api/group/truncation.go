@@ -1,7 +1,8 @@
 package group
 
-// A queue, like any topic with retention.consumed.groups, deletes the records that the groups in that list (its named
-// groups) have consumed. This file keeps such a topic from deleting records that a group has skipped. For example:
+// The topic config retention.consumed.groups lists groups, which are called the topic's named groups. The topic deletes
+// the records that its named groups have consumed. A queue is such a topic. This file keeps these topics from deleting
+// records that a group has skipped. For example:
 //
 //  1. A group is at offset 100 when an unclean election cuts the log back to 80.
 //  2. New records get the offsets 80 to 99.
@@ -23,7 +24,7 @@ package group
 //   - A checked commit. It has naming.CheckedTag, with which Millrace's own tools mark the offsets that they chose on
 //     purpose, and its leader epoch is at least the UncleanEpoch.
 //   - A member's commit after the partition's leader has moved the group back while the group had no members.
-//   - A mirror's commit.
+//   - The commit of a mirror, which copies a topic and its groups' offsets from another cluster.
 //
 // A consumer also skips records if it continues from an offset beyond the log end. Such an offset gets the log epoch
 // NoLogEpoch, and so is unconfirmed even without an election. The coordinator sets NoLogEpoch at the commit (logend.go).
@@ -44,7 +45,7 @@ import (
 // of an OffsetFetch response. In a group of an OffsetFetch request, the same tag asks for the lineages.
 const logEpochTag = 10102
 
-// confirmedTag is the tagged field of AskForConfirmedOffsets.
+// confirmedTag is the tagged field that AskForConfirmedOffsets sets in a request.
 const confirmedTag = 10104
 
 // NoLogEpoch is the log epoch of a position that was beyond the log end. It is below the UncleanEpoch of every partition.
@@ -52,13 +53,14 @@ const NoLogEpoch = -1
 
 // lineage is stored with a committed offset. It says to which leader's log the offset refers, and how it can be confirmed.
 type lineage struct {
-	logEpoch int32
-	// rewoundIn is the leader epoch in which the partition's leader moved the group back while the group was stopped. The
-	// next commit of a member is confirmed if rewoundIn is at least the UncleanEpoch.
+	logEpoch int32 // the latest leader epoch to whose log the offset is known to refer, or NoLogEpoch
+	// rewindEpoch is the leader epoch in which the partition's leader moved the group back while the group was stopped. The
+	// next commit of a member is confirmed if rewindEpoch is at least the UncleanEpoch.
 	//
-	// Without such a move, rewoundIn must confirm nothing. It is NoLogEpoch if logEpoch is NoLogEpoch, and otherwise 0.
-	rewoundIn int32
-	origin    origin
+	// Without such a move, rewindEpoch is 0, which is below the UncleanEpoch after any unclean election. If logEpoch is
+	// NoLogEpoch, the offset is unconfirmed even with an UncleanEpoch of 0, so rewindEpoch is then NoLogEpoch too.
+	rewindEpoch int32
+	origin      origin
 }
 
 // origin says who committed an offset, which decides whether the partition's leader may move the offset back (checkRewind).
@@ -78,13 +80,13 @@ const (
 // lineageOf decodes the lineage in tags. Without the tagged field it returns the zero lineage.
 func lineageOf(tags *kmsg.Tags) lineage {
 	r := kbin.Reader{Src: wire.TaggedField(tags, logEpochTag)}
-	return lineage{logEpoch: r.Int32(), rewoundIn: r.Int32(), origin: origin(r.Int8())}
+	return lineage{logEpoch: r.Int32(), rewindEpoch: r.Int32(), origin: origin(r.Int8())}
 }
 
 // store sets the tagged field that lineageOf reads, unless l is the zero lineage.
 func (l lineage) store(tags *kmsg.Tags) {
 	if l != (lineage{}) {
-		tags.Set(logEpochTag, kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(nil, l.logEpoch), l.rewoundIn), int8(l.origin)))
+		tags.Set(logEpochTag, kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(nil, l.logEpoch), l.rewindEpoch), int8(l.origin)))
 	}
 }
 
@@ -113,7 +115,7 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 		for i, p := range listed.Partitions {
 			o, exists := g.committed(t.Name, t.ID, p.Partition)
 			if exists && t.Partition(p.Partition) != nil && o.logEpoch < t.Partitions[p.Partition].UncleanEpoch {
-				listed.Partitions[i] = notFetched(p.Partition, p.ErrorCode)
+				listed.Partitions[i] = noOffsetEntry(p.Partition, p.ErrorCode)
 			}
 		}
 	}
@@ -122,7 +124,7 @@ func (g *group) hideUnconfirmed(im *meta.Image, out *kmsg.OffsetFetchResponseGro
 // setLineages sets the lineage of each offset of a commit. If the lineage of an offset depends on the log end, and the
 // partition's leader has not reported the log end, the offset gets an error and is removed from the commit.
 func (g *group) setLineages(c *commit) {
-	if c.raises { // a queue's leader moves the group forward or back, and checkRaise has set the lineages
+	if c.fromQueueLeader { // a queue's leader moves the group forward or back, and checkLeaderCommit has set the lineages
 		return
 	}
 	im, kept := g.image(), c.offsets[:0]
@@ -148,30 +150,31 @@ func (g *group) setLineages(c *commit) {
 	c.offsets = kept
 }
 
-// countMarked updates g.writingMarked, which counts for each partition the marked offsets that are being written. An offset is
-// marked if it has NoLogEpoch. delta is 1 when the write of c begins, and -1 when it ends.
+// countMarked updates g.markedInFlight, which counts for each partition the offsets that are marked with NoLogEpoch and are
+// being written. delta is 1 when the write of the commit begins, and -1 when it ends.
 func (g *group) countMarked(c *commit, delta int) {
 	for i := range c.offsets {
 		if o := &c.offsets[i]; o.logEpoch == NoLogEpoch {
-			if g.writingMarked == nil {
-				g.writingMarked = map[topicPartition]int{}
+			if g.markedInFlight == nil {
+				g.markedInFlight = map[topicPartition]int{}
 			}
-			g.writingMarked[o.topicPartition] += delta
+			g.markedInFlight[o.topicPartition] += delta
 		}
 	}
 }
 
-// continuesFrom returns the offset from which the consumer that commits o has continued. That is the committed offset, unless
-// an offset with NoLogEpoch is pending in a transaction or is being written.
-func (g *group) continuesFrom(o *commitOffset) (stored offset, exists bool) {
+// previousOffset returns the offset that precedes the new offset o, and whose lineage o may inherit. That is the committed
+// offset, unless an offset with NoLogEpoch is pending in a transaction or is being written. The consumer has then continued
+// from beyond the log end, and the result has NoLogEpoch.
+func (g *group) previousOffset(o *commitOffset) (stored offset, exists bool) {
 	stored, exists = g.committed(o.topicPartition.topic, o.topicID, o.partition)
 	for _, pending := range g.pendingOffsets[o.topicPartition] {
 		if pending.logEpoch == NoLogEpoch {
 			stored, exists = pending.offset, true
 		}
 	}
-	if g.writingMarked[o.topicPartition] > 0 {
-		stored.logEpoch, stored.rewoundIn = NoLogEpoch, NoLogEpoch
+	if g.markedInFlight[o.topicPartition] > 0 {
+		stored.logEpoch, stored.rewindEpoch = NoLogEpoch, NoLogEpoch
 		exists = true
 	}
 	return stored, exists
@@ -181,17 +184,17 @@ func (g *group) continuesFrom(o *commitOffset) (stored offset, exists bool) {
 // compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
 // that comparison, and the comparison could not be made.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
-	stored, exists := g.continuesFrom(o)
+	stored, exists := g.previousOffset(o)
 
 	// Decide whether the new offset is confirmed. The comment at the top of the file lists the cases.
-	member := c.req.Generation >= 0 // a client that is not a member commits with the generation -1
-	if !member {
+	isMember := c.req.Generation >= 0 // a client that is not a member commits with the generation -1
+	if !isMember {
 		next.origin = fromNonMember
 	}
-	checked := c.isChecked() && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
+	checked := c.hasCheckedTag() && p.UncleanEpoch <= o.leaderEpoch && o.leaderEpoch <= p.LeaderEpoch
 	wasConfirmed := stored.logEpoch >= p.UncleanEpoch
 	fromMirror := c.copy != nil
-	resumesAfterRewind := member && stored.rewoundIn >= p.UncleanEpoch
+	resumesAfterRewind := isMember && stored.rewindEpoch >= p.UncleanEpoch
 	knownWithoutLogEnd := false
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
@@ -206,15 +209,15 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
 		next.origin = max(next.origin, stored.origin)
-		// Reset rewoundIn to a value that confirms nothing: NoLogEpoch if that is the log epoch, and otherwise 0.
-		next.rewoundIn = min(stored.logEpoch, 0)
+		// Reset rewindEpoch to a value that confirms nothing: NoLogEpoch if that is the log epoch, and otherwise 0.
+		next.rewindEpoch = min(stored.logEpoch, 0)
 		// The log end does not matter if the offset has not risen, or has NoLogEpoch already.
 		if o.offset.offset <= stored.offset || stored.logEpoch == NoLogEpoch {
 			return next, true
 		}
 	}
 	if o.placement == beyondLog {
-		next.logEpoch, next.rewoundIn = NoLogEpoch, NoLogEpoch
+		next.logEpoch, next.rewindEpoch = NoLogEpoch, NoLogEpoch
 	}
 	compared := o.placement != notCompared
 	return next, compared || knownWithoutLogEnd
@@ -237,8 +240,8 @@ type Rewind struct {
 // NewRewindRequest returns the commit that carries out r. The coordinator refuses the commit with NON_EMPTY_GROUP if consumers
 // may be running or there is nothing to change, except as r.Force and r.BeyondEnd allow.
 func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *kmsg.OffsetCommitRequest {
-	// A Rewind is the same commit as the one with which a queue's leader moves a group forward, with more in its tagged
-	// field.
+	// NewRaiseRequest builds the commit with which a queue's leader moves a group forward. A Rewind is the same commit, with
+	// From, LogEpoch, Force and BeyondEnd in the tagged field nodeTag.
 	req := NewRaiseRequest(group, topic, partition, r.To, r.LeaderEpoch)
 	field := kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, r.From), r.LogEpoch), r.Force)
 	req.UnknownTags.Set(nodeTag, kbin.AppendBool(field, r.BeyondEnd))
@@ -250,7 +253,7 @@ func NewRewindRequest(group string, topic meta.ID, partition int32, r Rewind) *k
 func rewindOf(req *kmsg.OffsetCommitRequest) (r Rewind, ok bool) {
 	field := kbin.Reader{Src: wire.TaggedField(&req.UnknownTags, nodeTag)}
 	r = Rewind{From: field.Int64(), LogEpoch: field.Int32(), Force: field.Bool()}
-	r.BeyondEnd = len(field.Src) > 0 && field.Bool() // version 1.0.0 does not send it
+	r.BeyondEnd = len(field.Src) > 0 && field.Bool() // Millrace 1.0.0 does not send it
 	return r, field.Ok()
 }
 
@@ -261,7 +264,7 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 	// gone back since, and that its offset does not refer to a later leader's log.
 	if r.BeyondEnd && stored.offset >= r.From && stored.logEpoch <= r.LogEpoch {
 		o.metadata = ""
-		o.logEpoch, o.rewoundIn = NoLogEpoch, NoLogEpoch
+		o.logEpoch, o.rewindEpoch = NoLogEpoch, NoLogEpoch
 		return nil
 	}
 	// The request is out of date if the group has moved, or if its offset already refers to this leader's log or a later
@@ -276,13 +279,13 @@ func (g *group) checkRewind(r Rewind, o *commitOffset, stored *offset) *kerr.Err
 	// group of the type offsetsOnly never has members, so it tells nothing about its consumers.
 	_, neverHasMembers := g.membership.(offsetsOnly)
 	stopped := !neverHasMembers && stored.origin == fromMember && g.isUnused()
-	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewoundIn < r.LogEpoch
+	changesOffsetOrLineage := o.offset.offset < stored.offset || stored.rewindEpoch < r.LogEpoch
 	if stopped && changesOffsetOrLineage {
-		o.rewoundIn = r.LogEpoch // the next commit of a member confirms the offset
+		o.rewindEpoch = r.LogEpoch // the next commit of a member confirms the offset
 		return nil
 	}
 	if r.Force && stored.origin != firstAfterElection {
-		return nil // rewoundIn does not rise, so this move does not let the next commit confirm the offset
+		return nil // rewindEpoch does not rise, so this move does not let the next commit confirm the offset
 	}
 	return kerr.NonEmptyGroup
 }

@@ -23,13 +23,14 @@ func (s *Service) TxnOffsetCommit(client server.Client, req *kmsg.TxnOffsetCommi
 		return // beginCommit has answered the request
 	}
 	defer sh.Unlock()
-	// Before version 5, the producer must have added the partition to the transaction itself, with AddOffsetsToTxn.
+	// Before version 5, the producer must have added the partition to the transaction itself, with AddOffsetsToTxn. The
+	// transaction coordinator then only verifies that. From version 5 on, the coordinator is asked to add the partition.
 	verifyOnly := req.Version < 5
 	sh.verify(c, req.TransactionalID, verifyOnly) // asks the transaction coordinator, and then writes the offsets
 }
 
 // asOffsetCommit converts req to an OffsetCommit request, so that the same code serves both. It chooses the version of
-// OffsetCommit that has the same fields as req, and the same errors for a missing group or topic.
+// OffsetCommit that has the same fields as req, and that returns the same errors for a missing group or topic.
 func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
 	switch {
@@ -73,11 +74,12 @@ func txnOffsetCommitResponse(req *kmsg.TxnOffsetCommitRequest, from *kmsg.Offset
 	return resp
 }
 
-// txnOffsetCommitCode replaces the errors that clients of a version do not expect, as Kafka does.
+// txnOffsetCommitCode returns the error code to send in place of code. As in Kafka, a code that clients of this request
+// version do not expect is replaced by one that they know.
 func txnOffsetCommitCode(version, code int16) int16 {
 	if code == kerr.NetworkException.Code {
-		// The transaction coordinator was not reached. With this code, the client retries without looking for another group
-		// coordinator. For the oldest versions, the switch below replaces it once more.
+		// The transaction coordinator was not reached. CoordinatorLoadInProgress makes the client retry without looking
+		// for another group coordinator. For versions 0 and 1, the switch below replaces that code too.
 		code = kerr.CoordinatorLoadInProgress.Code
 	}
 	switch {

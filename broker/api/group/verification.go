@@ -40,15 +40,15 @@ const (
 	verified                           // answered, even if with an error; waiting for the producer's earlier commits
 )
 
-// verify writes c once its transaction includes the shard's partition. With verifyOnly, the producer must have added
-// the partition itself. Otherwise the transaction coordinator adds it. The commits of one producer wait in sh.verifying, and
-// are written in the order of their arrival.
+// verify writes the commit c once its transaction includes the shard's partition. With verifyOnly, the producer must have added
+// the partition itself. Otherwise the transaction coordinator adds it. The commits of one producer wait in sh.verifications,
+// and are written in the order of their arrival.
 func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	v := &verification{commit: c, request: kmsg.AddPartitionsToTxnRequestTransaction{
 		TransactionalID: transactionalID, ProducerID: c.producer.ID, ProducerEpoch: c.producer.Epoch, VerifyOnly: verifyOnly,
 		Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: OffsetsTopic, Partitions: []int32{sh.Index}}},
 	}}
-	sh.verifying[c.producer.ID] = append(sh.verifying[c.producer.ID], v)
+	sh.verifications[c.producer.ID] = append(sh.verifications[c.producer.ID], v)
 	sh.askCoordinator(v)
 }
 
@@ -59,7 +59,8 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 //  2. The new coordinator ends the transaction, and its marker is queued here.
 //  3. The request goes to the old coordinator, which knows nothing of the marker and confirms the transaction.
 //
-// Once the marker is in the log, txn.Router sees the marker's coordinator epoch and no longer asks the old coordinator.
+// Once the marker is in the log, txn.Router, which chooses the broker that gets the request, sees the marker's coordinator
+// epoch and no longer asks the old coordinator.
 //
 // sh.queuedMarkers counts only markers below transaction version 2. From version 2 on, a marker bumps the producer's epoch,
 // so the log itself refuses a commit of the ended transaction.
@@ -92,9 +93,10 @@ func verificationError(resp kmsg.AddPartitionsToTxnResponseTransaction) *kerr.Er
 	return coordinator.ErrorCode(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }
 
-// commitVerified writes or fails the producer's commits, oldest first, and stops at the first one that is not verified yet.
+// commitVerified writes or fails the producer's commits, oldest first, and stops at the first one that still awaits
+// its answer.
 func (sh *shard) commitVerified(producerID int64) {
-	queue := sh.verifying[producerID]
+	queue := sh.verifications[producerID]
 	for ; len(queue) > 0 && queue[0].state == verified; queue = queue[1:] {
 		switch v := queue[0]; {
 		case v.commit.answered: // the commit has timed out, and the client has its error
@@ -104,9 +106,9 @@ func (sh *shard) commitVerified(producerID int64) {
 			sh.commit(v.commit)
 		}
 	}
-	sh.verifying[producerID] = queue
+	sh.verifications[producerID] = queue
 	if len(queue) == 0 {
-		delete(sh.verifying, producerID)
+		delete(sh.verifications, producerID)
 	}
 }
 
@@ -114,9 +116,9 @@ func (sh *shard) commitVerified(producerID int64) {
 // transaction coordinator has just confirmed, so a commit that would follow the marker in the log needs a new answer. Kafka's
 // verification guard serves the same purpose.
 func (sh *shard) verifyAgain(m *kmsg.WriteTxnMarkersRequestMarker) {
-	for _, v := range sh.verifying[m.ProducerID] {
-		// From version 2 on, a marker has a higher epoch than the transaction that it ends. If its epoch is not higher than
-		// the commit's, it ends an earlier transaction, and the verification stays valid.
+	for _, v := range sh.verifications[m.ProducerID] {
+		// From transaction version 2 on, a marker has a higher epoch than the transaction that it ends. If its epoch is not
+		// higher than the commit's, it ends an earlier transaction, and the verification stays valid.
 		if m.TransactionVersion >= 2 && m.ProducerEpoch <= v.request.ProducerEpoch {
 			continue
 		}
@@ -148,7 +150,7 @@ func (sh *shard) markerEnded(m *kmsg.WriteTxnMarkersRequestMarker) {
 	if sh.queuedMarkers[m.ProducerID] == 0 {
 		delete(sh.queuedMarkers, m.ProducerID)
 	}
-	for _, v := range sh.verifying[m.ProducerID] {
+	for _, v := range sh.verifications[m.ProducerID] {
 		if v.state == deferred {
 			sh.askCoordinator(v)
 		}

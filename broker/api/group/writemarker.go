@@ -9,7 +9,7 @@ import (
 // done once, when the marker is written and the transaction's pending offsets are visible or discarded, or when the
 // write has failed.
 func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
-	shards := s.Machines() // by partition
+	shards := s.Machines() // indexed by partition of __consumer_offsets
 	if topic != OffsetsTopic || partition < 0 || int(partition) >= len(shards) {
 		done(kerr.UnknownTopicOrPartition.Code)
 		return
@@ -29,8 +29,8 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		return
 	}
 	// The producer may have offset commits that wait for the transaction coordinator to confirm their transaction. This
-	// marker may end that transaction. markerQueued and markerEnded therefore have the coordinator asked again, so that no
-	// commit is written after the end of its transaction (verification.go).
+	// marker may end that transaction, which makes the confirmation stale. markerQueued and markerEnded therefore make those
+	// commits ask the coordinator again, so that no commit is written after the end of its transaction (verification.go).
 	sh.markerQueued(m)
 	sh.AppendMarker(m, func(err *kerr.Error) {
 		finish(err)
@@ -55,7 +55,7 @@ func (sh *shard) endTransaction(producerID int64, commit bool) {
 		if g == nil {
 			continue // deleted during the transaction
 		}
-		g.resized() // has the group's memory measured again
+		g.scheduleMeasurement() // schedules a new measurement of the group's memory
 		if o, takesEffect := g.pendingOffsets.end(k.topicPartition, producerID, commit); takesEffect {
 			g.setOffset(k.topic, k.partition, o)
 		}

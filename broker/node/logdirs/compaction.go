@@ -21,7 +21,7 @@ func (s *Dirs) StartCleaner(holdsTombstones func() bool) *compact.Cleaner {
 			}
 			return logs
 		},
-		Bound: func(l *segment.Log) int64 {
+		LastStableOffset: func(l *segment.Log) int64 {
 			p := s.replicas.Partition(l.Topic(), l.Partition())
 			if p == nil || p.Log() != l {
 				return 0 // the log is being opened, moved or deleted

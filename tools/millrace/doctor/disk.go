@@ -68,7 +68,7 @@ func nearestExisting(dir string) string {
 
 // readAheadOf returns the read-ahead that matters for dir. Without huge pages in the page cache, none does.
 func readAheadOf(dir string) pagecache.ReadAhead {
-	if !pagecache.HugePages() {
+	if !pagecache.SupportsHugePages() {
 		return pagecache.ReadAhead{}
 	}
 	return pagecache.ReadAheadOf(dir)
@@ -166,12 +166,12 @@ func checkReadAhead(a pagecache.ReadAhead) Finding {
 	switch {
 	case a.KiB == 0:
 		return passed(check, "does not apply")
-	case a.KiB < pagecache.LongReadAhead:
+	case a.KiB < pagecache.LongReadAheadKiB:
 		return passed(check, fmt.Sprintf("%d KiB", a.KiB))
 	}
-	device := filepath.Base(filepath.Dir(filepath.Dir(a.Setting)))
+	device := filepath.Base(filepath.Dir(filepath.Dir(a.SettingPath)))
 	return mistuned(check, fmt.Sprintf("a read-ahead of %d KiB on %s lets consumers of old data delay producers", a.KiB, device),
-		"echo 1024 | sudo tee "+a.Setting,
+		"echo 1024 | sudo tee "+a.SettingPath,
 		fmt.Sprintf(`echo 'ACTION=="add|change", KERNEL=="%s", ATTR{queue/read_ahead_kb}="1024"' | sudo tee -a /etc/udev/rules.d/60-read-ahead.rules`, device))
 }
 

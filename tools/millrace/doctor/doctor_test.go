@@ -77,7 +77,7 @@ func TestEachDiskFaultGetsItsFix(t *testing.T) {
 		{"retention.bytes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Blocks: 100, Bfree: 5, Bavail: 5, Bsize: 4096} }},
 		{"--inodes", Warning, func(d *disk) { d.stat = unix.Statfs_t{Files: 100, Ffree: 5} }},
 		{`KERNEL=="sdb"`, Warning, func(d *disk) {
-			d.readAhead = pagecache.ReadAhead{KiB: 4096, Setting: "/sys/block/sdb/queue/read_ahead_kb"}
+			d.readAhead = pagecache.ReadAhead{KiB: 4096, SettingPath: "/sys/block/sdb/queue/read_ahead_kb"}
 		}},
 		{"sudo -u millrace", Warning, func(d *disk) { d.writes.openErr = unix.EACCES }},
 		{"dmesg", Problem, func(d *disk) { d.writes.writeErr = errors.New("input/output error") }},

@@ -41,21 +41,21 @@ var ByName = map[string]Func{"uniform": Uniform, "range": Range}
 
 // group is an assignor's input in a canonical order, and the result so far. It refers to topics by their index.
 type group struct {
-	topics        []Topic   // sorted by ID
-	members       []*member // static members by instance ID, then the others by member ID
-	subscriptions []subscription
-	topicIndex    map[TopicID]int32
+	topics        []Topic           // sorted by ID
+	members       []*member         // static members by instance ID, then the others by member ID
+	subscriptions []subscription    // the distinct subscriptions of the members
+	topicIndex    map[TopicID]int32 // the index of each topic in topics
 }
 
 // member is a Member together with the partitions that the assignor has given it so far.
 type member struct {
 	*Member
-	input        int // the index in the members that the assignor was given
-	subscription int // the index in group.subscriptions, which members with the same topics share
-	assigned     []partition
+	inputIndex        int // the member's index in the assignor's argument members
+	subscriptionIndex int // the index in group.subscriptions; equal for members with the same topics
+	assigned          []partition
 
 	// Only the assignor Uniform uses these fields.
-	rack     rackSet // the set that holds just the member's rack, or 0
+	rack     rackSet // the member's rack as a bit set with one element, or 0
 	position int     // the index in loadOrder, the list of the members by their number of partitions
 }
 
@@ -79,7 +79,7 @@ func newGroup(members []Member, topics []Topic) *group {
 	}
 	all := make([]member, len(members))
 	for i := range members {
-		all[i] = member{Member: &members[i], input: i}
+		all[i] = member{Member: &members[i], inputIndex: i}
 		g.members[i] = &all[i]
 	}
 	slices.SortFunc(g.members, compareMembers)
@@ -108,7 +108,7 @@ func (g *group) findSubscriptions() {
 	for i, m := range g.members {
 		// A shortcut for the usual case, in which all members send the same list.
 		if i > 0 && slices.Equal(m.Topics, g.members[i-1].Topics) {
-			m.subscription = g.members[i-1].subscription
+			m.subscriptionIndex = g.members[i-1].subscriptionIndex
 			continue
 		}
 		s, key = s[:0], key[:0]
@@ -123,24 +123,24 @@ func (g *group) findSubscriptions() {
 			key = binary.AppendUvarint(key, uint64(topic))
 		}
 		var ok bool
-		m.subscription, ok = known[string(key)]
+		m.subscriptionIndex, ok = known[string(key)]
 		if !ok {
-			m.subscription = len(g.subscriptions)
-			known[string(key)] = m.subscription
+			m.subscriptionIndex = len(g.subscriptions)
+			known[string(key)] = m.subscriptionIndex
 			g.subscriptions = append(g.subscriptions, slices.Clone(s))
 		}
 	}
 }
 
 func (g *group) subscribes(m *member, topic int32) bool {
-	return g.subscriptions[m.subscription].has(topic)
+	return g.subscriptions[m.subscriptionIndex].has(topic)
 }
 
 // subscribers returns the members that subscribe to each topic, in canonical order.
 func (g *group) subscribers() [][]*member {
 	byTopic := make([][]*member, len(g.topics))
 	for _, m := range g.members {
-		for _, topic := range g.subscriptions[m.subscription] {
+		for _, topic := range g.subscriptions[m.subscriptionIndex] {
 			byTopic[topic] = append(byTopic[topic], m)
 		}
 	}
@@ -188,7 +188,7 @@ func (g *group) result() []Assignment {
 				start = end
 			}
 		}
-		out[m.input] = a
+		out[m.inputIndex] = a
 	}
 	return out
 }

@@ -4,7 +4,9 @@
 // the result back as the current assignment changes nothing. A member receives only partitions of topics to which it
 // subscribes, and every partition of a topic with a subscriber is assigned.
 //
-//	Uniform  one owner per partition; balanced first, then in the member's rack, then with the fewest moves
-//	Range    one owner per partition; the same partition numbers of equal topics go to the same member
+// There are three assignors:
+//
+//	Uniform  one owner per partition; its goals, in order: an even balance, partitions in the member's rack, the fewest moves
+//	Range    one owner per partition; topics with the same subscribers and partition count are divided alike
 //	Share    several members share a partition if there are more members than partitions
 package assign

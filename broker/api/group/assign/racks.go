@@ -2,7 +2,7 @@ package assign
 
 import "slices"
 
-// This file serves the locality goal of Uniform. A partition is local if it has a replica in the rack of its owner, the
+// This file makes the Uniform assignor rack-aware. A partition is local if it has a replica in the rack of its owner, the
 // member to which it is assigned. Once the assignment is balanced, exchange makes more partitions local by swapping them in
 // pairs, which leaves every member's number of partitions unchanged.
 
@@ -12,28 +12,28 @@ type rackSet uint64
 // maxRacks is the number of racks that a rackSet can hold. Members in further racks count as having none.
 const maxRacks = 64
 
-// racks holds the racks of each partition's replicas, indexed by topic and partition number. It is nil if no member has a
+// replicaRacks holds the racks of each partition's replicas, indexed by topic and partition number. It is nil if no member has a
 // rack. A topic's slice is as long as Topic.Racks, which may not cover all of its partitions.
-type racks [][]rackSet
+type replicaRacks [][]rackSet
 
-// newRacks gives a bit to each rack that has members, sets member.rack, and returns the racks of the group's partitions.
-func newRacks(g *group) racks {
-	byName := map[string]rackSet{}
+// newReplicaRacks gives a bit to each rack that has members, sets member.rack, and returns the racks of the group's partitions.
+func newReplicaRacks(g *group) replicaRacks {
+	bitOfRack := map[string]rackSet{}
 	for _, m := range g.members {
-		if m.Rack != "" && byName[m.Rack] == 0 && len(byName) < maxRacks {
-			byName[m.Rack] = 1 << len(byName)
+		if m.Rack != "" && bitOfRack[m.Rack] == 0 && len(bitOfRack) < maxRacks {
+			bitOfRack[m.Rack] = 1 << len(bitOfRack)
 		}
-		m.rack = byName[m.Rack]
+		m.rack = bitOfRack[m.Rack]
 	}
-	if len(byName) == 0 {
+	if len(bitOfRack) == 0 {
 		return nil
 	}
-	r := make(racks, len(g.topics))
+	r := make(replicaRacks, len(g.topics))
 	for i, t := range g.topics {
 		r[i] = make([]rackSet, len(t.Racks))
 		for number, names := range t.Racks {
 			for _, name := range names {
-				r[i][number] |= byName[name]
+				r[i][number] |= bitOfRack[name]
 			}
 		}
 	}
@@ -41,20 +41,20 @@ func newRacks(g *group) racks {
 }
 
 // of returns the racks of the replicas of p, or 0 if they are unknown.
-func (r racks) of(p partition) rackSet {
+func (r replicaRacks) of(p partition) rackSet {
 	if r == nil || int(p.number) >= len(r[p.topic]) {
 		return 0
 	}
 	return r[p.topic][p.number]
 }
 
-func (r racks) isLocal(p partition, m *member) bool { return r.of(p)&m.rack != 0 }
+func (r replicaRacks) isLocal(p partition, m *member) bool { return r.of(p)&m.rack != 0 }
 
 // placement is the rack of a partition's owner and the racks of its replicas. The partition is local if they intersect.
 type placement struct{ owner, replicas rackSet }
 
-// gain returns by how much the number of local partitions rises if the owners of a and b exchange them.
-func gain(a, b placement) int {
+// localityGain returns by how much the number of local partitions rises if the owners of a and b exchange them.
+func localityGain(a, b placement) int {
 	// local returns 1 if the sets intersect, and otherwise 0.
 	local := func(owner, replicas rackSet) int { return int(min(owner&replicas, 1)) }
 	before := local(a.owner, a.replicas) + local(b.owner, b.replicas)
@@ -63,27 +63,27 @@ func gain(a, b placement) int {
 }
 
 // bucket holds partitions that have the same placement, and owners with the same subscription. Comparing buckets
-// instead of partitions keeps the search for exchanges short. The pointers are into member.assigned.
+// instead of partitions keeps the search for exchanges short.
 type bucket struct {
 	placement
-	partitions []*partition
+	partitions []*partition // each points to an element of its owner's member.assigned
 }
 
 // exchange swaps partitions between members with the same subscription where that makes more of them local. It reports
 // whether it has swapped any, in which case further swaps may have become possible.
-func (r racks) exchange(g *group) (swapped bool) {
+func (r replicaRacks) exchange(g *group) (swapped bool) {
 	if r == nil {
 		return false
 	}
 	for _, buckets := range r.buckets(g) { // the buckets of one subscription
 		// First make the swaps that gain two local partitions, and then those that gain one.
-		for _, wanted := range []int{2, 1} {
+		for _, wantedGain := range []int{2, 1} {
 			for _, a := range buckets {
 				if a.owner&a.replicas != 0 { // already local
 					continue
 				}
 				for _, b := range buckets {
-					for len(a.partitions) > 0 && len(b.partitions) > 0 && gain(a.placement, b.placement) == wanted {
+					for len(a.partitions) > 0 && len(b.partitions) > 0 && localityGain(a.placement, b.placement) == wantedGain {
 						// p and q point into the lists of their owners, so swapping the values swaps the owners.
 						p, q := a.partitions[0], b.partitions[0]
 						*p, *q = *q, *p
@@ -100,7 +100,7 @@ func (r racks) exchange(g *group) (swapped bool) {
 // buckets returns the buckets of each subscription. A bucket begins with the partitions that are new to their owners, and
 // ends with those that their owners have kept from the current assignment. exchange takes from the beginning, and so
 // prefers partitions that move anyway.
-func (r racks) buckets(g *group) [][]*bucket {
+func (r replicaRacks) buckets(g *group) [][]*bucket {
 	type key struct {
 		subscription int
 		placement
@@ -113,10 +113,10 @@ func (r racks) buckets(g *group) [][]*bucket {
 				if _, isKept := slices.BinarySearch(current, p.number); isKept != wantKept {
 					continue
 				}
-				k := key{m.subscription, placement{m.rack, r.of(p)}}
+				k := key{m.subscriptionIndex, placement{m.rack, r.of(p)}}
 				if byKey[k] == nil {
 					byKey[k] = &bucket{placement: k.placement}
-					out[m.subscription] = append(out[m.subscription], byKey[k])
+					out[m.subscriptionIndex] = append(out[m.subscriptionIndex], byKey[k])
 				}
 				byKey[k].partitions = append(byKey[k].partitions, &m.assigned[i])
 			}

@@ -2,15 +2,17 @@ package assign
 
 // Range divides each topic into consecutive ranges, one for each subscriber. Topics with the same subscribers and
 // partition count are divided alike, so a member can join their records by key. Static members keep their ranges across
-// restarts. Range considers neither racks nor the current assignment.
+// restarts, because they are ordered by instance ID. Range considers neither racks nor the current assignment.
 func Range(members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
 	for topic, subscribers := range g.subscribers() {
-		next, count := int32(0), g.topics[topic].Partitions
+		next := int32(0) // the first partition that is not assigned yet
 		for i, m := range subscribers {
 			// m gets the remaining partitions divided by the remaining subscribers, rounded up.
-			left := int32(len(subscribers) - i)
-			for end := next + (count-next+left-1)/left; next < end; next++ {
+			partitionsLeft := g.topics[topic].Partitions - next
+			subscribersLeft := int32(len(subscribers) - i)
+			share := (partitionsLeft + subscribersLeft - 1) / subscribersLeft
+			for end := next + share; next < end; next++ {
 				m.assigned = append(m.assigned, partition{int32(topic), next})
 			}
 		}

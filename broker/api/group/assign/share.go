@@ -12,22 +12,22 @@ func Share(members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
 	current := make([][]partition, len(members))
 	for _, m := range g.members {
-		current[m.input] = g.appendCurrent(nil, m)
+		current[m.inputIndex] = g.appendCurrent(nil, m)
 	}
 	if len(g.subscriptions) == 1 {
-		g.divide(g.members, g.subscriptions[0], func(m *member) []partition { return current[m.input] })
+		g.divide(g.members, g.subscriptions[0], func(m *member) []partition { return current[m.inputIndex] })
 		return g.result()
 	}
 	for topic, subscribers := range g.subscribers() {
 		// cutTopic removes this topic's partitions from the member's current ones, and returns them. They are at the
 		// front, because the list is sorted by topic and the earlier topics have been removed.
 		cutTopic := func(m *member) []partition {
-			rest := current[m.input]
+			rest := current[m.inputIndex]
 			n := 0
 			for n < len(rest) && rest[n].topic == int32(topic) {
 				n++
 			}
-			current[m.input] = rest[n:]
+			current[m.inputIndex] = rest[n:]
 			return rest[:n]
 		}
 		g.divide(subscribers, subscription{int32(topic)}, cutTopic)
@@ -47,56 +47,57 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	if len(all) == 0 || len(members) == 0 {
 		return
 	}
-	// sharing is the number of members that each partition gets. It is 1 unless there are more members than partitions.
-	sharing := (len(members) + len(all) - 1) / len(all)
-	d := division{vacancies: make(map[partition]int, len(all)), open: all}
+	// A partition has one vacancy for each member that it still needs. It needs only one member, unless there are more
+	// members than partitions.
+	membersPerPartition := (len(members) + len(all) - 1) / len(all)
+	d := division{vacancies: make(map[partition]int, len(all)), candidates: all}
 	for _, p := range all {
-		d.vacancies[p] = sharing
+		d.vacancies[p] = membersPerPartition
 	}
-	shares := make([]share, len(members))
+	shares := make([]memberShare, len(members))
 	for i, m := range members {
 		shares[i].current = current(m)
 	}
-	// Every member gets quota partitions. extra is the number of members that get one more.
-	total := sharing * len(all)
-	quota, extra := total/len(members), total%len(members)
+	// Every member gets quota partitions. extras is the number of members that get one more.
+	total := membersPerPartition * len(all)
+	quota, extras := total/len(members), total%len(members)
 	upToQuota := quota * len(members) // enough vacancies to bring every member up to the quota
 
 	// Members keep current partitions up to the quota.
 	for i := range shares {
 		d.keep(&shares[i], quota)
 	}
-	// With sharing > 1 the quota is 1. A member that kept a second partition now could take the vacancy that another member
-	// needs for its first. Every member therefore gets its first partition before any member keeps a second.
-	if sharing > 1 {
+	// If partitions have several members, the quota is 1. A member that kept a second partition now could take the vacancy
+	// that another member needs for its first. Every member therefore gets its first partition before any keeps a second.
+	if membersPerPartition > 1 {
 		d.fill(shares, quota, upToQuota)
 	}
 	// The extra partitions go first to members that can keep a current one.
 	for i := range shares {
-		if extra > 0 && d.keep(&shares[i], quota+1) {
-			extra--
+		if extras > 0 && d.keep(&shares[i], quota+1) {
+			extras--
 		}
 	}
 	// Give out the remaining vacancies: first up to the quota, and then as extra partitions.
 	d.fill(shares, quota, upToQuota)
-	d.fill(shares, quota+1, extra)
+	d.fill(shares, quota+1, extras)
 	for i, m := range members {
 		m.assigned = append(m.assigned, shares[i].assigned...)
 	}
 }
 
-// share is one member's part of a division. current holds the member's current partitions that keep has not tried yet.
-type share struct{ current, assigned []partition }
+// memberShare is one member's part of a division. current holds the member's current partitions that keep has not tried yet.
+type memberShare struct{ current, assigned []partition }
 
 // division holds the partitions that still need members. A partition has one vacancy for each member that it still needs.
 type division struct {
-	vacancies map[partition]int
-	open      []partition // includes every partition with a vacancy
+	vacancies  map[partition]int
+	candidates []partition // every partition with a vacancy, and possibly some without
 }
 
 // keep assigns to s those of its current partitions that have a vacancy, until s has limit partitions. It reports whether s
 // has that many.
-func (d *division) keep(s *share, limit int) bool {
+func (d *division) keep(s *memberShare, limit int) bool {
 	for ; len(s.current) > 0 && len(s.assigned) < limit; s.current = s.current[1:] {
 		if p := s.current[0]; d.vacancies[p] > 0 {
 			d.assign(s, p)
@@ -106,28 +107,28 @@ func (d *division) keep(s *share, limit int) bool {
 }
 
 // fill assigns vacancies to the shares that have fewer than limit partitions. It assigns at most count vacancies in all.
-func (d *division) fill(shares []share, limit, count int) {
+func (d *division) fill(shares []memberShare, limit, count int) {
 	for i := range shares {
 		s := &shares[i]
 		for len(s.assigned) < limit && count > 0 {
-			for d.vacancies[d.open[0]] == 0 { // drop the leading partitions that have all their members
-				d.open = d.open[1:]
+			for d.vacancies[d.candidates[0]] == 0 { // drop the leading partitions that have all their members
+				d.candidates = d.candidates[1:]
 			}
 			// s must not get the same partition twice. That is possible only if partitions have several members. In that case
 			// a member gets at most two partitions, so it is enough to compare with its first.
-			next := slices.IndexFunc(d.open, func(p partition) bool {
+			next := slices.IndexFunc(d.candidates, func(p partition) bool {
 				return d.vacancies[p] > 0 && (len(s.assigned) == 0 || s.assigned[0] != p)
 			})
 			if next < 0 {
 				break // the only vacancies left are in the partition that s has; later shares can take them
 			}
-			d.assign(s, d.open[next])
+			d.assign(s, d.candidates[next])
 			count--
 		}
 	}
 }
 
-func (d *division) assign(s *share, p partition) {
+func (d *division) assign(s *memberShare, p partition) {
 	d.vacancies[p]--
 	s.assigned = append(s.assigned, p)
 }

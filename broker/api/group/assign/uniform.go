@@ -13,8 +13,8 @@ import (
 //  3. Stickiness: members keep their current partitions. With equal subscriptions and without racks, no balanced
 //     assignment moves fewer.
 //
-// Many different subscriptions can make the search for these goals take minutes. After maxSteps, Uniform gives the
-// remaining partitions to the subscribers of each topic in turn.
+// Many different subscriptions can make the search for these goals take minutes. After maxSteps, Uniform stops the
+// search, and distributes the partitions that have no owner yet round-robin among the subscribers of their topics.
 func Uniform(members []Member, topics []Topic) []Assignment {
 	return uniformWithin(maxSteps, members, topics)
 }
@@ -26,11 +26,11 @@ const maxSteps = 20_000_000
 // uniformWithin is Uniform with a given limit of steps.
 func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
-	u := uniform{group: g, racks: newRacks(g), steps: steps}
+	u := uniform{group: g, racks: newReplicaRacks(g), stepsLeft: steps}
 	// Members keep what they have, and each other partition goes to one of its least loaded subscribers.
 	unowned := u.keepCurrent()
 	u.byLoad = newLoadOrder(g.members)
-	for ; len(unowned) > 0 && u.steps > 0; unowned = unowned[1:] {
+	for ; len(unowned) > 0 && u.stepsLeft > 0; unowned = unowned[1:] {
 		u.byLoad.add(u.chooseOwner(unowned[0]), unowned[0])
 	}
 	if len(unowned) > 0 { // the steps are used up
@@ -44,12 +44,12 @@ func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 	// Balance the loads, and then swap partitions for locality. With different subscriptions a swap can make another move
 	// possible, so the two alternate.
 	u.balance()
-	for u.steps > 0 {
+	for u.stepsLeft > 0 {
 		if swapped := u.racks.exchange(g); !swapped {
 			break
 		}
 		for _, m := range g.members {
-			u.steps -= 10 * m.load() // an exchange counts as 10 steps for each partition
+			u.stepsLeft -= 10 * m.load() // an exchange counts as 10 steps for each partition
 		}
 		u.balance()
 	}
@@ -59,23 +59,23 @@ func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 // uniform is the state of one call of Uniform. A member's load is the number of partitions assigned to it so far.
 type uniform struct {
 	*group
-	racks  racks
-	byLoad loadOrder // the members, least loaded first; its add and remove change a member's partitions and keep the order
-	steps  int       // the steps that are left; see maxSteps
+	racks     replicaRacks
+	byLoad    loadOrder // the members, least loaded first; its add and remove change a member's partitions and keep the order
+	stepsLeft int       // see maxSteps
 }
 
-// keepCurrent assigns the partitions that members may keep. It returns the others that have a subscriber, beginning
-// with those that the fewest members can take.
+// keepCurrent assigns to each member those of its current partitions that it may keep. It returns the other partitions of
+// the subscribed topics, beginning with those that the fewest members can take.
 func (u *uniform) keepCurrent() (unowned []partition) {
-	subscribers := make([]int, len(u.topics))  // the number of members that subscribe to each topic
-	users := make([]int, len(u.subscriptions)) // the number of members that have each subscription
+	subscriberCounts := make([]int, len(u.topics))    // by topic
+	memberCounts := make([]int, len(u.subscriptions)) // by subscription
 	for _, m := range u.members {
-		users[m.subscription]++
+		memberCounts[m.subscriptionIndex]++
 	}
 	owned := make([][]bool, len(u.topics)) // by topic and partition number; nil for a topic without subscribers
 	for i, s := range u.subscriptions {
 		for _, topic := range s {
-			subscribers[topic] += users[i]
+			subscriberCounts[topic] += memberCounts[i]
 			if owned[topic] == nil {
 				owned[topic] = make([]bool, u.topics[topic].Partitions)
 			}
@@ -99,7 +99,7 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 			}
 		}
 	}
-	slices.SortStableFunc(unowned, func(a, b partition) int { return cmp.Compare(subscribers[a.topic], subscribers[b.topic]) })
+	slices.SortStableFunc(unowned, func(a, b partition) int { return cmp.Compare(subscriberCounts[a.topic], subscriberCounts[b.topic]) })
 	return unowned
 }
 
@@ -110,7 +110,7 @@ const maxRackCandidates = 64
 // chooseOwner returns one of the least loaded subscribers of p, preferably in a rack that has a replica of p.
 func (u *uniform) chooseOwner(p partition) *member {
 	first := slices.IndexFunc(u.byLoad, func(m *member) bool { return u.subscribes(m, p.topic) })
-	u.steps -= first // one step for each member that the search has passed
+	u.stepsLeft -= first // one step for each member that the search has passed
 	candidates := u.byLoad[first:min(first+maxRackCandidates, len(u.byLoad))]
 	if u.racks.of(p) == 0 { // no member is in the rack of a replica
 		return candidates[0]
@@ -123,8 +123,9 @@ func (u *uniform) chooseOwner(p partition) *member {
 	return candidates[0]
 }
 
-// balance moves partitions until the first goal holds. Each move is from the most loaded member that can give one up,
-// to the least loaded that can take it, so that with equal subscriptions no partition moves needlessly.
+// balance moves partitions until the assignment is balanced, as Uniform defines it. Each move is from the most loaded member
+// that can give up a partition, to the least loaded that can take it. With equal subscriptions, no partition thus moves
+// needlessly.
 func (u *uniform) balance() {
 	for u.balanceOnce() {
 		// A move can make room for one that was impossible, so go through the members again.
@@ -134,15 +135,15 @@ func (u *uniform) balance() {
 // balanceOnce goes down from the most loaded member, as long as a member has at least two partitions more than the least
 // loaded one. It reports whether it has moved a partition.
 func (u *uniform) balanceOnce() (moved bool) {
-	settled := map[*member]bool{} // the members that could not give up a partition
+	cannotGive := map[*member]bool{} // the members that could not give up a partition
 	i := len(u.byLoad) - 1
-	for i > 0 && u.steps > 0 {
+	for i > 0 && u.stepsLeft > 0 {
 		from := u.byLoad[i]
 		if from.load()-u.byLoad[0].load() < 2 {
 			break
 		}
-		u.steps--
-		if settled[from] {
+		u.stepsLeft--
+		if cannotGive[from] {
 			i--
 			continue
 		}
@@ -150,29 +151,29 @@ func (u *uniform) balanceOnce() (moved bool) {
 			moved = true
 			continue // the move has reordered byLoad, so look at index i again
 		}
-		settled[from] = true
+		cannotGive[from] = true
 		i--
 	}
 	return moved
 }
 
-// moveOne moves one partition of the member from to the least loaded member that subscribes to its topic and has at least
-// two partitions fewer. It reports whether there was such a move.
+// moveOne takes one partition away from the given member. The receiver is the least loaded member that subscribes to the
+// partition's topic and has at least two partitions fewer. moveOne reports whether there was such a move.
 func (u *uniform) moveOne(from *member) bool {
-	refused := map[int]bool{} // the subscriptions whose members cannot take any partition in from.assigned
+	cannotTake := map[int]bool{} // the subscriptions whose members cannot take any partition in from.assigned
 	for _, to := range u.byLoad {
 		if from.load()-to.load() < 2 {
 			break
 		}
-		u.steps--
-		if refused[to.subscription] {
+		u.stepsLeft--
+		if cannotTake[to.subscriptionIndex] {
 			continue
 		}
 		if i := u.choosePartition(from, to); i >= 0 {
 			u.byLoad.add(to, u.byLoad.remove(from, i))
 			return true
 		}
-		refused[to.subscription] = true
+		cannotTake[to.subscriptionIndex] = true
 	}
 	return false
 }
@@ -181,9 +182,10 @@ func (u *uniform) moveOne(from *member) bool {
 // It prefers a partition with a replica in the receiver's rack. It searches from the end, where the newly assigned
 // partitions are, because moving one of those costs no stickiness.
 func (u *uniform) choosePartition(from, to *member) int {
-	fallback, candidates := -1, 0 // fallback is the first possible partition found, for when none is local
+	fallback := -1 // the index of the first possible partition found, for when none is local
+	candidateCount := 0
 	for i, p := range slices.Backward(from.assigned) {
-		u.steps--
+		u.stepsLeft--
 		if !u.subscribes(to, p.topic) {
 			continue
 		}
@@ -193,8 +195,8 @@ func (u *uniform) choosePartition(from, to *member) int {
 		if fallback < 0 {
 			fallback = i
 		}
-		candidates++
-		if candidates == maxRackCandidates {
+		candidateCount++
+		if candidateCount == maxRackCandidates {
 			break
 		}
 	}

@@ -11,9 +11,10 @@ import (
 // nothing to deliver, such as transaction markers.
 //
 // Wherever the lag in offsets is positive, it asks the partition's leader to count the records. It stores the number of
-// hidden offsets, which partitionOffsets.lag then subtracts. It also stores the head, which is what the leader tells about
-// the first unfinished record. If a leader does not answer, the lag in offsets stands.
+// hidden offsets, which partitionOffsets.lag then subtracts. It also stores the head, which is the leader's description of
+// the first record that the group has not finished. If a leader does not answer, the lag remains the lag in offsets.
 func (r *round) subtractHidden(ctx context.Context) {
+	// target is where the answer to one question goes.
 	type target struct {
 		offsetLag int64
 		result    *hidden
@@ -32,19 +33,19 @@ func (r *round) subtractHidden(ctx context.Context) {
 			for i := range t.positions {
 				p := &t.positions[i]
 				q := counts.Question{Topic: t.Name, Partition: p.Partition, Offset: p.Offset}
-				if g.share {
+				if g.isShareGroup {
 					q.ShareGroup = g.Name
 				}
 				add(q, t.offsets.partitions[p.Partition].lag(*p), &p.hidden)
 			}
 		}
 	}
-	// If some group reads the topic but has no position in a partition, all of the partition counts. One question serves
-	// all such groups.
+	// If a group reads the topic but has no position in a partition, its lag there is the whole partition. One question
+	// serves all such groups.
 	for name, t := range r.offsets {
 		for i := range t.partitions {
 			o := &t.partitions[i]
-			if someGroupLacksPosition := o.positions < t.groups; someGroupLacksPosition {
+			if someGroupLacksPosition := o.groupsWithPosition < t.groupCount; someGroupLacksPosition {
 				add(counts.Question{Topic: name, Partition: int32(i)}, o.lag(Position{}), &o.hidden)
 			}
 		}
@@ -53,20 +54,20 @@ func (r *round) subtractHidden(ctx context.Context) {
 		return
 	}
 	r.work += len(questions)
-	for i, a := range r.opts.Count(ctx, questions) {
-		if a.Err != nil {
+	for i, answer := range r.opts.Count(ctx, questions) {
+		if answer.Err != nil {
 			continue
 		}
 		first := head{
-			offset: a.OldestOffset, ageMs: a.OldestAgeMs, acceptRate: a.AcceptRate,
-			ageAtLeast: a.AgeAtLeast, inTransaction: a.InTransaction,
-			ready: a.Ready > a.Blocked, // Blocked counts the ready records that wait until their key is free
+			offset: answer.OldestOffset, ageMs: answer.OldestAgeMs, acceptRate: answer.AcceptRate,
+			ageIsLowerBound: answer.AgeAtLeast, inTransaction: answer.InTransaction,
+			hasReadyRecords: answer.Ready > answer.Blocked, // Blocked counts the ready records that wait until their key is free
 		}
-		if a.Lag() == a.DeadLettering {
+		if answer.Lag() == answer.DeadLettering {
 			// The lag is 0, or all its records wait to go to a dead-letter topic. The leader then reports no
 			// oldest record. A head expresses that with the offset math.MaxInt64.
-			first = head{offset: math.MaxInt64, acceptRate: a.AcceptRate}
+			first = head{offset: math.MaxInt64, acceptRate: answer.AcceptRate}
 		}
-		*targets[i].result = hidden{offsets: targets[i].offsetLag - a.Lag(), head: &first}
+		*targets[i].result = hidden{offsets: targets[i].offsetLag - answer.Lag(), head: &first}
 	}
 }

@@ -6,7 +6,7 @@
 //  1. It takes the committed offsets of the groups.
 //  2. It asks the leaders for the log start offset and the high watermark of each partition that a group reads.
 //  3. Where a group may be behind, it asks the leader to count the records.
-//  4. Where a leader has not counted for a share group, it asks the share coordinator for the group's position.
+//  4. If the leader has returned no count for a share group, it asks the share coordinator for the group's position.
 //
 // A broker that coordinates no group sends no request. Nothing is written to disk.
 //
@@ -22,13 +22,13 @@
 //
 // The lag in time is the age of the first record that counts towards the lag. The age comes from the record's timestamp,
 // which the producer chooses and which may be wrong. The rounds therefore note when the high watermark rises, and limit
-// the age to what that history allows (arrivals.go).
+// the age to what that history of arrivals allows (arrivals.go).
 //
 // A track (track.go) follows one group in one partition, to find its rate, its trend and whether it is stuck. Committing
 // the same position again is not progress.
 //
 // The history and the tracks are only in memory. A new coordinator therefore has to trust the timestamps of older records,
-// and needs lagtime.StuckAfter to find a stuck partition again.
+// and must watch a stuck partition for the duration lagtime.StuckAfter before it reports it as stuck again.
 //
 // # Invariants
 //

@@ -4,10 +4,13 @@ import (
 	"millrace/broker/base/extension/lagtime"
 )
 
-// This file has the results of a round, and the arithmetic of the lag in records. The lag in a partition is the distance
-// from the group's position to the high watermark (the lag in offsets), minus the hidden offsets. An offset is hidden if it
-// holds nothing to deliver, such as a transaction marker. The partition's leader counts the records, which shows how many
-// offsets are hidden.
+// This file has the results of a round, which is one measurement of all groups, and the arithmetic of the lag. In one partition:
+//
+//	lag in offsets = high watermark - the group's position
+//	lag in records = lag in offsets - hidden offsets
+//
+// An offset is hidden if it holds nothing to deliver, such as a transaction marker. The round asks the partition's leader to
+// count the records to deliver, which shows how many offsets are hidden. If no count arrives, no offset counts as hidden.
 
 // Unknown stands for a lag or an offset that could not be determined.
 const Unknown = -1
@@ -20,11 +23,11 @@ type Position struct {
 	//   - For a share group, it stays 0 if the leader has counted the records. The offsets that the group has finished
 	//     are then among the hidden ones.
 	//   - For a share group without a count, it is the start offset from the share coordinator, or Unknown if no answer came.
-	Offset   int64
-	Finished int64 // only for a share group without a count: the number of offsets from Offset on that it has finished
-	hidden   hidden
-	stored   bool  // the group has an offset or share state in the partition
-	commitMs int64 // the time of the commit; 0 in a share group, and for an offset that a mirror has copied
+	Offset         int64
+	Finished       int64 // only for a share group without a count: the number of offsets from Offset on that it has finished
+	hidden         hidden
+	hasStoredState bool  // the group has an offset or share state in the partition
+	commitMs       int64 // the time of the commit; 0 in a share group, and for an offset that was mirrored from another cluster
 }
 
 // hidden is the result of a leader's count for one position. It is the zero value if the leader has not counted.
@@ -39,12 +42,12 @@ func (h hidden) counted() bool { return h.head != nil }
 // head describes the first unfinished record of a group in a partition. The leader sends it with its count, and the lag in
 // time is derived from it.
 type head struct {
-	offset        int64   // math.MaxInt64 if there is no such record
-	ageMs         int64   // the age according to the record's timestamp
-	acceptRate    float64 // the records per second that a share group accepts in the partition
-	ageAtLeast    bool    // ageMs is only a lower bound
-	inTransaction bool    // the record is at or above the last stable offset
-	ready         bool    // some record of the partition could be delivered at once
+	offset          int64   // math.MaxInt64 if there is no such record
+	ageMs           int64   // the age according to the record's timestamp
+	acceptRate      float64 // the records per second that a share group accepts in the partition
+	ageIsLowerBound bool    // ageMs is only a lower bound
+	inTransaction   bool    // the record is at or above the last stable offset
+	hasReadyRecords bool    // some record of the partition could be delivered at once
 }
 
 // Group is the lag of one group, in records.
@@ -55,7 +58,7 @@ type Group struct {
 	// Partitions is the number of partitions of Topics.
 	Partitions int
 
-	share bool // it is a share group
+	isShareGroup bool // it is a share group
 }
 
 // Topic is the lag of one group in one topic, in records.
@@ -69,11 +72,11 @@ type Topic struct {
 
 	subscribed bool // a member subscribes to the topic now
 
-	// The lag in time, which timer.measure sets (timing.go). It leaves these fields empty for the largest groups if all
+	// The lag in time, which timeLagMeter.measure sets (timing.go). It leaves these fields empty for the largest groups if all
 	// groups together have more than maxTimedPartitions partitions.
 	timing   lagtime.Timing      // the sum over timed
 	timed    []lagtime.Partition // the partitions whose lag is 0, or was counted by the leader
-	complete bool                // timed has all partitions
+	allTimed bool                // timed has all partitions
 }
 
 // allPositions returns a position for each partition, indexed by partition. Where the group has none, it is noPosition.
@@ -99,9 +102,9 @@ func (t Topic) Partitions(yield func(partition int32, lag int64) bool) {
 
 // partitionOffsets is what a round knows about a partition, whichever groups read it.
 type partitionOffsets struct {
-	start, end int64  // the log start offset and the high watermark; either may be Unknown
-	positions  int    // the number of groups that have a position in the partition
-	hidden     hidden // for the groups without a position
+	start, end         int64  // the log start offset and the high watermark; either may be Unknown
+	groupsWithPosition int    // the number of groups that have a position in the partition
+	hidden             hidden // the leader's count for the groups without a position
 }
 
 // noPosition returns the position that stands for a group without one. Its offset is 0, so all of the partition counts.
@@ -112,28 +115,29 @@ func (o partitionOffsets) lag(p Position) int64 {
 	if o.start == Unknown || o.end == Unknown || p.Offset == Unknown {
 		return Unknown
 	}
-	return max(o.end-max(o.start, p.Offset+p.Finished)-p.hidden.offsets, 0)
+	lagInOffsets := o.end - max(o.start, p.Offset+p.Finished)
+	return max(lagInOffsets-p.hidden.offsets, 0)
 }
 
-// topicOffsets is shared by all groups that read the topic.
+// topicOffsets is what a round knows about a topic. It is shared by all groups that read the topic.
 type topicOffsets struct {
-	partitions []partitionOffsets
-	source     *topicOffsets // if the topic is a view, the topic whose records it shows; otherwise nil
-	groups     int           // the number of groups that read the topic
-	retained   int64         // the lag of a group without positions, which has all retained records to read
+	partitions          []partitionOffsets
+	source              *topicOffsets // nil unless the topic is a view, which shows the records of another topic: its source
+	groupCount          int           // the number of groups that read the topic
+	lagWithoutPositions int64         // the lag of a group without positions, which has all retained records to read
 }
 
-// sum sets retained to the total lag of a group that has no position in any partition.
-func (t *topicOffsets) sum() {
+// sumLagWithoutPositions sets lagWithoutPositions, the total lag of a group that has no position in any partition.
+func (t *topicOffsets) sumLagWithoutPositions() {
 	for _, o := range t.partitions {
-		t.retained = add(t.retained, o.lag(o.noPosition()))
+		t.lagWithoutPositions = add(t.lagWithoutPositions, o.lag(o.noPosition()))
 	}
 }
 
 // lag returns the lag of a group with the given positions. It starts from the lag without any position and corrects that
-// for each position, so it does not visit the other partitions. sum must have been called.
+// for each position, so it does not visit the other partitions. sumLagWithoutPositions must have been called.
 func (t *topicOffsets) lag(positions []Position) int64 {
-	total := t.retained
+	total := t.lagWithoutPositions
 	for _, p := range positions {
 		o := t.partitions[p.Partition]
 		if total == Unknown || p.Offset == Unknown {

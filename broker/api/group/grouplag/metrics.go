@@ -10,14 +10,15 @@ import (
 	"millrace/net/wire"
 )
 
-// A group's lag in a topic is measured in records, and in time. A partition whose lag in time is known is called timed.
+// A group's lag in a topic is measured in two ways. The lag in records is the number of records that the group has yet to
+// finish. The lag in time is how long the oldest of them has waited. A partition whose lag in time is known is called timed.
 
-// maxLagSeries bounds the series of group_lag_records on /metrics. There is one for each topic of each group, so clients
+// maxRecordLagSeries bounds the series of group_lag_records on /metrics. There is one for each topic of each group, so clients
 // control their number.
-const maxLagSeries = 10_000
+const maxRecordLagSeries = 10_000
 
-// maxTimedSeries bounds the series of each metric of the lag in time, such as group_lag_seconds.
-const maxTimedSeries = 2500
+// maxTimeLagSeries bounds the series of each metric of the lag in time, such as group_lag_seconds.
+const maxTimeLagSeries = 2500
 
 // maxPartitionLagSeries bounds the series on /metrics/partitions. A subscription of a few bytes can cover very many
 // partitions.
@@ -27,24 +28,24 @@ const maxPartitionLagSeries = 250_000
 func (m *Monitor) Metrics() []metrics.Metric {
 	return metrics.OncePerScrape(func() scrape {
 		groups := m.Groups()
-		return scrape{groups: groups, lags: largestLags(groups, maxLagSeries), timed: longestLags(groups, maxTimedSeries)}
+		return scrape{groups: groups, recordLags: largestRecordLags(groups, maxRecordLagSeries), timeLags: longestTimeLags(groups, maxTimeLagSeries)}
 	}, metricRows)
 }
 
 // scrape is the data from which all metrics of one scrape are read.
 type scrape struct {
-	groups []Group
-	lags   []lagSeries // for the lag in records
-	timed  []lagSeries // for the metrics in time
+	groups     []Group
+	recordLags []lagSeries // the series of group_lag_records
+	timeLags   []lagSeries // the series of each metric of the lag in time
 }
 
 // metricRows returns the metrics. read returns the data of the current scrape.
 func metricRows(read func() scrape) []metrics.Metric {
-	// timed builds a metric in time, and leaves out each series whose value is not known. A value that must cover the whole
-	// topic is known only if Topic.complete is set, which means that every partition was timed.
-	timed := func(name, help string, value func(t *Topic) (v float64, known bool)) metrics.Metric {
+	// timeMetric builds a metric of the lag in time. It leaves out each series whose value is not known. A value that must
+	// cover the whole topic is known only if Topic.allTimed is set, which means that every partition was timed.
+	timeMetric := func(name, help string, value func(t *Topic) (v float64, known bool)) metrics.Metric {
 		return metrics.Metric{Name: name, Help: help, Kind: metrics.Gauge, Labels: []string{"group", "topic"}, Read: func(emit func(float64, ...string)) {
-			for _, s := range read().timed {
+			for _, s := range read().timeLags {
 				if v, known := value(s.Topic); known {
 					emit(v, s.group, s.Name)
 				}
@@ -56,7 +57,7 @@ func metricRows(read func() scrape) []metrics.Metric {
 		Help: "Records of a topic that could be delivered now, and that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
 			"for its 10,000 largest values. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
-			for _, s := range read().lags {
+			for _, s := range read().recordLags {
 				emit(float64(s.Lag), s.group, s.Name)
 			}
 		},
@@ -72,28 +73,30 @@ func metricRows(read func() scrape) []metrics.Metric {
 	return []metrics.Metric{
 		lagRecords,
 		unknownLag,
-		timed("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. "+
+		timeMetric("group_lag_seconds", "How long the oldest record of a topic that a group has yet to finish has waited, or 0. "+
 			"A lower bound if the record is only in remote storage. Absent while unknown.",
-			func(t *Topic) (float64, bool) { return float64(t.timing.LagSeconds), t.complete }),
-		timed("group_last_commit_age_seconds", "Age of a group's newest commit in a topic. Absent for a share group.",
+			func(t *Topic) (float64, bool) { return float64(t.timing.LagSeconds), t.allTimed }),
+		timeMetric("group_last_commit_age_seconds", "Age of a group's newest commit in a topic. Absent for a share group.",
 			func(t *Topic) (float64, bool) {
 				return float64(t.timing.LastCommitSeconds), t.timing.LastCommitSeconds >= 0
 			}),
-		timed("group_catch_up_seconds", "When a group's lag in a topic will be 0 at its present trend: +Inf for never, and 0 without an estimate.",
+		timeMetric("group_catch_up_seconds",
+			"When a group's lag in a topic will be 0 at its present trend: +Inf for never, and 0 without an estimate.",
 			func(t *Topic) (float64, bool) {
 				if t.timing.NotCatchingUp {
 					return math.Inf(1), true
 				}
-				return float64(t.timing.CatchUpSeconds), t.complete
+				return float64(t.timing.CatchUpSeconds), t.allTimed
 			}),
-		timed("group_stuck_partitions", "Partitions of a topic in which a running group has had records to finish, and made no progress for 2 minutes.",
+		timeMetric("group_stuck_partitions",
+			"Partitions of a topic in which a running group has had records to finish, and made no progress for 2 minutes.",
 			func(t *Topic) (float64, bool) { return float64(t.timing.StuckPartitions), true }),
 	}
 }
 
-// lagSeries is one topic of one group. group is the value of the label.
+// lagSeries is the source of one series: the lag of one group in one topic.
 type lagSeries struct {
-	group string
+	group string // the value of the label "group"
 	*Topic
 }
 
@@ -118,20 +121,20 @@ func firstSeries(groups []Group, limit int, included func(*Topic) bool, order fu
 	return series[:limit]
 }
 
-// largestLags returns at most limit of the known lags.
-func largestLags(groups []Group, limit int) []lagSeries {
+// largestRecordLags returns at most limit of the topics whose lag in records is known. It prefers the largest lags.
+func largestRecordLags(groups []Group, limit int) []lagSeries {
 	isKnown := func(t *Topic) bool { return t.Lag != Unknown }
 	return firstSeries(groups, limit, isKnown, func(a, b *Topic) int { return cmp.Compare(b.Lag, a.Lag) })
 }
 
-// longestLags returns at most limit of the topics that have a timed partition. It prefers the topics in which the group is
+// longestTimeLags returns at most limit of the topics that have a timed partition. It prefers the topics in which the group is
 // stuck, and then those in which it is furthest behind in time.
-func longestLags(groups []Group, limit int) []lagSeries {
+func longestTimeLags(groups []Group, limit int) []lagSeries {
 	isTimed := func(t *Topic) bool { return len(t.timed) > 0 }
 	return firstSeries(groups, limit, isTimed, func(a, b *Topic) int {
 		// 1 for a stuck topic, however many of its partitions are stuck.
 		aStuck, bStuck := min(a.timing.StuckPartitions, 1), min(b.timing.StuckPartitions, 1)
-		// Whole minutes keep the choice stable.
+		// Comparing whole minutes keeps small changes of the lag from changing which series are reported.
 		aMinutes, bMinutes := a.timing.LagSeconds/60, b.timing.LagSeconds/60
 		return cmp.Or(cmp.Compare(bStuck, aStuck), cmp.Compare(bMinutes, aMinutes))
 	})

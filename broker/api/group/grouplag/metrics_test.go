@@ -12,10 +12,10 @@ func TestOnlyTheLargestKnownLagsAreExported(t *testing.T) {
 		{Name: "b", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: Unknown}}},
 		{Name: "a", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: 9}}},
 	}
-	if got := largestLags(groups, 2); !slices.Equal(got, []lagSeries{{"a", &groups[1].Topics[1]}, {"a", &groups[1].Topics[0]}}) {
+	if got := largestRecordLags(groups, 2); !slices.Equal(got, []lagSeries{{"a", &groups[1].Topics[1]}, {"a", &groups[1].Topics[0]}}) {
 		t.Errorf("series %v", got)
 	}
-	if got := largestLags(groups, 4); len(got) != 3 {
+	if got := largestRecordLags(groups, 4); len(got) != 3 {
 		t.Errorf("series %v", got)
 	}
 }
@@ -27,7 +27,7 @@ func TestOneGroupDoesNotBloatTheLagMetrics(t *testing.T) {
 		groups = append(groups, Group{Name: name, Topics: []Topic{{Name: "t"}}, Partitions: 100 - i})
 	}
 	labels := map[string]bool{}
-	for _, s := range largestLags(groups, 10) {
+	for _, s := range largestRecordLags(groups, 10) {
 		labels[s.group] = true
 		if len(s.group) > 300 || !utf8.ValidString(s.group) {
 			t.Errorf("label %.300q", s.group)

@@ -21,8 +21,8 @@ import (
 )
 
 // A Monitor measures in rounds. The pause after a round grows with the round's work, so that measuring takes a small share
-// of a processor at any size. Each position, each topic of a group, each partition and each requested count is one unit
-// of work (round.work).
+// of a processor at any size. A round counts one unit of work (round.work) for each of these: a topic of a group, a
+// position of a group in a partition, a partition, and a question to Options.Count.
 const (
 	minPause     = 2 * time.Second
 	pausePerWork = 50 * time.Microsecond
@@ -34,36 +34,37 @@ const (
 
 // Options configures a Monitor. The functions that take done do not block, and call done once.
 type Options struct {
+	// Image returns the current metadata.
 	Image func() *meta.Image
-	// Progress returns the groups that this broker coordinates.
+	// Progress returns the groups that this broker coordinates, with their positions.
 	Progress func() []group.Progress
 	// Peek reads the state of a share partition from its share coordinator.
 	Peek func(k sharestate.Key, done func(sharestate.State, *kerr.Error))
 	// Call sends a request to a broker, which may be this one.
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
-	// Count asks the leaders for the records that could be delivered now, and waits. If it is nil, lag is a difference of
-	// offsets, and a group that is behind has no lag in time.
+	// Count asks the partitions' leaders how many records could be delivered now, and waits for the answers. If it is nil,
+	// the lag in records is a difference of offsets, and a group that is behind has no lag in time.
 	Count func(context.Context, []counts.Question) []counts.Answer
 	// NowMs returns the cluster's time.
 	NowMs func() int64
-	// Permits reports whether a client has a right.
-	Permits func(c server.Client, op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) bool
+	// Permits reports whether a client is authorized for an operation on a resource.
+	Permits func(c server.Client, op kmsg.ACLOperation, resourceType kmsg.ACLResourceType, name string) bool
 }
 
 // Monitor measures the lag of groups in the background.
 type Monitor struct {
-	opts    Options
-	latest  atomic.Pointer[[]Group]
-	answers *fair.Semaphore // bounds the concurrent calls of Answer
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	opts         Options
+	latestGroups atomic.Pointer[[]Group] // the result of the latest round
+	answerSlots  *fair.Semaphore         // bounds the concurrent calls of Answer
+	stop         context.CancelFunc
+	running      sync.WaitGroup
 }
 
 // Start starts a Monitor.
 func Start(o Options) *Monitor {
 	ctx, stop := context.WithCancel(context.Background())
-	m := &Monitor{opts: o, stop: stop, answers: fair.NewSemaphore(maxAnswers, maxAnswersPerUser)}
-	m.latest.Store(new([]Group))
+	m := &Monitor{opts: o, stop: stop, answerSlots: fair.NewSemaphore(maxAnswers, maxAnswersPerUser)}
+	m.latestGroups.Store(new([]Group))
 	m.running.Go(func() { m.run(ctx) })
 	return m
 }
@@ -78,28 +79,28 @@ func (m *Monitor) Close() {
 // __consumer_offsets this broker no longer leads, because it is not their coordinator any more. It does not block.
 func (m *Monitor) Groups() []Group {
 	im := m.opts.Image()
-	offsets := im.Topic(meta.ConsumerOffsets)
-	return slices.DeleteFunc(slices.Clone(*m.latest.Load()), func(g Group) bool {
-		if offsets == nil {
+	offsetsTopic := im.Topic(meta.ConsumerOffsets)
+	return slices.DeleteFunc(slices.Clone(*m.latestGroups.Load()), func(g Group) bool {
+		if offsetsTopic == nil {
 			return true
 		}
-		partition := coordinator.PartitionFor(g.Name, int32(len(offsets.Partitions)))
-		return offsets.Partitions[partition].Leader != im.NodeID
+		partition := coordinator.PartitionFor(g.Name, int32(len(offsetsTopic.Partitions)))
+		return offsetsTopic.Partitions[partition].Leader != im.NodeID
 	})
 }
 
 // run measures in rounds until ctx ends.
 func (m *Monitor) run(ctx context.Context) {
-	times := timer{started: time.Now()}
+	timeLags := timeLagMeter{started: time.Now()}
 	pause := minPause
 	for wait.Sleep(ctx.Done(), wait.RoundUp(pause)) {
 		r := newRound(m.opts)
-		r.measure(ctx)   // the lag in records
-		times.measure(r) // the lag in time, which also depends on earlier rounds
+		r.measure(ctx)      // the lag in records
+		timeLags.measure(r) // the lag in time, which also depends on earlier rounds
 
 		groups := r.groups // storing &r.groups would keep all of r alive, including its metadata image
-		m.latest.Store(&groups)
-		work := time.Duration(r.work)
-		pause = minPause + work*pausePerWork + min(work*extraPausePerWork, maxExtraPause)
+		m.latestGroups.Store(&groups)
+		workUnits := time.Duration(r.work)
+		pause = minPause + workUnits*pausePerWork + min(workUnits*extraPausePerWork, maxExtraPause)
 	}
 }

@@ -15,18 +15,18 @@ import (
 const (
 	// answerTimeout bounds each of a round's waits, so that a silent broker does not delay the other groups for long.
 	answerTimeout = 3 * time.Second
-	// maxPending bounds the questions to share coordinators that are in flight, because transactions use the same
+	// maxPending bounds the requests to share coordinators that are in flight, because transactions use the same
 	// connections between brokers.
 	maxPending = 256
 )
 
-// round is one measurement of all groups.
+// round is one measurement of the lag of all groups that this broker coordinates.
 type round struct {
 	opts    Options
 	image   *meta.Image
 	groups  []Group
-	offsets map[string]*topicOffsets // of the topics that the groups read
-	work    int                      // the number of items handled, which lengthens the pause after the round
+	offsets map[string]*topicOffsets // by topic name, for the topics that the groups read
+	work    int                      // counts topics, partitions, positions and requests; more work means a longer pause afterwards
 }
 
 // A question is one asynchronous request of a round. Its three functions run in this order (peek is an example):
@@ -64,11 +64,12 @@ func (r *round) measure(ctx context.Context) {
 	// So far each lag is a number of offsets. Ask the leaders how many records it contains. The difference is the hidden
 	// offsets, such as transaction markers, which are subtracted from the lag.
 	r.subtractHidden(ctx)
-	// Where no count came, the lag of a share group follows from its position, which only a share coordinator knows.
+	// If a leader has not counted the records for a share group, the lag must be computed from the group's position. Only
+	// the share coordinator knows that position, so ask it.
 	ask(ctx, r.peeks())
 	// Add up the lags by topic and by group.
 	for _, t := range r.offsets {
-		t.sum()
+		t.sumLagWithoutPositions()
 	}
 	for i := range r.groups {
 		g := &r.groups[i]
@@ -106,24 +107,24 @@ func ask(ctx context.Context, questions []question) {
 
 // addGroup adds g to r.groups. It ignores the topics and partitions that do not exist.
 func (r *round) addGroup(g group.Progress) {
-	out := Group{Name: g.ID, share: g.Type == group.ShareType}
+	out := Group{Name: g.ID, isShareGroup: g.Type == group.ShareType}
 	for name, offsets := range g.Topics {
 		t := r.image.Topic(name)
 		if t == nil {
 			continue
 		}
-		known := r.offsetsOf(t) // the round's entry for the topic, shared by all groups that read it
-		known.groups++
+		entry := r.offsetsOf(t) // shared by all groups that read the topic
+		entry.groupCount++
 		positions := make([]Position, 0, len(offsets))
 		for _, o := range offsets {
-			if o.Partition < 0 || int(o.Partition) >= len(known.partitions) {
+			if o.Partition < 0 || int(o.Partition) >= len(entry.partitions) {
 				continue
 			}
-			positions = append(positions, Position{Partition: o.Partition, Offset: max(o.Offset, 0), stored: true, commitMs: o.CommitMs})
-			known.partitions[o.Partition].positions++
+			positions = append(positions, Position{Partition: o.Partition, Offset: max(o.Offset, 0), hasStoredState: true, commitMs: o.CommitMs})
+			entry.partitions[o.Partition].groupsWithPosition++
 		}
-		out.Topics = append(out.Topics, Topic{Name: name, offsets: known, positions: positions, subscribed: g.Subscribed[name]})
-		out.Partitions += len(known.partitions)
+		out.Topics = append(out.Topics, Topic{Name: name, offsets: entry, positions: positions, subscribed: g.Subscribed[name]})
+		out.Partitions += len(entry.partitions)
 		r.work += 1 + len(positions)
 	}
 	r.groups = append(r.groups, out)
@@ -149,7 +150,7 @@ func (r *round) offsetsOf(t *meta.Topic) *topicOffsets {
 // counted. It skips empty partitions, such as an idle queue's, where the position does not matter.
 func (r *round) peeks() (questions []question) {
 	for _, g := range r.groups {
-		if !g.share {
+		if !g.isShareGroup {
 			continue
 		}
 		for _, t := range g.Topics {
@@ -159,8 +160,8 @@ func (r *round) peeks() (questions []question) {
 					continue
 				}
 				// The lag of the zero Position is the high watermark minus the log start offset, or Unknown.
-				partitionSize := t.offsets.partitions[p.Partition].lag(Position{})
-				if partitionSize > 0 {
+				retainedOffsets := t.offsets.partitions[p.Partition].lag(Position{})
+				if retainedOffsets > 0 {
 					key := sharestate.Key{Group: g.Name, TopicID: r.image.Topic(t.Name).ID, Partition: p.Partition}
 					questions = append(questions, r.peek(key, p))
 				}
@@ -170,12 +171,12 @@ func (r *round) peeks() (questions []question) {
 	return questions
 }
 
-// peek returns the question that reads the share state k into p. It sets p.Offset to Unknown, which stays if the answer is
-// an error or comes too late.
-func (r *round) peek(k sharestate.Key, p *Position) question {
+// peek returns a question that reads a share group's position in one partition from the share coordinator, and stores it
+// in p. It first sets p.Offset to Unknown, which stays if the answer is an error or comes too late.
+func (r *round) peek(key sharestate.Key, p *Position) question {
 	p.Offset = Unknown
 	return func(answer func(func())) {
-		r.opts.Peek(k, func(s sharestate.State, err *kerr.Error) {
+		r.opts.Peek(key, func(s sharestate.State, err *kerr.Error) {
 			answer(func() {
 				if err == nil { // both values are -1 if the state has no start offset yet
 					p.Offset, p.Finished = max(s.StartOffset, 0), int64(max(s.DeliveryCompleteCount, 0))
@@ -190,7 +191,7 @@ func (r *round) peek(k sharestate.Key, p *Position) question {
 func (r *round) listOffsets(ctx context.Context, timestamp int64) coordinator.ListedOffsets {
 	queries := coordinator.OffsetQueries{}
 	for name := range r.offsets {
-		for i, p := range r.image.Topic(name).Partitions { // a view has none
+		for i, p := range r.image.Topic(name).Partitions { // a view has no partitions of its own
 			if p.Leader >= 0 {
 				queries.Add(meta.TopicPartition{Topic: name, Partition: int32(i)}, p.Leader, p.LeaderEpoch, timestamp)
 			}

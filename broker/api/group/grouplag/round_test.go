@@ -84,7 +84,7 @@ func (c *cluster) monitor(t *testing.T) (m *Monitor) {
 			NowMs: func() int64 { return 60_000 },
 			Peek:  func(_ sharestate.Key, done func(sharestate.State, *kerr.Error)) { done(c.state, c.err) },
 		})
-		for first := m.latest.Load(); m.latest.Load() == first; {
+		for first := m.latestGroups.Load(); m.latestGroups.Load() == first; {
 			time.Sleep(time.Second)
 		}
 		m.Close()

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// Commits come in steps, so a group's read rate is a mean over one to two windows of windowMs.
+	// windowMs is the length of the windows over which a group's read rate is averaged, because commits come in steps. The
+	// average covers the previous window and the current one so far.
 	windowMs = 60_000
 	// A group that has been observed for less than minWindowMs gets no rate from its commits, and no trend of its lag.
 	minWindowMs = 10_000
@@ -19,83 +20,84 @@ const (
 	maxAbsenceMs = 10 * 60_000
 )
 
-// observation is what one round has found about a group in a partition.
+// observation is the state of a group in one partition, as found by one round of measuring the lag of all groups.
 type observation struct {
-	nowMs     int64
-	committed int64 // Unknown if the group has not committed, which a share group never does
-	end, lag  int64 // the high watermark, and the lag in records
-	head      head  // what the leader has told about the first unfinished record
-	share     bool  // the group is a share group
-	present   bool  // a consumer is there to read the partition
+	nowMs       int64
+	committed   int64 // Unknown if the group has not committed, which a share group never does
+	end, lag    int64 // the high watermark, and the lag in records
+	head        head  // what the leader has told about the first unfinished record
+	share       bool  // the group is a share group
+	hasConsumer bool  // a consumer is there to read the partition
 }
 
-// checkpoint is the time, the committed offset and the lag at the start of a window.
-type checkpoint struct{ ms, committed, lag int64 }
+// windowStart is the time, the committed offset and the lag at the start of a window.
+type windowStart struct{ atMs, committed, lag int64 }
 
-// track follows a group in one partition from round to round, to find its rate, its trend and whether it is stuck. The
-// group is stuck once it has been present for lagtime.StuckAfter with records waiting and without moving. A track reads no
-// clock: its times come from the observations.
+// track follows a group in one partition from round to round, to find its read rate, the trend of its lag and whether it
+// is stuck. The group is stuck once it has had a consumer and waiting records for lagtime.StuckAfter, and its position has
+// not moved. A track reads no clock: its times come from the observations.
 type track struct {
-	begun        bool
-	position     int64      // the committed offset, or the first unfinished record of a share group
-	firstEnd     int64      // the high watermark when the track began
-	observedAtMs int64      // the time of the previous observation
-	presentAtMs  int64      // when the group was last present
-	progressAtMs int64      // when the group last moved, or had nothing to do
-	stalledForMs int64      // how long the group has been present since progressAtMs
-	older, newer checkpoint // the starts of the previous and the current window
+	begun                         bool        // observe has been called
+	position                      int64       // the committed offset, or the first unfinished record of a share group
+	initialEnd                    int64       // the high watermark when the track began
+	observedAtMs                  int64       // the time of the previous observation
+	consumerSeenAtMs              int64       // when the group last had a consumer
+	progressAtMs                  int64       // when the group last moved, or had nothing to do
+	stalledForMs                  int64       // for how long the group has had a consumer since progressAtMs
+	previousWindow, currentWindow windowStart // the starts of the previous and the current window
 }
 
 // observe updates the track with the observation of a new round.
 func (t *track) observe(o observation) {
 	position := o.committed
-	recordsWait := o.lag > 0 // there are records that the group should be finishing now
+	recordsWaiting := o.lag > 0 // there are records that the group should be finishing now
 	switch {
 	case o.share:
 		// Records that are locked or in a back-off are being dealt with, and later records may finish before the first. So
 		// records wait only if some are ready and the group accepts none.
 		position = o.head.offset
-		recordsWait = o.head.ready && o.head.acceptRate == 0
+		recordsWaiting = o.head.hasReadyRecords && o.head.acceptRate == 0
 	case o.committed == Unknown:
 		// A consumer that starts at the log end commits nothing until a record arrives, so older records do not count.
-		recordsWait = recordsWait && o.end > t.firstEnd
+		recordsWaiting = recordsWaiting && o.end > t.initialEnd
 	}
-	now := checkpoint{o.nowMs, o.committed, o.lag}
+	now := windowStart{o.nowMs, o.committed, o.lag}
 	offsetWasReset := !o.share && position < t.position
 	if !t.begun || offsetWasReset { // start over
 		*t = track{
-			begun: true, position: position, firstEnd: o.end, older: now, newer: now,
-			observedAtMs: o.nowMs, presentAtMs: o.nowMs, progressAtMs: o.nowMs,
+			begun: true, position: position, initialEnd: o.end, previousWindow: now, currentWindow: now,
+			observedAtMs: o.nowMs, consumerSeenAtMs: o.nowMs, progressAtMs: o.nowMs,
 		}
 		return
 	}
 	// Count the time without progress. A short absence of the consumers neither adds to it nor resets it.
 	switch {
-	case !recordsWait || position != t.position:
+	case !recordsWaiting || position != t.position:
 		t.progressAtMs, t.stalledForMs = o.nowMs, 0
-	case o.present:
-		// A gap of more than windowMs is an outage, during which no progress was possible.
+	case o.hasConsumer:
+		// A gap of more than windowMs between rounds is an outage, during which no progress was possible. So count at most
+		// windowMs.
 		t.stalledForMs += min(o.nowMs-t.observedAtMs, windowMs)
-	case o.nowMs-t.presentAtMs > maxAbsenceMs:
+	case o.nowMs-t.consumerSeenAtMs > maxAbsenceMs:
 		t.stalledForMs = 0
 	}
-	if o.present {
-		t.presentAtMs = o.nowMs
+	if o.hasConsumer {
+		t.consumerSeenAtMs = o.nowMs
 	}
 	// Advance the windows.
 	switch {
 	case t.position == Unknown && position != Unknown:
 		// The first commit may skip the whole partition, which must not count towards the rate.
-		t.older, t.newer = now, now
-	case o.nowMs-t.newer.ms >= windowMs:
-		t.older, t.newer = t.newer, now
+		t.previousWindow, t.currentWindow = now, now
+	case o.nowMs-t.currentWindow.atMs >= windowMs:
+		t.previousWindow, t.currentWindow = t.currentWindow, now
 	}
 	t.position, t.observedAtMs = position, o.nowMs
 }
 
-// describe sets in out whether the group is stuck, its read rate and its trend. o is the latest observation, and behindMs
-// is the lag in time.
-func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) {
+// fillProgress records in out whether the group is stuck, its read rate and the trend of its lag. o is the latest
+// observation, and behindMs is the lag in time.
+func (t *track) fillProgress(o observation, behindMs int64, out *lagtime.Partition) {
 	if t.stalledForMs >= lagtime.StuckAfter.Milliseconds() {
 		out.Timing.StuckPartitions = 1
 		out.Stuck = &lagtime.Stuck{
@@ -104,12 +106,12 @@ func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) 
 	}
 	// The leader measures the rate of a share group. For other groups, the rate comes from the committed offsets below.
 	out.Timing.ReadRate = o.head.acceptRate
-	if o.nowMs-t.older.ms < minWindowMs {
+	if o.nowMs-t.previousWindow.atMs < minWindowMs {
 		return
 	}
-	seconds := float64(o.nowMs-t.older.ms) / 1000
+	seconds := float64(o.nowMs-t.previousWindow.atMs) / 1000
 	if !o.share {
-		out.Timing.ReadRate = float64(o.committed-t.older.committed) / seconds
+		out.Timing.ReadRate = float64(o.committed-t.previousWindow.committed) / seconds
 	}
 
 	// The rest sets the trend: either a time to catch up, or NotCatchingUp.
@@ -123,9 +125,9 @@ func (t *track) describe(o observation, behindMs int64, out *lagtime.Partition) 
 		// tell, because the consumers may have just started.
 		return
 	}
-	shrunk := t.older.lag - o.lag
-	if shrunk > 0 && out.Timing.ReadRate > 0 { // the rate is checked because retention also lowers a lag
-		out.Timing.CatchUpSeconds = int64(min(math.Ceil(float64(o.lag)*seconds/float64(shrunk)), math.MaxInt32))
+	lagDecrease := t.previousWindow.lag - o.lag
+	if lagDecrease > 0 && out.Timing.ReadRate > 0 { // the rate is checked because retention also lowers a lag
+		out.Timing.CatchUpSeconds = int64(min(math.Ceil(float64(o.lag)*seconds/float64(lagDecrease)), math.MaxInt32))
 	} else {
 		out.Timing.NotCatchingUp = true
 	}

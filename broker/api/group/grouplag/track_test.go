@@ -13,17 +13,17 @@ func follow(seconds int64, at func(second int64) observation) (out lagtime.Parti
 		o := at(second)
 		o.nowMs, out = 1000*second, lagtime.Partition{}
 		t.observe(o)
-		t.describe(o, min(o.lag, 1)*minBehindMs, &out)
+		t.fillProgress(o, min(o.lag, 1)*minBehindMs, &out)
 	}
 	return out
 }
 
 func TestWhichPartitionsAreStuck(t *testing.T) {
 	consumer := func(committed, end int64, present bool) observation {
-		return observation{committed: committed, end: end, lag: end - max(committed, 0), present: present, head: head{offset: max(committed, 0)}}
+		return observation{committed: committed, end: end, lag: end - max(committed, 0), hasConsumer: present, head: head{offset: max(committed, 0)}}
 	}
 	worker := func(h head) observation {
-		return observation{share: true, committed: Unknown, lag: 5, present: true, head: h}
+		return observation{share: true, committed: Unknown, lag: 5, hasConsumer: true, head: h}
 	}
 	for name, c := range map[string]struct {
 		stuck bool
@@ -41,10 +41,10 @@ func TestWhichPartitionsAreStuck(t *testing.T) {
 		"a start at the end":          {false, func(int64) observation { return consumer(Unknown, 9, true) }},
 		"no commit for new records":   {true, func(s int64) observation { return consumer(Unknown, 9+s, true) }},
 		"retention passes the group": {true, func(s int64) observation {
-			return observation{committed: 5, end: 9 + s, lag: 4, present: true, head: head{offset: 5 + s}}
+			return observation{committed: 5, end: 9 + s, lag: 4, hasConsumer: true, head: head{offset: 5 + s}}
 		}},
-		"workers that finish nothing": {true, func(int64) observation { return worker(head{ready: true}) }},
-		"workers on later records":    {false, func(int64) observation { return worker(head{ready: true, acceptRate: 1}) }},
+		"workers that finish nothing": {true, func(int64) observation { return worker(head{hasReadyRecords: true}) }},
+		"workers on later records":    {false, func(int64) observation { return worker(head{hasReadyRecords: true, acceptRate: 1}) }},
 		"only a back-off":             {false, func(int64) observation { return worker(head{}) }},
 	} {
 		if got := follow(1200, c.at); (got.Stuck != nil) != c.stuck {
@@ -93,7 +93,7 @@ func TestArrivalsStayFewAndRoughlyRight(t *testing.T) {
 }
 
 func TestANewCoordinatorGivesNoTrendUntilItKnowsWhetherAGroupIsStuck(t *testing.T) {
-	hung := func(s int64) observation { return observation{committed: 5, end: 9 + s, lag: 4 + s, present: true} }
+	hung := func(s int64) observation { return observation{committed: 5, end: 9 + s, lag: 4 + s, hasConsumer: true} }
 	if got := follow(100, hung); got.Timing != (lagtime.Timing{}) {
 		t.Errorf("before it is stuck: %+v", got.Timing)
 	}

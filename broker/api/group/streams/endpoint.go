@@ -11,12 +11,12 @@ type EndpointPartitions = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndp
 
 type topicPartitions = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition
 
-// PartitionsAt returns the input partitions of a member's tasks, as the entry for the member's endpoint. Warm-up tasks are
-// listed as standby tasks.
+// PartitionsAt returns one member's entry in the table of endpoints: its endpoint, and the input partitions of its tasks.
+// Warm-up tasks are listed as standby tasks.
 func (l *Layout) PartitionsAt(endpoint kmsg.Endpoint, tasks Tasks) EndpointPartitions {
 	if l.Problem != nil {
 		// A layout with a Problem assigns no tasks, so the member is about to lose those that it has. Their partitions are
-		// not listed, because such a layout may read more than maxInputPartitions.
+		// not listed, because such a layout may exceed maxInputPartitions, the limit that keeps the table small.
 		return EndpointPartitions{UserEndpoint: endpoint}
 	}
 	e := EndpointPartitions{UserEndpoint: endpoint, ActivePartitions: l.inputs(tasks.List(Active))}
@@ -37,7 +37,8 @@ func (l *Layout) inputs(tasks []kmsg.TaskIDs) (inputs []topicPartitions) {
 			tp := topicPartitions{Topic: topic}
 			// A topic may have fewer partitions than its subtopology has tasks, so keep only the numbers below the topic's
 			// partition count. Each topic gets a prefix of ids.Partitions and not a copy, because there may be many topics.
-			n, _ := slices.BinarySearch(ids.Partitions, l.existing[topic])
+			partitionCount := l.existingPartitions[topic]
+			n, _ := slices.BinarySearch(ids.Partitions, partitionCount)
 			if n > 0 {
 				tp.Partitions = ids.Partitions[:n:n]
 				inputs = append(inputs, tp)

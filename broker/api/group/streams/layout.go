@@ -24,17 +24,17 @@ type Layout struct {
 	// Missing holds the internal topics to create, sorted. It is empty unless Problem is MissingInternalTopics.
 	Missing []kmsg.CreateTopicsRequestTopic
 
-	existing map[string]int32 // partition counts of the topology's topics that exist
-	planned  map[string]int32 // partition counts that the internal topics must have
-	tasks    map[string]int32 // by subtopology; nil if there is a Problem
+	existingPartitions map[string]int32 // partition counts of the topology's topics that exist
+	plannedPartitions  map[string]int32 // partition counts that the internal topics must have
+	taskCounts         map[string]int32 // the number of tasks of each subtopology; nil if there is a Problem
 }
 
 // Configure applies the topology to the existing topics. partitionCount returns false for a topic that does not exist.
 func (t *Topology) Configure(partitionCount func(topic string) (int32, bool)) *Layout {
-	l := &Layout{Topology: t, existing: map[string]int32{}}
+	l := &Layout{Topology: t, existingPartitions: map[string]int32{}}
 	for _, topic := range t.topics {
 		if n, ok := partitionCount(topic); ok {
-			l.existing[topic] = n
+			l.existingPartitions[topic] = n
 		}
 	}
 	l.Problem = l.configure()
@@ -44,19 +44,19 @@ func (t *Topology) Configure(partitionCount func(topic string) (int32, bool)) *L
 // Outdated reports whether Configure would return a different layout now.
 func (l *Layout) Outdated(partitionCount func(topic string) (int32, bool)) bool {
 	return slices.ContainsFunc(l.Topology.topics, func(topic string) bool {
-		n, _ := partitionCount(topic) // 0 for a missing topic, as in l.existing
-		return n != l.existing[topic]
+		n, _ := partitionCount(topic) // 0 for a missing topic, as in l.existingPartitions
+		return n != l.existingPartitions[topic]
 	})
 }
 
-// configure fills in the layout from l.existing, and returns the first problem that it finds, or nil.
+// configure fills in the layout from l.existingPartitions, and returns the first problem that it finds, or nil.
 func (l *Layout) configure() *Status {
 	subs := l.Topology.Subtopologies
 	if missing := l.missingSourceTopics(); len(missing) > 0 {
 		return NewStatus(MissingSourceTopics, "Source topics %s are missing.", summarize(missing))
 	}
 	// Plan the repartition topics, and then adjust those that are joined with other topics.
-	l.planned = l.Topology.sizeRepartitionTopics(l.partitions)
+	l.plannedPartitions = l.Topology.sizeRepartitionTopics(l.partitionCountOf)
 	for i := range subs {
 		for _, group := range subs[i].CopartitionGroups {
 			if problem := l.copartition(&subs[i], group); problem != nil {
@@ -71,11 +71,11 @@ func (l *Layout) configure() *Status {
 	for i, s := range subs {
 		var n int32
 		for _, topic := range inputsOf(&subs[i]) {
-			n = max(n, l.partitions(topic))
-			inputPartitions += int64(l.partitions(topic))
+			n = max(n, l.partitionCountOf(topic))
+			inputPartitions += int64(l.partitionCountOf(topic))
 		}
 		for _, c := range s.StateChangelogTopics {
-			l.planned[c.Topic] = n
+			l.plannedPartitions[c.Topic] = n
 		}
 		tasks[s.SubtopologyID] = n
 		totalTasks += int64(n)
@@ -89,18 +89,21 @@ func (l *Layout) configure() *Status {
 	if problem := l.checkInternalTopics(); problem != nil {
 		return problem
 	}
-	l.tasks = tasks
+	l.taskCounts = tasks
 	return nil
 }
 
-// partitions returns the partition count that a topic has, or else the one that it will have.
-func (l *Layout) partitions(topic string) int32 { return cmp.Or(l.existing[topic], l.planned[topic]) }
+// partitionCountOf returns the partition count that a topic has, or else the one that it will have.
+func (l *Layout) partitionCountOf(topic string) int32 {
+	return cmp.Or(l.existingPartitions[topic], l.plannedPartitions[topic])
+}
 
+// missingSourceTopics returns the source topics that do not exist, sorted.
 func (l *Layout) missingSourceTopics() []string {
 	var missing []string
 	for _, s := range l.Topology.Subtopologies {
 		for _, topic := range s.SourceTopics {
-			if l.existing[topic] == 0 {
+			if l.existingPartitions[topic] == 0 {
 				missing = append(missing, topic)
 			}
 		}
@@ -109,9 +112,10 @@ func (l *Layout) missingSourceTopics() []string {
 	return slices.Compact(missing)
 }
 
-// sizeRepartitionTopics returns the partition counts of the repartition topics. A topic without a fixed count gets as
-// many partitions as the largest input of the first subtopology that writes it. Inputs whose count is still unknown are
-// ignored, which lets a topology have loops. A topic that no source topic leads to is absent from the result.
+// sizeRepartitionTopics returns the partition counts of the repartition topics. If the topology declares no count for
+// a topic, the topic gets as many partitions as the largest input of the first subtopology that writes it. Inputs whose count is
+// still unknown are ignored, which lets a topology have loops. A topic whose count cannot be derived from any input is absent
+// from the result.
 func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int32) map[string]int32 {
 	sizes := map[string]int32{}
 	for _, s := range t.Subtopologies {
@@ -160,18 +164,18 @@ func (t *Topology) sizeRepartitionTopics(sourcePartitions func(topic string) int
 func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 	fixed := map[string]int32{}
 	for _, i := range group.SourceTopics {
-		fixed[s.SourceTopics[i]] = l.partitions(s.SourceTopics[i])
+		fixed[s.SourceTopics[i]] = l.partitionCountOf(s.SourceTopics[i])
 	}
 	var n int32 // the count that the repartition topics get; at first the largest among them
 	for _, i := range group.RepartitionSourceTopics {
 		r := s.RepartitionSourceTopics[i]
-		n = max(n, l.partitions(r.Topic))
+		n = max(n, l.partitionCountOf(r.Topic))
 		if r.NumPartitions > 0 {
 			fixed[r.Topic] = r.NumPartitions
 		}
 	}
 	switch counts := slices.Compact(slices.Sorted(maps.Values(fixed))); len(counts) {
-	case 0: // no count is fixed, so n stands
+	case 0: // no count is fixed, so n remains the largest count
 	case 1: // the fixed counts agree
 		n = counts[0]
 	default:
@@ -182,17 +186,18 @@ func (l *Layout) copartition(s *Subtopology, group CopartitionGroup) *Status {
 		return NewStatus(IncorrectlyPartitionedTopics, "These topics must have the same number of partitions: %s.", summarize(each))
 	}
 	for _, i := range group.RepartitionSourceTopics {
-		l.planned[s.RepartitionSourceTopics[i].Topic] = n
+		l.plannedPartitions[s.RepartitionSourceTopics[i].Topic] = n
 	}
 	return nil
 }
 
-// checkInternalTopics compares the internal topics with the plan, and fills Missing.
+// checkInternalTopics returns a problem if an internal topic has other than its planned partition count, or does not exist.
+// In the second case it also fills Missing.
 func (l *Layout) checkInternalTopics() *Status {
 	missing := map[string]kmsg.TopicInfo{}
 	for _, s := range l.Topology.Subtopologies {
-		for _, info := range l.withCounts(slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics)) {
-			switch n, exists := l.existing[info.Topic]; {
+		for _, info := range l.withPlannedCounts(slices.Concat(s.RepartitionSourceTopics, s.StateChangelogTopics)) {
+			switch n, exists := l.existingPartitions[info.Topic]; {
 			case !exists:
 				missing[info.Topic] = info
 			case n != info.NumPartitions:
@@ -205,7 +210,7 @@ func (l *Layout) checkInternalTopics() *Status {
 	}
 	names := slices.Sorted(maps.Keys(missing))
 	for _, name := range names {
-		l.Missing = append(l.Missing, creatable(missing[name]))
+		l.Missing = append(l.Missing, createTopicsEntry(missing[name]))
 	}
 	return NewStatus(MissingInternalTopics, "Internal topics are missing: %s", summarize(names))
 }
@@ -225,19 +230,21 @@ func (l *Layout) Denied(mayCreate func(topic string) bool) *Status {
 	return NewStatus(MissingInternalTopics, "%s; Unauthorized to CREATE on topics %s.", l.Problem.StatusDetail, summarize(denied))
 }
 
-// withCounts returns a copy of topics that has the planned partition counts.
-func (l *Layout) withCounts(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
+// withPlannedCounts returns a copy of topics that has the planned partition counts.
+func (l *Layout) withPlannedCounts(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 	topics = slices.Clone(topics)
 	for i := range topics {
-		topics[i].NumPartitions = l.planned[topics[i].Topic]
+		topics[i].NumPartitions = l.plannedPartitions[topics[i].Topic]
 	}
 	return topics
 }
 
-// creatable returns the entry of a CreateTopics request for an internal topic. If the topology gives no replication factor,
-// -1 selects the broker's default.
-func creatable(info kmsg.TopicInfo) kmsg.CreateTopicsRequestTopic {
-	t := kmsg.CreateTopicsRequestTopic{Topic: info.Topic, NumPartitions: info.NumPartitions, ReplicationFactor: cmp.Or(info.ReplicationFactor, -1)}
+// createTopicsEntry returns the entry of a CreateTopics request for an internal topic. If the topology gives no replication
+// factor, -1 selects the broker's default.
+func createTopicsEntry(info kmsg.TopicInfo) kmsg.CreateTopicsRequestTopic {
+	t := kmsg.CreateTopicsRequestTopic{
+		Topic: info.Topic, NumPartitions: info.NumPartitions, ReplicationFactor: cmp.Or(info.ReplicationFactor, -1),
+	}
 	for _, c := range info.Configs {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
 	}
@@ -264,7 +271,7 @@ func (l *Layout) CheckOwned(m *Member, owned Lists) error {
 		if m.assigned.has(t, role) || m.revoking.has(t, role) {
 			continue
 		}
-		if n := l.tasks[t.Subtopology]; t.Partition < 0 || t.Partition >= n {
+		if n := l.taskCounts[t.Subtopology]; t.Partition < 0 || t.Partition >= n {
 			return fmt.Errorf("task %d of subtopology %.64q does not exist: the subtopology has %d tasks", t.Partition, t.Subtopology, n)
 		}
 	}
@@ -276,7 +283,7 @@ func (l *Layout) CheckOwned(m *Member, owned Lists) error {
 func (l *Layout) Describe() *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	describe := func(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 		if l.Problem == nil {
-			topics = l.withCounts(topics)
+			topics = l.withPlannedCounts(topics)
 		}
 		return slices.SortedFunc(slices.Values(topics), func(a, b kmsg.TopicInfo) int { return cmp.Compare(a.Topic, b.Topic) })
 	}

@@ -62,7 +62,7 @@ func TestLayoutOfATopology(t *testing.T) {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 		l := topology.Configure(c.topics.count)
-		got := fmt.Sprint("tasks ", l.tasks)
+		got := fmt.Sprint("tasks ", l.taskCounts)
 		if l.Missing != nil {
 			got = fmt.Sprint(l.Problem.StatusCode)
 			for _, m := range l.Missing {

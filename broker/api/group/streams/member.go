@@ -38,13 +38,14 @@ type Instance struct {
 	TopologyEpoch int32
 	ProcessID     string
 	Endpoint      *kmsg.Endpoint    // for interactive queries; may be nil
-	Tags          map[string]string // never modified
+	Tags          map[string]string // replaced, never modified, so copies of an Instance may share it
 }
 
-// Updated returns the instance after a heartbeat, which leaves out the fields that are unchanged.
+// Updated returns the instance with the changes in a heartbeat applied. A heartbeat leaves out the fields that are unchanged.
 func (in Instance) Updated(req *kmsg.StreamsGroupHeartbeatRequest) Instance {
 	if req.Topology != nil { // only a joining member sends it
-		in.TopologyEpoch, in.Endpoint = req.Topology.Epoch, nil // a member that joins without an endpoint has none
+		in.TopologyEpoch = req.Topology.Epoch
+		in.Endpoint = nil // a member that joins without an endpoint has none
 	}
 	if req.ProcessID != nil {
 		in.ProcessID = *req.ProcessID

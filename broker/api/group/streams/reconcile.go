@@ -13,9 +13,11 @@ const (
 )
 
 // Holders records which members of a group may be running each task: those that are assigned the task, and those that are
-// still giving it up. With it, Reconcile hands a task to its new member only when that keeps the package's invariants.
+// still giving it up. Reconcile consults it so that a task is never active on two members, and never runs twice in one
+// process.
 type Holders map[Task][]holding
 
+// holding says that a member may be running a task, and in which role.
 type holding struct {
 	member *Member
 	role   Role
@@ -33,15 +35,16 @@ func (hs Holders) Set(m *Member, assigned, revoking Tasks) {
 	}
 	m.assigned, m.revoking = assigned, revoking
 	for _, tasks := range []Tasks{assigned, revoking} {
-		for t, g := range tasks {
-			hs[t] = append(hs[t], holding{m, g.Role})
+		for t, grant := range tasks {
+			hs[t] = append(hs[t], holding{m, grant.Role})
 		}
 	}
 }
 
-// prevent reports whether another member has to give up t before m can run it in the given role. That is so if another
-// member of m's process holds t in any role, or if role is Active and another member holds t as an active task.
-func (hs Holders) prevent(m *Member, t Task, role Role) bool {
+// mustWait reports whether another member has to give up the task before m can run it in the given role. That is so if:
+//   - another member of the same process holds the task in any role, or
+//   - role is Active, and another member holds the task as an active task.
+func (hs Holders) mustWait(m *Member, t Task, role Role) bool {
 	return slices.ContainsFunc(hs[t], func(h holding) bool {
 		if h.member == m {
 			return false
@@ -72,7 +75,7 @@ func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
 	for t, want := range m.Target {
 		switch {
 		case assigned.has(t, want.Role): // the member has it already
-		case hs.prevent(m, t, want.Role):
+		case hs.mustWait(m, t, want.Role):
 			progress = Waiting
 		case want.Role == Active:
 			assigned[t] = Grant{Role: Active, Epoch: epoch}
@@ -94,7 +97,7 @@ func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 		case !ok:
 			revoked[t] = held
 		case want.Role == Active:
-			kept[t] = held // a standby task stays one until Reconcile finds the active role free
+			kept[t] = held // the member keeps its present role until Reconcile finds the active role free
 		default: // the member takes a role other than Active at once
 			kept[t] = want
 			if held.Role == Active {
@@ -109,8 +112,8 @@ func (ts Tasks) split(target Tasks) (kept, revoked Tasks) {
 // so the tasks that it was giving up are released. The kept tasks get epoch 0, because the member rejoins with that epoch.
 func (hs Holders) Suspend(m *Member) {
 	assigned := Tasks{}
-	for t, g := range m.assigned {
-		assigned[t] = Grant{Role: g.Role}
+	for t, grant := range m.assigned {
+		assigned[t] = Grant{Role: grant.Role}
 	}
 	hs.Set(m, assigned, nil)
 }

@@ -16,13 +16,15 @@ const AssignorName = "sticky"
 //     because the members of a process share a state directory.
 //  3. A task stays with its member, or else goes to a process that has a copy of its state.
 //
-// Ties go to the earlier member. If the layout has a Problem, no member gets a task.
+// Ties go to the member that comes first in members. If Layout.Problem is set, for example because an internal topic is
+// missing, no member gets a task.
 func (l *Layout) Assign(members []*Member, standbyReplicas int) []Tasks {
 	a := newAssignor(members)
 	if len(members) > 0 {
 		all, stateful := l.listTasks()
 		a.assignActive(all)
-		// A process has a task only once, and one process has the active task. That bounds the standby tasks.
+		// A process has a task only once, and one process has the active task. So a task can have at most one standby on
+		// each of the other processes.
 		a.assignStandby(stateful, min(standbyReplicas, len(a.processes)-1), len(all))
 	}
 	targets := make([]Tasks, len(members))
@@ -34,7 +36,7 @@ func (l *Layout) Assign(members []*Member, standbyReplicas int) []Tasks {
 
 // CountTasks returns how many tasks Assign gives out if each stateful task gets standbyReplicas standby tasks.
 func (l *Layout) CountTasks(standbyReplicas int) (total int64) {
-	for id, n := range l.tasks {
+	for id, n := range l.taskCounts {
 		total += int64(n)
 		if len(l.Topology.byID[id].StateChangelogTopics) > 0 {
 			total += int64(n) * int64(standbyReplicas)
@@ -47,7 +49,7 @@ func (l *Layout) CountTasks(standbyReplicas int) (total int64) {
 // partition and then by subtopology, so that the subtopologies alternate. A member that has too many tasks keeps the first
 // ones in this order, and so keeps tasks of several subtopologies instead of all tasks of one.
 func (l *Layout) listTasks() (all, stateful []Task) {
-	for id, n := range l.tasks {
+	for id, n := range l.taskCounts {
 		for p := range n {
 			all = append(all, Task{id, p})
 		}
@@ -78,22 +80,24 @@ type assignee struct {
 
 // process is an instance of the application. Its members are its stream threads.
 type process struct {
-	index   int // in assignor.processes
-	members []*assignee
-	least   *assignee     // the first member with the fewest tasks
-	tasks   map[Task]bool // in the targets of all its members
+	index       int // in assignor.processes
+	members     []*assignee
+	leastLoaded *assignee     // the first member with the fewest tasks
+	tasks       map[Task]bool // in the targets of all its members
 }
 
 // stateCopy is a member that runs a task, or that has the task's state on disk.
 type stateCopy struct {
 	member *assignee
-	role   Role  // NumRoles, which sorts last, if the member does not run the task
-	offset int64 // how far the state has got, as the member reports in Member.Offsets
+	role   Role  // how the member runs the task; NumRoles, which sorts last, if it only has the state
+	offset int64 // the task offset from Member.Offsets; a higher offset means more recent state
 }
 
-// quota keeps the members balanced. Every member may have base tasks. spare is the number of members that may still get one
-// task more than that.
-type quota struct{ base, spare int }
+// quota keeps the members balanced. For example, with 11 tasks and 4 members, tasksPerMember is 2 and extraTasks starts at 3.
+type quota struct {
+	tasksPerMember int // the number of tasks that every member may have
+	extraTasks     int // the number of members that may still get one task more than tasksPerMember
+}
 
 // newAssignor groups the members by process, and finds the copies of each task's state.
 func newAssignor(members []*Member) *assignor {
@@ -102,7 +106,7 @@ func newAssignor(members []*Member) *assignor {
 	for _, member := range members {
 		m := &assignee{process: byID[member.ProcessID], target: Tasks{}}
 		if m.process == nil {
-			m.process = &process{index: len(a.processes), least: m, tasks: map[Task]bool{}}
+			m.process = &process{index: len(a.processes), leastLoaded: m, tasks: map[Task]bool{}}
 			byID[member.ProcessID] = m.process
 			a.processes = append(a.processes, m.process)
 		}
@@ -131,41 +135,41 @@ func newAssignor(members []*Member) *assignor {
 // member. Second, it goes to a process with a copy of its state. The rest goes to the least loaded members.
 func (a *assignor) assignActive(tasks []Task) {
 	a.setQuota(len(tasks))
-	var moved, fresh []Task // the tasks that are left after the first and after the second pass
+	var leftAfterFirstPass, leftAfterSecondPass []Task
 	for _, t := range tasks {
 		if !a.offerToActiveMember(t) {
-			moved = append(moved, t)
+			leftAfterFirstPass = append(leftAfterFirstPass, t)
 		}
 	}
-	for _, t := range moved {
+	for _, t := range leftAfterFirstPass {
 		if !a.offerToCopies(t, Active) {
-			fresh = append(fresh, t)
+			leftAfterSecondPass = append(leftAfterSecondPass, t)
 		}
 	}
-	a.spread(fresh, Active)
+	a.spread(leftAfterSecondPass, Active)
 }
 
-// assignStandby gives out replicas standby tasks for each of tasks, preferably to processes with a copy of the state. The
-// quota covers them together with the numActive active tasks.
-func (a *assignor) assignStandby(tasks []Task, replicas, numActive int) {
-	a.setQuota(numActive + len(tasks)*replicas)
-	var fresh []Task
-	for range replicas {
-		for _, t := range tasks {
+// assignStandby gives out the standby tasks of the stateful tasks, preferably to processes with a copy of the state. The quota
+// counts active and standby tasks together, so it includes the numActive active tasks that were already given out.
+func (a *assignor) assignStandby(stateful []Task, standbysPerTask, numActive int) {
+	a.setQuota(numActive + len(stateful)*standbysPerTask)
+	var unassigned []Task
+	for range standbysPerTask {
+		for _, t := range stateful {
 			if !a.offerToCopies(t, Standby) {
-				fresh = append(fresh, t)
+				unassigned = append(unassigned, t)
 			}
 		}
 	}
-	a.spread(fresh, Standby)
+	a.spread(unassigned, Standby)
 }
 
 // setQuota sets the quota for a total number of tasks, which includes the tasks that the members have already been given.
 func (a *assignor) setQuota(total int) {
-	a.quota = quota{base: total / len(a.members), spare: total % len(a.members)}
+	a.quota = quota{tasksPerMember: total / len(a.members), extraTasks: total % len(a.members)}
 	for _, m := range a.members {
-		if len(m.target) > a.quota.base {
-			a.quota.spare--
+		if len(m.target) > a.quota.tasksPerMember {
+			a.quota.extraTasks--
 		}
 	}
 }
@@ -174,12 +178,12 @@ func (a *assignor) setQuota(total int) {
 // whether the member got the task.
 func (a *assignor) offer(m *assignee, t Task, role Role) bool {
 	n := len(m.target)
-	atLimit := n > a.quota.base || n == a.quota.base && a.quota.spare <= 0
+	atLimit := n > a.quota.tasksPerMember || n == a.quota.tasksPerMember && a.quota.extraTasks <= 0
 	if m.process.tasks[t] || atLimit {
 		return false
 	}
-	if n == a.quota.base { // the member gets one task more than base
-		a.quota.spare--
+	if n == a.quota.tasksPerMember { // the member gets one task more than tasksPerMember
+		a.quota.extraTasks--
 	}
 	m.add(t, role)
 	return true
@@ -198,7 +202,7 @@ func (a *assignor) offerToActiveMember(t Task) bool {
 // process, which shares the state directory. It stops at the first member that takes the task, and reports whether one did.
 func (a *assignor) offerToCopies(t Task, role Role) bool {
 	for _, c := range a.copies[t] {
-		if a.offer(c.member, t, role) || a.offer(c.member.process.least, t, role) {
+		if a.offer(c.member, t, role) || a.offer(c.member.process.leastLoaded, t, role) {
 			return true
 		}
 	}
@@ -217,7 +221,7 @@ func (a *assignor) spread(tasks []Task, role Role) {
 		for queue[0].tasks[t] {
 			skipped = append(skipped, heap.Pop(&queue))
 		}
-		queue[0].least.add(t, role)
+		queue[0].leastLoaded.add(t, role)
 		heap.Fix(&queue, 0)
 		for _, p := range skipped {
 			heap.Push(&queue, p)
@@ -225,25 +229,26 @@ func (a *assignor) spread(tasks []Task, role Role) {
 	}
 }
 
-// add puts a task into the target of m, and keeps process.least up to date.
+// add puts a task into the target of m, and keeps process.leastLoaded up to date.
 func (m *assignee) add(t Task, role Role) {
 	p := m.process
-	m.target[t], p.tasks[t] = Grant{Role: role}, true
-	if m != p.least {
+	m.target[t] = Grant{Role: role}
+	p.tasks[t] = true
+	if m != p.leastLoaded {
 		return
 	}
 	// Before this task, m was the first member with the fewest tasks. Only a later member can still have that few. If
 	// none has, the minimum has risen, and all members are searched.
 	for _, next := range p.members[m.index+1:] {
 		if len(next.target) < len(m.target) {
-			p.least = next
+			p.leastLoaded = next
 			return
 		}
 	}
-	p.least = slices.MinFunc(p.members, func(a, b *assignee) int { return len(a.target) - len(b.target) })
+	p.leastLoaded = slices.MinFunc(p.members, func(a, b *assignee) int { return len(a.target) - len(b.target) })
 }
 
-// byLoad is a heap of processes, ordered by the tasks of their least loaded member and then by tasks per member.
+// byLoad is a heap of processes, ordered by the number of tasks of their least loaded member and then by tasks per member.
 type byLoad []*process
 
 func (h byLoad) Len() int      { return len(h) }
@@ -252,7 +257,7 @@ func (h *byLoad) Push(p any)   { *h = append(*h, p.(*process)) }
 
 func (h byLoad) Less(i, j int) bool {
 	a, b := h[i], h[j]
-	byLeastLoaded := len(a.least.target) - len(b.least.target)
+	byLeastLoaded := len(a.leastLoaded.target) - len(b.leastLoaded.target)
 	byTasksPerMember := len(a.tasks)*len(b.members) - len(b.tasks)*len(a.members) // multiplied out to avoid a division
 	return cmp.Or(byLeastLoaded, byTasksPerMember, a.index-b.index) < 0
 }

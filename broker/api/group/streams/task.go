@@ -25,7 +25,7 @@ type Role int8
 const (
 	Active  Role = iota // processes the task's input
 	Standby             // keeps a copy of the task's state
-	Warmup              // a temporary copy; the protocol has it, but the assignor never gives it out
+	Warmup              // keeps a temporary copy; the protocol defines this role, but the assignor never uses it
 
 	NumRoles // the number of roles
 )
@@ -33,7 +33,7 @@ const (
 // Grant says how a member holds a task.
 type Grant struct {
 	Role Role
-	// Epoch is the epoch at which the member received an active task. It is 0 for other roles and in a target assignment.
+	// Epoch is the member epoch at which the member received an active task. It is 0 for other roles and in a target assignment.
 	Epoch int32
 }
 
@@ -117,8 +117,8 @@ func (l Lists) Differ(ts Tasks) bool {
 	return l.reported() && (n != len(ts) || !l.Within(ts))
 }
 
-// released reports whether the heartbeat shows that the member has given up the revoked tasks. It is false if the heartbeat
-// left the lists out.
+// released reports whether the heartbeat shows that the member has given up the tasks in revoked. kept has the tasks that
+// stay assigned to the member. released is false if the heartbeat left the lists out.
 //
 // A revoked task that is also in kept only changes its role, and must be gone from the list of the revoked role. Any other
 // revoked task must be gone from every list, because the member may still run it in a role that it had earlier.

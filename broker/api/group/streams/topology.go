@@ -36,9 +36,9 @@ type Topology struct {
 	// thus in numerical order.
 	Subtopologies []Subtopology
 
-	byID   map[string]*Subtopology
-	reader map[string]string // the subtopology that reads each source topic and repartition topic
-	topics []string          // sorted; the topics that must exist before tasks are assigned
+	byID          map[string]*Subtopology
+	readerByTopic map[string]string // the ID of the subtopology that reads each source topic and repartition topic
+	topics        []string          // sorted; the topics that must exist before tasks are assigned
 }
 
 // NewTopology indexes a topology. It sorts subs in place and retains it. A topology from a client has to pass Validate
@@ -47,19 +47,19 @@ func NewTopology(epoch int32, subs []Subtopology) *Topology {
 	slices.SortFunc(subs, func(a, b Subtopology) int {
 		return cmp.Or(len(a.SubtopologyID)-len(b.SubtopologyID), cmp.Compare(a.SubtopologyID, b.SubtopologyID))
 	})
-	t := &Topology{Epoch: epoch, Subtopologies: subs, byID: map[string]*Subtopology{}, reader: map[string]string{}}
+	t := &Topology{Epoch: epoch, Subtopologies: subs, byID: map[string]*Subtopology{}, readerByTopic: map[string]string{}}
 	for i := range subs {
 		s := &subs[i]
 		t.byID[s.SubtopologyID] = s
 		for _, topic := range inputsOf(s) {
-			t.reader[topic] = s.SubtopologyID
+			t.readerByTopic[topic] = s.SubtopologyID
 		}
 		for _, c := range s.StateChangelogTopics {
 			t.topics = append(t.topics, c.Topic)
 		}
 	}
 	// Add the input topics to the changelog topics, sort them, and drop the duplicates.
-	all := slices.AppendSeq(t.topics, maps.Keys(t.reader))
+	all := slices.AppendSeq(t.topics, maps.Keys(t.readerByTopic))
 	t.topics = slices.Compact(slices.Sorted(slices.Values(all)))
 	return t
 }
@@ -78,7 +78,7 @@ func (t *Topology) Topics() []string { return t.topics }
 
 // TaskOf returns the task that reads a partition, or false if the topology does not read the topic.
 func (t *Topology) TaskOf(topic string, partition int32) (Task, bool) {
-	id, ok := t.reader[topic]
+	id, ok := t.readerByTopic[topic]
 	return Task{id, partition}, ok
 }
 
@@ -131,11 +131,11 @@ func validateSubtopology(s *Subtopology) error {
 		}
 	}
 	// A copartition group refers to topics by their indexes in the subtopology's lists.
-	outside := func(indexes []int16, n int) bool {
+	anyOutOfRange := func(indexes []int16, n int) bool {
 		return slices.ContainsFunc(indexes, func(i int16) bool { return i < 0 || int(i) >= n })
 	}
 	for _, g := range s.CopartitionGroups {
-		if outside(g.SourceTopics, len(s.SourceTopics)) || outside(g.RepartitionSourceTopics, len(s.RepartitionSourceTopics)) {
+		if anyOutOfRange(g.SourceTopics, len(s.SourceTopics)) || anyOutOfRange(g.RepartitionSourceTopics, len(s.RepartitionSourceTopics)) {
 			return fmt.Errorf("a copartition group of subtopology %s refers to a topic that it does not read", s.SubtopologyID)
 		}
 	}

@@ -44,7 +44,7 @@ func (a *attempt) selectTopics() {
 	}
 }
 
-// sinceMs returns group.CopiedPosition.SinceMs. The state of a share group does not tell when its records were finished, so only
+// sinceMs returns group.CopiedPosition.FailbackMs. The state of a share group does not tell when its records were finished, so only
 // what was set after the cut counts as new.
 func (t *copiedTopic) sinceMs(partition int32, share bool) int64 {
 	switch {
@@ -171,7 +171,7 @@ func (a *attempt) limit(tp topicPartition, p position, share bool) (c group.Copi
 	}
 	return group.CopiedPosition{
 		Topic: t.local.ID, Partition: tp.partition, Offset: min(p.offset, limit), Metadata: p.metadata,
-		Capped: p.offset > limit && a.Mode != Final, SinceMs: t.sinceMs(tp.partition, share),
+		Capped: p.offset > limit && a.Mode != Final, FailbackMs: t.sinceMs(tp.partition, share),
 	}, true
 }
 
@@ -181,7 +181,7 @@ const refreshesPerRetention = 16
 // isDue reports whether c must be sent although p is stored. Only the coordinator can compare the positions of a share group.
 func (a *attempt) isDue(p group.StoredPosition, c group.CopiedPosition, share bool) bool {
 	switch {
-	case a.Mode == Final, p.StoredMs < c.SinceMs, share && !p.Copied:
+	case a.Mode == Final, p.StoredMs < c.FailbackMs, share && !p.Copied:
 		return true
 	case !p.YieldsTo(c):
 		return false

@@ -35,7 +35,7 @@ func (a *attempt) rewind() {
 				continue
 			}
 			s := t.states[p.Partition]
-			cut := group.CopiedPosition{Topic: p.Topic, Partition: p.Partition, Offset: s.Cut.Common, SinceMs: s.CutMs, CutEpoch: s.CutEpoch}
+			cut := group.CopiedPosition{Topic: p.Topic, Partition: p.Partition, Offset: s.Cut.Common, FailbackMs: s.CutMs, CutEpoch: s.CutEpoch}
 			if g.Share && p.StoredMs < s.CutMs || !g.Share && p.IsBeyond(cut) {
 				beyond = append(beyond, cut)
 			}
