@@ -111,7 +111,7 @@ func (s *Swap) Fail(err error) {
 
 // Finish opens the partition's log in dir, makes it the current one and unblocks changes. It returns the old log, which
 // the caller must delete; reads that are still using the old log continue in the new one. If the new log cannot be
-// opened, Finish calls Fail.
+// opened, or is not a valid copy, Finish calls Fail. It also deletes a corrupt copy of a log that is still intact.
 func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log, err error) {
 	p := s.p
 	old = p.Log()
@@ -121,8 +121,11 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 			p, dir.Path(), next.Log.LogEndOffset(), old.LogEndOffset())
 	}
 	if err == nil && next.Log.Corrupt() && !old.Corrupt() {
-		err = fmt.Errorf("the copy of %s in %s is corrupt; save the intact original in %s before you restart this node",
-			p, dir.Path(), old.Dir().Path())
+		err = fmt.Errorf("the copy of %s in %s is corrupt; the original is in %s", p, dir.Path(), old.Dir().Path())
+		if old.Dir().Err() == nil {
+			// The next start would prefer the copy, because the metadata already names the copy's log dir.
+			err = errors.Join(err, next.Log.Delete())
+		}
 	}
 	if err != nil {
 		s.Fail(err)

@@ -20,6 +20,8 @@ var (
 	errRetrySwap = errors.New("swap aborted")
 	// errSwapFailed means that either log may be the current one. They have the same records, and startup picks one.
 	errSwapFailed = errors.New("replace the log")
+	// errCorruptCopy ends a move before its commit point, so the replica stays online in the source dir.
+	errCorruptCopy = errors.New("the copy in the target log dir is corrupt")
 )
 
 // sealResult is the outcome of the final pass.
@@ -124,6 +126,10 @@ func (m *move) startFinalPass() <-chan sealResult {
 	go func() {
 		if _, err := m.copyUpTo(end, finalPass); err != nil {
 			result <- sealResult{err: err}
+			return
+		}
+		if m.future.Load().Corrupt() { // the scrubber may have found that during a long move
+			result <- sealResult{err: errCorruptCopy}
 			return
 		}
 		result <- sealResult{closed: true, err: m.future.Load().Seal(m.source)}

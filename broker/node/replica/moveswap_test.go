@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -179,4 +180,63 @@ func TestAMoveBeginsAgainWhenAFollowerHasTruncatedItsLog(t *testing.T) {
 	first.awaitOnlyIn(to)
 	second.produce(isr.AcksAll, "d")
 	first.awaitValues("a", "b", "c", "d")
+}
+
+// corruptsCopy corrupts a future log just before it is promoted, and leaves the marker file that the scrubber would leave.
+type corruptsCopy struct {
+	segment.RealDisk
+	// changesData is false if only the marker shows the corruption, as in a sealed segment, which recovery does not read.
+	changesData bool
+	// keepsCopy makes the deletion of the promoted copy fail.
+	keepsCopy bool
+}
+
+func (d corruptsCopy) Rename(from, to string) error {
+	if d.keepsCopy && strings.HasSuffix(to, "-delete") {
+		return unix.EPERM
+	}
+	if strings.HasSuffix(from, "-future") {
+		base := filepath.Join(from, "00000000000000000000")
+		_ = os.WriteFile(base+".damaged", nil, 0o644)
+		if content, err := os.ReadFile(base + ".log"); err == nil && d.changesData {
+			copy(content[40:], "damage")
+			_ = os.WriteFile(base+".log", content, 0o644)
+		}
+	}
+	return d.RealDisk.Rename(from, to)
+}
+
+// moveAndRestart lets a move fail because of the disk, and restarts the broker. It returns the log dir of the original.
+func moveAndRestart(t *testing.T, disk corruptsCopy) (b *testBroker, source string) {
+	b = soleReplica(t)
+	b.produce(isr.AcksAll, "b", "c")
+	b.stop()
+	b.disk = disk
+	b.restartAsLeader()
+	p := b.partition()
+	source = p.Log().Dir().Path()
+	b.beginMove()
+	b.cluster.await("the refusal of the copy", func() bool { return p.Err() != nil })
+	b.stop()
+	b.disk = nil
+	b.restartAsLeader()
+	return b, source
+}
+
+func TestARestartServesTheOriginalOfACorruptCopy(t *testing.T) {
+	for _, changesData := range []bool{false, true} {
+		b, source := moveAndRestart(t, corruptsCopy{changesData: changesData})
+		log := b.partition().Log()
+		if got := valuesOf(log); !slices.Equal(got, []string{"a", "b", "c"}) || log.Dir().Path() != source {
+			t.Errorf("serves %q from %s, and the original was in %s", got, log.Dir().Path(), source)
+		}
+	}
+}
+
+func TestARestartKeepsTheOriginalIfACorruptCopyCouldNotBeDeleted(t *testing.T) {
+	_, source := moveAndRestart(t, corruptsCopy{keepsCopy: true})
+	found, _ := filepath.Glob(filepath.Join(source, "t-0*"))
+	if !slices.ContainsFunc(found, func(path string) bool { return !strings.HasSuffix(path, "-delete") }) {
+		t.Errorf("the restart has deleted the intact original: %v", found)
+	}
 }

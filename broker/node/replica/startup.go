@@ -258,7 +258,8 @@ func (m *Manager) deleteMovedLogs(scan *dirScan) {
 					continue
 				}
 				end, known := d.RecordedEnd(p.Topic, p.Index)
-				obsolete := known && end <= p.LogEndOffset() && !p.Log().Damaged()
+				currentIsIntact := !p.Log().Damaged() && !p.Log().Corrupt()
+				obsolete := known && end <= p.LogEndOffset() && currentIsIntact
 				m.log.Warn("removing the old log of a moved replica", "partition", name, "dir", d.Path(), "current_dir", current.Path(),
 					"set_aside", !obsolete)
 				if err := discardIf(obsolete, d, name); err != nil {
