@@ -165,9 +165,7 @@ func (w *swap) commit(ctx context.Context) error {
 			continue // a segment without aborted transactions has no transaction index
 		}
 		if err != nil {
-			// Undo the renames. The .swap indexes must be durably gone before Discard removes B.log.cleaned. Otherwise
-			// recovery would give them to the old .log file.
-			undoErr := errors.Join(removeFiles(disk, path, renamed...), w.log.dir.retryOnEMFILE(syncDir))
+			undoErr := w.undoRenames(renamed)
 			w.irreversible = undoErr != nil
 			return errors.Join(err, undoErr)
 		}
@@ -176,6 +174,19 @@ func (w *swap) commit(ctx context.Context) error {
 	// The swap is committed. It is not undone even if this sync fails, because B.log.cleaned is gone.
 	w.irreversible = true
 	return w.retryUntilSpace(ctx, syncDir)
+}
+
+// undoRenames removes the .swap indexes with the given suffixes, after a later rename of step 1 has failed. They must be
+// durably gone before Discard removes B.log.cleaned. Otherwise recovery would give them to the old .log file.
+func (w *swap) undoRenames(suffixes []string) error {
+	if len(suffixes) == 0 {
+		return nil
+	}
+	d := w.log.dir
+	undo := func() error {
+		return errors.Join(removeFiles(d.disk, w.seg.path, suffixes...), vfs.SyncDir(d.disk, w.log.path))
+	}
+	return d.retryOnEMFILE(func() error { return d.space.RetryWithReserve(undo) })
 }
 
 // install updates the log in memory and performs steps 2 and 3. The swap cannot be undone any more, so Replace takes the

@@ -343,3 +343,30 @@ func TestASwapWaitsForSpace(t *testing.T) {
 		t.Errorf("%d files renamed; %v", len(tried), h.dir.Err())
 	}
 }
+
+// The disk fills up at the first rename of a swap. Nothing was renamed, so there is nothing to undo.
+func TestAFullDiskBeforeTheCommitPointKeepsTheDirOnline(t *testing.T) {
+	h := newHarness(t, "direct", t.TempDir())
+	disk := &tracingDisk{}
+	h.opts.Disk = disk
+	h.open()
+	h.say("a=1", "a=2", "b=1")
+	h.roll(h.parse("z=1"))
+	full := false
+	disk.mu.Lock()
+	disk.err = func(op, path string) error {
+		full = full || op == "rename" && strings.HasSuffix(path, ".timeindex"+cleaned)
+		if full && (op == "rename" || op == "fsync") {
+			return unix.ENOSPC
+		}
+		return nil
+	}
+	disk.mu.Unlock()
+	_, err := h.pass()
+	disk.mu.Lock()
+	disk.err = nil
+	disk.mu.Unlock()
+	if !errors.Is(err, segment.ErrNoSpace) || h.dir.Err() != nil {
+		t.Errorf("pass: %v\nlog dir: %v", err, h.dir.Err())
+	}
+}
