@@ -49,8 +49,8 @@ type Deleter struct {
 	wake chan struct{} // makes the goroutine look for due jobs; capacity 1
 	done chan struct{} // closed when the goroutine has ended
 
-	// appendedAtStep is Options.AppendedBytes at the last truncation, or when the goroutine woke up. The more bytes were
-	// appended since then, the more the next truncation frees. Only the Deleter's goroutine uses it.
+	// appendedAtStep is Options.AppendedBytes at the last truncation or removal, or when the goroutine woke up. The more bytes
+	// were appended since then, the more the next truncation frees. Only the Deleter's goroutine uses it.
 	appendedAtStep int64
 
 	mu        sync.Mutex
@@ -186,6 +186,8 @@ func (d *Deleter) runJob(j *job) error {
 			left = append(left, j.paths[i+1:]...)
 			return err
 		}
+		// The removal has freed space too. Without this, a backlog of small files would add up to one large truncation.
+		d.appendedAtStep = d.opts.AppendedBytes()
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package deleter
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -195,4 +196,47 @@ func TestARemovalThatLacksDescriptorsIsRetriedAfterAPauseEvenOnAFullDisk(t *test
 			t.Error("not removed")
 		}
 	})
+}
+
+// steadyLoad counts 256 KiB of appends for each step of the Deleter, far less than StepBytes.
+type steadyLoad struct {
+	vfs.OS
+	appended int64
+	size     int64 // of the file that is being truncated
+	largest  int64 // the most that one truncation has freed
+}
+
+func (s *steadyLoad) Truncate(fd int, size int64) error {
+	s.appended += 256 << 10
+	s.largest, s.size = max(s.largest, s.size-size), size
+	return s.OS.Truncate(fd, size)
+}
+
+func (s *steadyLoad) RemoveAll(path string) error {
+	s.appended += 256 << 10
+	return s.OS.RemoveAll(path)
+}
+
+func TestABacklogOfSmallFilesDoesNotEnlargeTheNextTruncation(t *testing.T) {
+	const size = 256 << 20 // sparse
+	dir, j := t.TempDir(), &job{}
+	for i := range 601 {
+		path := filepath.Join(dir, fmt.Sprint(i))
+		length := int64(4 << 20) // too small to be truncated; unlinking it frees 16 times what is appended meanwhile
+		if i == 600 {
+			length = size
+		}
+		if err := errors.Join(os.WriteFile(path, nil, 0o644), os.Truncate(path, length)); err != nil {
+			t.Fatal(err)
+		}
+		j.paths = append(j.paths, path)
+	}
+	d, disk := stopped(), &steadyLoad{size: size}
+	d.opts.FS, d.opts.AppendedBytes = disk, func() int64 { return disk.appended }
+	if err := d.runJob(j); err != nil {
+		t.Fatal(err)
+	}
+	if disk.largest > 4*StepBytes {
+		t.Errorf("one truncation freed %d MiB", disk.largest>>20)
+	}
 }

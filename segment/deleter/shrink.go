@@ -18,6 +18,8 @@ const (
 	StepBytes = 2 << 20
 	// Deletion frees at least paceFactor bytes for each byte that is appended, so that a backlog of files shrinks.
 	paceFactor = 2
+	// maxBytesToFree bounds a step, because commits wait while the file system frees the blocks of one truncation.
+	maxBytesToFree = 32 * StepBytes
 	// maxPageBytes is the largest memory page size with which truncation is safe. With larger pages a folio may exceed StepBytes.
 	maxPageBytes = 4096
 	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
@@ -97,12 +99,12 @@ func (d *Deleter) truncateGradually(path string, size int64) error {
 }
 
 // takeBytesToFree returns how much the next step must free at least: paceFactor times the bytes that were appended to logs
-// since the previous call. Deletion thus outpaces the appends. A disk that writes a gigabyte in a second would otherwise fill
+// since the previous call, up to maxBytesToFree. A disk that writes a gigabyte in a second would otherwise fill
 // faster than steps of StepBytes can free it. Under a light load the result is small, and a step frees about StepBytes.
 func (d *Deleter) takeBytesToFree() int64 {
 	before := d.appendedAtStep
 	d.appendedAtStep = d.opts.AppendedBytes()
-	return paceFactor * (d.appendedAtStep - before)
+	return min(paceFactor*(d.appendedAtStep-before), maxBytesToFree)
 }
 
 // isOnlyDescriptor reports whether fd, which is open for writing, is the only open descriptor of its file. The kernel
