@@ -637,3 +637,45 @@ func TestANewFileHasItsListedSizeWithoutFallocate(t *testing.T) {
 		t.Errorf("room for %d bytes, %v", j.Room(), err)
 	}
 }
+
+// Groups 2 and 3 were in flight together. Group 4 begins a new file, which proves that group 2 was complete.
+func TestCorruptionOfAConcurrentGroupIsReportedIfATornFileFollows(t *testing.T) {
+	x := newTester(t, t.TempDir(), 64<<10)
+	pwrite := func(p journal.Place, b []byte, at int64) {
+		if _, err := unix.Pwrite(p.Fd, b, p.Offset+at); err != nil {
+			t.Fatal(err)
+		}
+	}
+	prepare := func() {
+		if err := x.j.Prepare(anySize); err != nil {
+			t.Fatal(err)
+		}
+	}
+	prepare()
+	x.add("topic-0", 5000)
+	x.write(t)
+	var pair []journal.Place
+	for _, name := range []string{"topic-1", "topic-2"} {
+		x.add(name, 5000)
+		if room := x.j.Claim(); room < int64(x.t.Size()) {
+			t.Fatalf("room for %d bytes", room)
+		}
+		p := x.j.Place(x.t)
+		p.Bytes = bytes.Clone(p.Bytes)
+		x.t.Reset()
+		pair = append(pair, p)
+	}
+	for _, p := range pair {
+		pwrite(p, p.Bytes, 0)
+		x.j.Done(p)
+	}
+	x.j.Rotate(true)
+	prepare()
+	x.add("topic-0", 5000)
+	last := x.write(t)
+	pwrite(pair[0], []byte("damage"), 2000) // corruption of an acknowledged group
+	pwrite(last, make([]byte, 512), 2048)   // a torn write
+	if s := x.scan(t); s.Missing == 0 {
+		t.Errorf("the loss is not reported: %d of 3 entries, %d groups missing", len(s.Entries), s.Missing)
+	}
+}

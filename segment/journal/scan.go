@@ -130,7 +130,7 @@ func Read(paths ...string) (s Scanned, err error) {
 
 	// Collect the entries in the order in which they were written.
 	slices.SortFunc(files, func(a, b scannedFile) int { return cmp.Compare(a.groups[0].generation, b.groups[0].generation) })
-	if err = s.collectEntries(files); err != nil {
+	if err = s.collectEntries(files, hasNewerFile(files, invalidFiles)); err != nil {
 		return s, err
 	}
 	s.countInvalidFiles(files, invalidFiles)
@@ -138,6 +138,14 @@ func Read(paths ...string) (s Scanned, err error) {
 		s.Bytes += int64(len(s.Entries[i].Data))
 	}
 	return s, nil
+}
+
+// hasNewerFile reports whether one of invalidFiles was begun after the last of files, which are sorted by generation.
+func hasNewerFile(files, invalidFiles []scannedFile) bool {
+	return len(files) > 0 && slices.ContainsFunc(invalidFiles, func(f scannedFile) bool {
+		inHeader, _ := incarnationOf(f.content)
+		return inHeader.generation > files[len(files)-1].groups[0].generation
+	})
 }
 
 // countInvalidFiles counts the missing groups of files whose only group is invalid. files are those with valid groups,
@@ -179,23 +187,27 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 }
 
 // collectEntries collects the entries of files, which are sorted by generation, and counts the missing groups.
-func (s *Scanned) collectEntries(files []scannedFile) (err error) {
+// newerFileBegun means that the writer went on to another file after these, which it does only when no group is in flight.
+func (s *Scanned) collectEntries(files []scannedFile, newerFileBegun bool) (err error) {
 	const noneTorn = 0        // tells salvage that all the groups were written completely
 	prevSequence := uint64(0) // the sequence number of the previous valid group; 0 before the first
 	// Two groups can be in flight together, and a crash can then leave only the second. afterGap is such a second group,
 	// whose predecessor is absent. The predecessor is corrupt if another group follows, and may be torn otherwise. The
 	// decision therefore waits for the next iteration, or for the end of the loop.
 	var afterGap *parsedGroup
+	countGapAsCorrupt := func() { // the remains of the absent group are in the bytes before afterGap
+		s.Missing++
+		salvaged, _ := s.salvage(afterGap.invalidBefore, afterGap.incarnation, noneTorn)
+		s.Unattributed = s.Unattributed || salvaged == 0
+		afterGap = nil
+	}
 	for i := range files {
 		for k := range files[i].groups {
 			g := &files[i].groups[k]
 			if afterGap != nil {
 				// At most two groups are in flight, so the write of g began only after the absent group was on disk.
-				// That group is therefore corrupt, not torn. Its remains are in the bytes before afterGap.
-				s.Missing++
-				salvaged, _ := s.salvage(afterGap.invalidBefore, afterGap.incarnation, noneTorn)
-				s.Unattributed = s.Unattributed || salvaged == 0
-				afterGap = nil
+				// That group is therefore corrupt, not torn.
+				countGapAsCorrupt()
 			}
 
 			// Count the groups that are missing between the previous valid group and g.
@@ -241,7 +253,9 @@ func (s *Scanned) collectEntries(files []scannedFile) (err error) {
 			}
 		}
 	}
-	if afterGap != nil {
+	if afterGap != nil && newerFileBegun {
+		countGapAsCorrupt()
+	} else if afterGap != nil {
 		// No group follows, so the absent group may have been in flight at the crash.
 		s.salvageLast(afterGap.invalidBefore, afterGap.incarnation)
 	}
