@@ -256,7 +256,7 @@ func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budge
 			endsHere = true
 		}
 		if seg.suspect.Load() {
-			if requested := seg.scrubRequested.Swap(true); !requested { // request it only once, because the scrub may fail
+			if requested := seg.scrubRequested.Swap(true); !requested { // a scrub that fails clears the flag after a delay
 				l.dir.scrubber.requestScrub(l, seg)
 			}
 			if seg != firstBatch.seg {

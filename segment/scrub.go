@@ -130,18 +130,14 @@ func (s *scrubber) pass() bool {
 	return true
 }
 
-// scrubSuspects scrubs the segments for which that was requested.
+// scrubSuspects scrubs the segments for which that has been requested so far. Later requests wait for the next call, so
+// that segments whose scrubs keep failing cannot hold up the periodic pass for ever.
 func (s *scrubber) scrubSuspects() {
-	for {
-		s.mu.Lock()
-		if len(s.suspects) == 0 {
-			s.suspects = nil
-			s.mu.Unlock()
-			return
-		}
-		x := s.suspects[0]
-		s.suspects = s.suspects[1:]
-		s.mu.Unlock()
+	s.mu.Lock()
+	suspects := s.suspects
+	s.suspects = nil
+	s.mu.Unlock()
+	for _, x := range suspects {
 		if !s.awaitSealed(x) || !s.scrub(x.log, x.seg) {
 			return
 		}
