@@ -26,4 +26,5 @@
         msg: >-
           {{ ['The node has not come back, so no further node is touched.',
               'Correct the cause, or set the previous package or configs in the inventory, and run the playbook again.',
+              'If the node runs but does not catch up, change only this node first, with --limit ' ~ inventory_hostname ~ '.',
               'The log of the node ends with these lines:'] + millrace_journal.stdout_lines }}
