@@ -28,7 +28,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	if b.checkOnly {
 		return preflight.CheckAuditFile(c.File)
 	}
-	b.audit = audit.New(b.config.NodeID, b.config.Table(), b.extensions, b.log)
+	b.audit = audit.New(b.config.NodeID, b.config.Table(), b.extensions, b.log, b.auditToLog)
 	b.authorizer = auth.New(b.config.Authorization, b.audit)
 	// The events go to the audit file, to the audit topic, or else to the server log. Only a broker can write to the topic.
 	switch {
@@ -41,7 +41,7 @@ func (b *Broker) startAuthorization(ctx context.Context) error {
 	case c.Topic && b.config.Cluster.IsBroker:
 		// The events are queued until startAuditTopic runs.
 	default:
-		b.audit.Start(audit.ServerLog{Logger: b.log})
+		b.audit.Start(b.auditToLog)
 	}
 	return nil
 }

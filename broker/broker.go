@@ -79,6 +79,7 @@ type Broker struct {
 	clusterID      string
 	log            *slog.Logger
 	logLevel       *slog.LevelVar
+	auditToLog     audit.ServerLog  // writes audit events to the node's log, whatever logLevel is
 	recentLog      status.RecentLog // keeps the latest log lines of level info and above
 	startup        *status.Startup  // tracks the current step of the start, and receives the log lines too
 	badRequests    *badrequest.Log
@@ -181,6 +182,7 @@ func newBroker(o *Options) *Broker {
 	budget := memory.NewBudget(o.Config, o.Memory)
 	o.Config = o.Config.WithCeilings(budget.Ceilings(o.Config, maxClientConnections()))
 	b := &Broker{config: o.Config, version: o.Version, memory: budget, startup: status.NewStartup(), failed: make(chan error, 1)}
+	b.auditToLog = audit.NewServerLog(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil))
 	// Log lines also go to recentLog and startup, and repeated warnings about the same disk fault are rate limited.
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil), b.startup))
 	o.Logger = segment.LimitDiskFaults(o.Logger)

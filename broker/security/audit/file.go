@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"time"
 )
 
 // File is a Destination that appends one line per event to the file with this path. It opens the file for each write,
@@ -39,13 +40,22 @@ func appendLines(f *os.File, events [][]byte) error {
 	return f.Sync()
 }
 
-// ServerLog is a Destination that writes to the node's ordinary log.
-type ServerLog struct{ Logger *slog.Logger }
+// ServerLog is a Destination that writes to the node's ordinary log. It ignores the log level, because a user who may
+// change that level must not be able to turn off the audit log.
+type ServerLog struct{ handlers []slog.Handler }
 
-// Write implements Destination.
-func (s ServerLog) Write(_ context.Context, events [][]byte) error {
+// NewServerLog returns a ServerLog that writes each event to all of the handlers. They must filter by level only in their
+// method Enabled, as the text and JSON handlers of package slog do.
+func NewServerLog(handlers ...slog.Handler) ServerLog { return ServerLog{handlers} }
+
+// Write implements Destination. It never fails.
+func (s ServerLog) Write(ctx context.Context, events [][]byte) error {
 	for _, e := range events {
-		s.Logger.Info("audit event", "event", string(e))
+		line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit event", 0)
+		line.AddAttrs(slog.String("event", string(e)))
+		for _, h := range s.handlers {
+			_ = h.Handle(ctx, line) // there is no other place to report a failure of the log
+		}
 	}
 	return nil
 }

@@ -36,6 +36,7 @@ type Log struct {
 	configs    *config.Table // says which values are secret
 	extensions extension.Table
 	log        *slog.Logger
+	fallback   ServerLog
 
 	mu       sync.Mutex
 	backlog  backlog
@@ -54,9 +55,10 @@ type Log struct {
 // Stats counts a log's events.
 type Stats struct{ Written, Dropped, WriteErrors int64 }
 
-// New returns a log that holds its events until Start is called.
-func New(node int32, configs *config.Table, extensions extension.Table, logger *slog.Logger) *Log {
-	l := &Log{node: node, configs: configs, extensions: extensions, log: logger, backlog: newBacklog()}
+// New returns a log that holds its events until Start is called. fallback gets the events that cannot be written when the
+// log is closed.
+func New(node int32, configs *config.Table, extensions extension.Table, logger *slog.Logger, fallback ServerLog) *Log {
+	l := &Log{node: node, configs: configs, extensions: extensions, log: logger, fallback: fallback, backlog: newBacklog()}
 	l.reported, l.closing = make(chan struct{}, 1), make(chan struct{})
 	l.running = map[fair.User]int64{}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -232,5 +234,5 @@ func (l *Log) write(d Destination, events [][]byte) {
 		}
 		wait.Sleep(l.ctx.Done(), retryInterval)
 	}
-	_ = ServerLog{l.log}.Write(l.ctx, events) // never fails
+	_ = l.fallback.Write(l.ctx, events) // never fails
 }

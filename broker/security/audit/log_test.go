@@ -53,7 +53,7 @@ func (m *memory) after(d time.Duration) (events []Event, counts map[string]int64
 
 func withLog(t *testing.T, f func(*testing.T, *Log, *memory)) {
 	synctest.Test(t, func(t *testing.T) {
-		l, m := New(7, config.NewTable(), nil, slog.New(slog.DiscardHandler)), &memory{events: make(chan Event, 20_000)}
+		l, m := New(7, config.NewTable(), nil, slog.New(slog.DiscardHandler), ServerLog{}), &memory{events: make(chan Event, 20_000)}
 		l.Start(m)
 		defer l.Close(t.Context())
 		f(t, l, m)
@@ -121,7 +121,8 @@ func TestChangesOutlastAFloodWhileTheDestinationFails(t *testing.T) {
 func TestEventsThatCannotBeWrittenAtShutdownGoToTheServerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
-		l := New(1, config.NewTable(), nil, slog.New(slog.NewTextHandler(&logged, nil)))
+		onlyErrors := slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError})
+		l := New(1, config.NewTable(), nil, slog.New(onlyErrors), NewServerLog(onlyErrors))
 		l.Start(File(filepath.Join(t.TempDir(), "missing", "audit.log")))
 		l.Denied(from("mallory", "10.0.0.1"), "READ", Resource{Type: topic, Name: "t"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

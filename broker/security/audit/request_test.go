@@ -98,7 +98,7 @@ func TestRepeatedItemsTakeLittleMemory(t *testing.T) {
 		}}},
 	} {
 		var before, after runtime.MemStats
-		l := New(1, config.NewTable(), nil, slog.New(slog.DiscardHandler))
+		l := New(1, config.NewTable(), nil, slog.New(slog.DiscardHandler), ServerLog{})
 		runtime.ReadMemStats(&before)
 		l.Answered(from("mallory", "10.0.0.1"), req, resp)
 		runtime.ReadMemStats(&after)

@@ -208,7 +208,7 @@ func TestADecisionDoesNotAllocate(t *testing.T) {
 	fromRange := onTopic(allow, "Role:"+role, write, prefixed, "orders")
 	fromRange.Host = "10.0.0.0/8"
 	f := newFixture(t, false, append(manyACLs(30), fromRange, meta.Membership("Role:x", "User:a"))...)
-	f.audit = audit.New(1, config.NewTable(), nil, slog.Default())
+	f.audit = audit.New(1, config.NewTable(), nil, slog.Default(), audit.ServerLog{})
 	c, name := client("a", role), []byte("orders-europe")
 	if n := testing.AllocsPerRun(100, func() {
 		if !f.AllowedBytes(c, write, topic, name) || f.AllowedBytes(c, read, topic, name) {
