@@ -37,6 +37,8 @@ def handle(job):
     print("start", name, job["attempt"], flush=True)
     if name == "invalid":
         raise Reject("no such image")
+    if name == "generator":
+        return (step for step in ())
     if name == "failing":
         raise OSError("disk & \ud800 full")
     if name == "next":  # a child process must not inherit the worker's handling of SIGTERM
@@ -55,6 +57,7 @@ await new Worker(process.argv[2].split(','), 'jobs', process.env.WORKER_LOGIN).r
   const [name, seconds] = job.value.split(' ')
   console.log('start %s %s', name, String(job.attempt))
   if (name === 'invalid') throw new Reject('no such image')
+  if (name === 'generator') return (async function* () {})()
   if (name === 'failing') throw new Error('disk & \ud800 full')
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, seconds * 1000)
   console.log('done', name)
@@ -265,6 +268,13 @@ func (c *workerCluster) reportsFailures() {
 	c.awaitEmpty()
 	c.expectOutput("millrace consume dlq.jobs --count 2 --follow", "invalid 0")
 	c.expectOutput("millrace queue dead jobs", "Reject: no such image")
+
+	// A generator has not run when the handler returns it, so the job is not done.
+	c.send("generator", 0)
+	w = c.startWorker(c.file, c.httpAddress(1))
+	w.await("start generator 3")
+	w.stop("start generator 1\nstart generator 2\nstart generator 3\n")
+	c.awaitEmpty()
 }
 
 // losesNoJobWhenTheLeaderGets signals the node that leads the partition and serves the worker, while the worker has a job. That

@@ -16,7 +16,7 @@ import { once } from 'node:events'
 import { existsSync, realpathSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import { Worker as Thread, isMainThread, parentPort, workerData } from 'node:worker_threads'
 
 const POLL_SECONDS = 5 // also how long an idle worker takes to stop
@@ -111,7 +111,8 @@ export class Worker {
 /** Calls the handler, and returns the operation that acknowledges the job, with its parameters. */
 async function attempt(handler, job, name) {
   try {
-    await handler(job)
+    const result = await handler(job)
+    if (types.isGeneratorObject(result)) throw new TypeError('the handler is a generator, so its code has not run; remove its *')
     return ['accept', {}]
   } catch (error) {
     console.error(`${name} failed:`, error)
@@ -191,7 +192,7 @@ async function call({ queueURLs, headers, current }, operation, parameters, time
 
 /** Does one job. An error fails the attempt. */
 async function handle(job) {
-  console.log(job.value) // a binary job has value_base64 instead
+  console.log(job.value ?? job.value_base64) // a binary job has only value_base64
 }
 
 async function main([nodes, queue]) {

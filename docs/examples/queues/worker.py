@@ -113,13 +113,19 @@ def _attempt(handler, job, name):
     """Calls the handler, and returns the operation that acknowledges the job, with its parameters."""
     try:
         result = handler(job)
-        if inspect.iscoroutine(result):
-            asyncio.run(result)
+        if inspect.isawaitable(result):
+            result = asyncio.run(_await(result))
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError("the handler is a generator, so its code has not run; remove its yield")
     except (Exception, asyncio.CancelledError) as error:
         log.exception("%s failed", name)
         reason = f"{type(error).__name__}: {error}"[:MAX_REASON_LENGTH].encode(errors="replace")
         return "reject" if isinstance(error, Reject) else "release", {"reason": reason}
     return "accept", {}
+
+
+async def _await(awaitable):
+    return await awaitable
 
 
 class _Lock:
@@ -231,7 +237,7 @@ class _Client:
 
 def handle(job):
     """Does one job. An exception fails the attempt."""
-    print(job["value"], flush=True)  # a binary job has value_base64 instead
+    print(job.get("value", job.get("value_base64")), flush=True)  # a binary job has only value_base64
 
 
 if __name__ == "__main__":
