@@ -66,10 +66,11 @@ func (c *StopCheck) checkQuorum(report *Report, node int32) {
 			stillRunning++
 		}
 	}
-	switch majority := voters/2 + 1; {
-	case voters-1 < majority:
+	majority := voters/2 + 1
+	if voters-1 < majority {
 		c.Permanent = append(c.Permanent, fmt.Sprintf("the cluster has only %s, so it would have no controller", display.Plural(voters, "voter")))
-	case stillRunning < majority:
+	}
+	if stillRunning < min(majority, voters-1) {
 		c.Temporary = append(c.Temporary, fmt.Sprintf("only %d of %d voters would run, so the cluster would have no controller",
 			stillRunning, voters))
 	}
@@ -98,11 +99,14 @@ func (c *StopCheck) checkPartitions(ctx context.Context, client *kgo.Client, o *
 			move := o.moves[balance.PartitionID{Topic: *t.Topic, Index: p.Partition}]
 			replicas := len(p.Replicas) - len(move.AddingReplicas)
 			name := fmt.Sprintf("%s-%d", *t.Topic, p.Partition)
-			switch {
-			case len(others) >= min(minISR, replicas):
-			case replicas <= minISR:
+			if len(others) >= min(minISR, replicas) {
+				continue
+			}
+			if replicas <= minISR {
 				tooFew = append(tooFew, name)
-			default:
+			}
+			// Both can hold. Even if an outage of writes is accepted, the node must wait while another replica is not in sync.
+			if len(others) < min(minISR, replicas-1) {
 				behind = append(behind, name)
 			}
 		}

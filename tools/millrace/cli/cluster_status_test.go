@@ -223,6 +223,7 @@ func TestClusterCanStop(t *testing.T) {
 	c.Stop(c.Node(3))
 	tr.await("cluster status", "voter 3 is not in contact")
 	tr.run("cluster can-stop 1 --accept-outage")
+	tr.run("cluster can-stop 2 --accept-outage") // it has the last in-sync replica of the topic strict
 	c.Start(c.Node(3))
 	tr.run("cluster can-stop 1 --wait 1m")
 }
