@@ -180,6 +180,8 @@ def refuse_what_could_lose_data(c):
     assert first.path(CONFIG).read_text() == config
     set_configs(c, log_retention_hours=99, auto_create_topics_enable=False)
 
+    play(c, """upgrade -e '{"millrace_environment": {"MILLRACE_LOG_RETENTION_HOURS": "abc"}}'""", "serve --check.? has failed", fails=True)
+
     first.configure("log.retention.ms=-1")
     play(c, "upgrade", "edited by hand.*log.retention.ms", fails=True)
     play(c, "install -e millrace_secure_dir=lost", "is not the one in", fails=True)
@@ -197,7 +199,9 @@ def refuse_what_could_lose_data(c):
     set_variables(c, millrace_log_dirs=["/var/lib/millrace/data", "/var/lib/millrace/second"])
     first.root("mv /var/lib/millrace/second /var/lib/millrace/unmounted")
     play(c, "install", "is missing. Mount its disk", fails=True)
-    first.root("mv /var/lib/millrace/unmounted /var/lib/millrace/second")
+    first.root("mv /var/lib/millrace/unmounted /var/lib/millrace/second; chown root /var/lib/millrace/second")
+    play(c, "install", "has the data of a node.*chown", fails=True)
+    first.root("chown millrace /var/lib/millrace/second")
     set_configs(c, broker_rack="{{ undefined }}")
     play(c, "upgrade", "uses an undefined variable", fails=True)
 

@@ -21,10 +21,13 @@ options:
 import grp
 import hashlib
 import os
+import shlex
 import tempfile
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.millrace.cluster.plugins.module_utils.properties import CONFIG, PROGRAM, parse, read
+
+ENVIRONMENT = "/etc/millrace/environment"
 
 
 def with_header(content):
@@ -52,8 +55,10 @@ def check(module):
     # A node that waits for its cluster holds its HTTP port but no log dir yet, so the check would take it for another program.
     if module.run_command(["systemctl", "is-active", "millrace"])[1].strip() == "activating":
         return None
+    # Variables that begin with MILLRACE_ set configs too, so the check needs the environment of the service.
+    environment = dict(assignment.split("=", 1) for assignment in shlex.split(read(ENVIRONMENT), comments=True))
     try:
-        status, output, errors = module.run_command([PROGRAM, "serve", "--check"], handle_exceptions=False)
+        status, output, errors = module.run_command([PROGRAM, "serve", "--check"], environ_update=environment, handle_exceptions=False)
     except OSError as error:
         return [str(error)]
     return None if status == 0 else (output + errors).splitlines() + ["The exit status was %d." % status]
@@ -78,7 +83,8 @@ def main():
         if failure:
             replace_config(old_text)
             module.fail_json(msg="`millrace serve --check` has failed, so the node keeps its previous config and is not restarted. "
-                                 "If the package is the cause, set the previous one and run the playbook again.", report=failure)
+                                 "The new package and environment stay installed. If one of them is the cause, the node cannot start again "
+                                 "until you have set the previous one and run the playbook again.", report=failure)
     diff = {
         "before": "".join("%s=(old value)\n" % key for key in replaced),
         "after": "".join("%s=(new value)\n" % key for key in sorted(new) if new[key] != old.get(key)),

@@ -17,6 +17,7 @@ options:
 RETURN = """
 active: {description: Whether the service has started and runs., type: bool, returned: always}
 in_use: {description: Whether the node runs or has data., type: bool, returned: always}
+finds_data: {description: Whether one of log_dirs has the data of a node., type: bool, returned: always}
 id: {description: The node.id in the config file., type: int, returned: always}
 joins_through: {description: 'The controller.quorum.bootstrap.servers in the config file, or an empty string.', type: str, returned: always}
 authority: {description: 'The SHA-256 of ca.pem, or an empty string.', type: str, returned: always}
@@ -66,6 +67,9 @@ def check_log_dirs(module, wanted, current):
             module.fail_json(msg="millrace_log_dirs has %s, which is not an absolute path." % path)
         if is_owned_by_service(path):
             continue
+        if "meta.properties" in entries(path):
+            module.fail_json(msg="The log dir %s has the data of a node, but does not belong to the user millrace. If it is this node's data, "
+                                 "install the package, and run `sudo chown -R millrace:millrace %s`." % (path, path))
         if entries(path):
             module.fail_json(msg="The log dir %s is not empty, and does not belong to the user millrace. Name a new directory in it." % path)
         if path in current:
@@ -128,6 +132,7 @@ def main():
     result = {
         "active": active,
         "in_use": active or any(map(entries, configured_log_dirs(config))),
+        "finds_data": any("meta.properties" in entries(path) for path in module.params["log_dirs"] or []),
         "id": int(config["node.id"]) if config.get("node.id", "").isdigit() else None,
         "joins_through": config.get("controller.quorum.bootstrap.servers", ""),
         "authority": module.sha256(HOME + "/ca.pem") or "",

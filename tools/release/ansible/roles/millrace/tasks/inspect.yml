@@ -64,3 +64,14 @@
 - name: Note that the cluster exists
   ansible.builtin.import_tasks: note_founding.yml
   when: millrace_node.active and not millrace_identities.founded
+
+# The hosts whose nodes do not run must see that note too, so that an empty node joins the cluster.
+- name: Read the secure directory again
+  millrace.cluster.identities:
+    dir: "{{ millrace_secure_path }}"
+    addresses: "{{ millrace_addresses }}"
+  delegate_to: localhost
+  vars:
+    ansible_become: false
+  run_once: true
+  register: millrace_identities

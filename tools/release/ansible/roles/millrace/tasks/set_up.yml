@@ -3,7 +3,7 @@
 - name: Refuse to start the only node without its data
   ansible.builtin.assert:
     quiet: true
-    that: not millrace_joins | bool or millrace_addresses | length > 1
+    that: not millrace_joins | bool or millrace_addresses | length > 1 or millrace_node.finds_data
     fail_msg: >-
       The cluster has run before, but its only node has no data. Mount its disk.
       To create a new, empty cluster instead, remove {{ millrace_secure_path }}/founded.
