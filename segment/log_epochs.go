@@ -34,7 +34,7 @@ type epochFileState uint8
 const (
 	epochsDurable          epochFileState = iota // the last write is on disk
 	epochsUnsynced                               // the last write has succeeded, but may not be on disk
-	epochsNeedDurableWrite                       // the last write has failed, or adoptEpochs demands a flush; only a write with a flush ends it
+	epochsNeedDurableWrite                       // the last write has failed, or adoptEpochs demands a flush; a flushed write ends it
 )
 
 var epochFileTransitions = invariant.Transitions[epochFileState]{

@@ -232,5 +232,6 @@ func (p pendingSegment) abandon() {
 	}
 	l.changed.Broadcast() // wakes the goroutines that wait for the log's batches to be written
 	l.mu.Unlock()
-	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written", "file", p.seg.path+logSuffix, "records", lostRecords)
+	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written",
+		"file", p.seg.path+logSuffix, "records", lostRecords)
 }

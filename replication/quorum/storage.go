@@ -87,7 +87,10 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	if disk == nil {
 		disk = vfs.OS{}
 	}
-	s := &storage{dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop, failOnNoSpace: true}
+	s := &storage{
+		dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName),
+		changed: make(chan struct{}, 1), stop: stop, failOnNoSpace: true,
+	}
 	defer func() { s.failOnNoSpace = false }()
 	if err := s.openLog(dir, cfg); err != nil {
 		return nil, Stored{}, err

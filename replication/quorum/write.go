@@ -96,7 +96,8 @@ func (c *Core) stalled() bool {
 // Stored reports that the next n writes are durable.
 func (c *Core) Stored(n int) {
 	c.writes.durableCount += uint64(n)
-	invariant.Check(c.writes.durableCount <= c.writes.issuedCount, "%d writes completed, but %d were issued", c.writes.durableCount, c.writes.issuedCount)
+	invariant.Check(c.writes.durableCount <= c.writes.issuedCount,
+		"%d writes completed, but %d were issued", c.writes.durableCount, c.writes.issuedCount)
 	if n > 0 {
 		c.writes.progressAt = c.now
 	}

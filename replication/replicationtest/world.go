@@ -16,7 +16,8 @@ const ms = time.Millisecond
 // The time limits are shorter than in production, so that a short run reaches all of them.
 var (
 	replicaTimeouts = isr.Timeouts{
-		SlowFollowerTimeout: 400 * ms, LastFollowerTimeout: 1400 * ms, MaxLag: 1500 * ms, ProposalRetryInterval: 200 * ms, MinBackoff: 10 * ms, MaxBackoff: 300 * ms,
+		SlowFollowerTimeout: 400 * ms, LastFollowerTimeout: 1400 * ms, MaxLag: 1500 * ms,
+		ProposalRetryInterval: 200 * ms, MinBackoff: 10 * ms, MaxBackoff: 300 * ms,
 	}
 	controllerTimeouts = election.Timeouts{Session: 600 * ms, CandidateWait: 500 * ms, QueryRetry: 100 * ms}
 )

@@ -157,7 +157,8 @@ func checkRecordSizes(records []byte, limit int) error {
 func refuseLogAppendTime(b Batch) ([]RecordError, error) {
 	var v recordValidator
 	for i := range min(b.Count(), maxRecordErrors) {
-		v.refuse(i, ErrInvalidTimestamp, fmt.Sprintf("Invalid timestamp type in message with offset %d. Producer should not set timestamp type to LogAppendTime.", i))
+		v.refuse(i, ErrInvalidTimestamp, fmt.Sprintf(
+			"Invalid timestamp type in message with offset %d. Producer should not set timestamp type to LogAppendTime.", i))
 	}
 	return v.result()
 }

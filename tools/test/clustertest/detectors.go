@@ -49,7 +49,8 @@ func (d Detectors) timeOf(detector Detectors) time.Duration {
 // timeouts returns the times of the detectors that have no config.
 func (d Detectors) timeouts() broker.Timeouts {
 	return broker.Timeouts{
-		ElectionTimeout: d.timeOf(Election), SilenceTimeout: d.timeOf(Connection), SlowFollowerTimeout: d.timeOf(SlowFollower), DecisionTimeout: Timeout,
+		ElectionTimeout: d.timeOf(Election), SilenceTimeout: d.timeOf(Connection),
+		SlowFollowerTimeout: d.timeOf(SlowFollower), DecisionTimeout: Timeout,
 	}
 }
 

@@ -28,7 +28,11 @@ const maxPartitionLagSeries = 250_000
 func (m *Monitor) Metrics() []metrics.Metric {
 	return metrics.OncePerScrape(func() scrape {
 		groups := m.Groups()
-		return scrape{groups: groups, recordLags: largestRecordLags(groups, maxRecordLagSeries), timeLags: longestTimeLags(groups, maxTimeLagSeries)}
+		return scrape{
+			groups:     groups,
+			recordLags: largestRecordLags(groups, maxRecordLagSeries),
+			timeLags:   longestTimeLags(groups, maxTimeLagSeries),
+		}
 	}, metricRows)
 }
 
