@@ -52,7 +52,7 @@ type Journal struct {
 	fileCount      int     // counts the current, full and spare files, and one that Prepare is creating
 	lastFileNumber int     // the number that is the name of the newest file
 
-	// The file that was put into use last. nextBytes chooses the size of a new file by the rate at which this one fills.
+	// The file that was put into use last. The method nextFileBytes chooses the size of a new file by the rate at which this one fills.
 	lastGeneration uint64    // its generation, which is one more than that of the file before it
 	currentSince   time.Time // when it was put into use
 	placedBytes    int64     // the size of the groups that were placed in it
