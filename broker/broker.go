@@ -216,7 +216,13 @@ func newBroker(o *Options) *Broker {
 // failedStartDrainTimeout bounds the wait for the requests that arrived during a start that has failed.
 const failedStartDrainTimeout = time.Second
 
-// start takes the steps that the package documentation lists. After an error the caller must close b.
+// start takes these steps, which have the same numbers in the package documentation. After an error the caller must close b.
+//
+//	1        load the credentials, and open the HTTP port, which reports the progress of the start
+//	2, 3     find the cluster, and open the log dirs
+//	4        catch up with the cluster's metadata, and check the log dirs against it
+//	5 to 7   on a broker: recover the partitions, register with the controller, and serve clients
+//	8        serve all HTTP paths
 func (b *Broker) start(ctx context.Context, o Options) error {
 	hasMemoryLimit := o.Memory > 0
 	b.backgroundTasks.Go(func() { b.memoryWatch.Run(b.running, hasMemoryLimit, b.log) })
@@ -259,18 +265,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
 
-	// Step 4: catch up with the metadata. Then make sure that no log dir has been replaced by an old copy, in two ways:
-	//   - CheckRecord fails if the metadata knows no other node, although the node has recorded some in Options.StateDir.
-	//   - CountStart gives each start a number and writes it to the log dirs. It refuses a dir whose number is too old.
-	b.startup.Step("catching up with the cluster's metadata")
-	if err := b.joinQuorum(ctx, o); err != nil {
-		return err
-	}
-	if err := b.member.CheckRecord(); err != nil {
-		return err
-	}
-	b.logins.WarnOfUsers(b.config)
-	countedStart, err := b.dirs.CountStart(b.meta)
+	// Step 4: catch up with the metadata.
+	countedStart, err := b.catchUpAndCheckDirs(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -301,6 +297,24 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 
 	// Step 8: serve all HTTP paths.
 	return b.serveHTTP(o.Web, secureHTTP)
+}
+
+// catchUpAndCheckDirs waits until the node's metadata is up to date. It then makes sure that no log dir has been replaced by an
+// old copy, in two ways:
+//   - CheckRecord fails if the metadata knows no other node, although the node has recorded some in Options.StateDir.
+//   - CountStart gives each start a number and writes it to the log dirs. It refuses a dir whose number is too old.
+//
+// The result identifies this start, and lists the old copies that are accepted nevertheless.
+func (b *Broker) catchUpAndCheckDirs(ctx context.Context, o Options) (logdirs.Start, error) {
+	b.startup.Step("catching up with the cluster's metadata")
+	if err := b.joinQuorum(ctx, o); err != nil {
+		return logdirs.Start{}, err
+	}
+	if err := b.member.CheckRecord(); err != nil {
+		return logdirs.Start{}, err
+	}
+	b.logins.WarnOfUsers(b.config)
+	return b.dirs.CountStart(b.meta)
 }
 
 // resolveMembership finds out which cluster the node belongs to. If the node joins a cluster now or has joined one before,

@@ -20,6 +20,7 @@ import (
 	"millrace/broker/api/share/sharestate"
 	"millrace/broker/api/telemetry"
 	"millrace/broker/api/txn"
+	"millrace/broker/base/config"
 	"millrace/broker/base/extension"
 	"millrace/broker/base/metrics/status"
 	"millrace/broker/cluster"
@@ -63,6 +64,9 @@ type brokerRole struct {
 
 // startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up to
 // date. start identifies this start of the node, and lists the log dirs that were restored from an older copy.
+//
+// The steps are: open the partitions (loadReplicas), bind the listeners (listen), register and wait to be unfenced (register),
+// start the background work, and only then let the clients' requests run.
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.Start) (err error) {
 	image := b.meta.Image()
 	b.calls = b.addCallChannel(peer.Call, b.memory.CallWindow(b.otherBrokers))
@@ -151,8 +155,6 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, o Options)
 }
 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
-//
-// b.seams holds the hooks by which the features, such as queues and tiering, extend the services.
 func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, err error) {
 	cfg := image.Config
 	servesNodes := func(l *server.Listener) bool {
@@ -162,38 +164,41 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta.Image)
 	b.callHandlers = d.CallHandler
-	// Create the services, each after those that it uses.
+	b.createServices(cfg, o)
+
+	// Install the handlers and start the server.
+	b.collectHandlers()
+	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
+	options := b.serverOptions(cfg, o.Cores, d)
+	options.Admit, options.ServesNodes = d.Accept, servesNodes
+	// A voter without a controller listener has already bound the inter-broker listener, to reach the other voters during
+	// its start. early is that socket, which the server takes over. On any other node, early is nil.
+	interBroker := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool {
+		return l.Name == cfg.Cluster.InterBrokerListener
+	})
+	early := b.earlyListener.take()
+	options.Listeners[interBroker].Bound = early
+	b.server, err = server.Start(options)
+	if err != nil {
+		if early != nil {
+			early.Close()
+		}
+		return nil, err
+	}
+	l := b.server.Listeners()[interBroker]
+	b.listenForGateways(options, l)
+	if cfg.Cluster.SharesListener() { // the metadata quorum's connections use this listener too
+		b.announce(l.AdvertisedHost, l.AdvertisedPort)
+	}
+	return d, nil
+}
+
+// createServices creates the services that handle requests, each after those that it uses. b.seams holds the hooks by which the
+// features, such as queues and tiering, extend the services.
+func (b *Broker) createServices(cfg *config.Broker, o Options) {
 	b.prepareShareState(cfg)
 	b.txnRouter = &txn.Router{Image: b.meta.Image, Caller: b.calls, MarkerEpoch: txn.MarkerEpochsOf(b.replicas)}
-	// Without an authorizer, dataGuard must be a nil interface and not hold a nil pointer, so that Produce and Fetch skip
-	// their checks.
-	var dataGuard data.Guard
-	if b.guard != nil {
-		dataGuard = b.guard
-	}
-	checker := &data.BatchChecker{
-		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
-		Checks: b.seams.appendChecks, Now: b.clock.Now, ClockUncertainty: b.clock.Doubt,
-	}
-	b.data = data.New(data.Options{
-		Replicas:         b.replicas,
-		Guard:            dataGuard,
-		Checker:          checker,
-		AddToTransaction: b.txnRouter.AddToTransaction,
-		RaiseHold:        b.seams.raiseHold,
-		Traffic:          &b.status.Traffic,
-		LogDirs:          len(b.dirs.Opened),
-		Metadata:         b.meta,
-		SessionSlots:     int(cfg.FetchSessionSlots),
-		FetchBudgetBytes: b.memory.Decode,
-		CopyBudgetBytes:  b.memory.Output,
-		BadRequests:      b.badRequests,
-		Slots:            b.decompressionSlots,
-		Filter:           b.seams.fetchFilter,
-		SessionBytes:     b.memory.State.FetchSessions,
-		Now:              time.Now,
-		ClusterTime:      b.clock.Now,
-	})
+	b.data = b.newDataService(cfg)
 	b.transactions = txn.New(txn.Options{
 		Config:            cfg.Transactions,
 		OffsetsPartitions: func() int32 { return int32(b.meta.Image().ForNewTopic(cfg.NodeID, "offsets.topic.num.partitions")) },
@@ -226,32 +231,39 @@ func (b *Broker) listen(image *meta.Image, o Options) (d *dispatch.Dispatcher, e
 	for _, f := range b.features {
 		f.connect(o)
 	}
+}
 
-	// Install the handlers and start the server.
-	b.collectHandlers()
-	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
-	options := b.serverOptions(cfg, o.Cores, d)
-	options.Admit, options.ServesNodes = d.Accept, servesNodes
-	// A voter without a controller listener has already bound the inter-broker listener, to reach the other voters during
-	// its start. early is that socket, which the server takes over. On any other node, early is nil.
-	interBroker := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool {
-		return l.Name == cfg.Cluster.InterBrokerListener
+// newDataService creates the service that handles Produce and Fetch. b.txnRouter must be set.
+func (b *Broker) newDataService(cfg *config.Broker) *data.Service {
+	// Without an authorizer, dataGuard must be a nil interface and not hold a nil pointer, so that Produce and Fetch skip
+	// their checks.
+	var dataGuard data.Guard
+	if b.guard != nil {
+		dataGuard = b.guard
+	}
+	checker := &data.BatchChecker{
+		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
+		Checks: b.seams.appendChecks, Now: b.clock.Now, ClockUncertainty: b.clock.Doubt,
+	}
+	return data.New(data.Options{
+		Replicas:         b.replicas,
+		Guard:            dataGuard,
+		Checker:          checker,
+		AddToTransaction: b.txnRouter.AddToTransaction,
+		RaiseHold:        b.seams.raiseHold,
+		Traffic:          &b.status.Traffic,
+		LogDirs:          len(b.dirs.Opened),
+		Metadata:         b.meta,
+		SessionSlots:     int(cfg.FetchSessionSlots),
+		FetchBudgetBytes: b.memory.Decode,
+		CopyBudgetBytes:  b.memory.Output,
+		BadRequests:      b.badRequests,
+		Slots:            b.decompressionSlots,
+		Filter:           b.seams.fetchFilter,
+		SessionBytes:     b.memory.State.FetchSessions,
+		Now:              time.Now,
+		ClusterTime:      b.clock.Now,
 	})
-	early := b.earlyListener.take()
-	options.Listeners[interBroker].Bound = early
-	b.server, err = server.Start(options)
-	if err != nil {
-		if early != nil {
-			early.Close()
-		}
-		return nil, err
-	}
-	l := b.server.Listeners()[interBroker]
-	b.listenForGateways(options, l)
-	if cfg.Cluster.SharesListener() { // the metadata quorum's connections use this listener too
-		b.announce(l.AdvertisedHost, l.AdvertisedPort)
-	}
-	return d, nil
 }
 
 // register registers the broker, subscribes its components to the metadata changes after image, and waits until the

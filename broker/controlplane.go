@@ -28,7 +28,8 @@ import (
 )
 
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
-// controller.
+// controller. A start calls findClusterID and then joinQuorum. watchMembership runs while the node is up. A shutdown calls
+// handOver and then close.
 type controlPlane struct {
 	member        *membership.Node // how this node founds or joins a cluster
 	nodeAuth      *nodeauth.Policy // how nodes authenticate each other
@@ -92,9 +93,33 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
-
 	// Opening the metadata log may replace the file in which `kafka-storage format` has left SCRAM users, so read them first.
 	formattedUsers := b.formattedUsers()
+	if err := b.openMetadata(o); err != nil {
+		return err
+	}
+	// A voter without a controller listener gets the quorum's connections on the inter-broker listener, so bind that now.
+	if err := b.listenEarly(); err != nil {
+		return err
+	}
+	b.connectController(o, formattedUsers)
+	if err := b.awaitImage(ctx); err != nil {
+		return fmt.Errorf("join the cluster: %w", err)
+	}
+	if err := meta.CheckLevelOfCluster(b.meta.Image()); err != nil {
+		return fmt.Errorf("join the cluster: %w", err)
+	}
+	b.useImage()
+	if !b.config.Cluster.IsController && quorum.HasVoter(b.meta.Members().Voters, b.config.NodeID) {
+		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
+	}
+	// Note in the other log dirs where the metadata log is, and give a dir that has lost its meta.properties its ID back.
+	b.dirs.RecordMetadataDir()
+	return b.dirs.RestoreIDs(b.meta.Image())
+}
+
+// openMetadata opens the metadata log as b.meta, and lets the authentication of clients and nodes use it.
+func (b *Broker) openMetadata(o Options) (err error) {
 	b.meta, err = meta.Open(b.metaOptions(o))
 	if err != nil {
 		return err
@@ -107,12 +132,12 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if !b.meta.Alone() {
 		o.InCluster() // tells the caller that the start may wait for other nodes
 	}
-	// A voter without a controller listener gets the quorum's connections on the inter-broker listener, so bind that now.
-	if err := b.listenEarly(); err != nil {
-		return err
-	}
+	return nil
+}
 
-	// Create the controller, if the node has that role, and the client through which the node reaches the active controller.
+// connectController creates the controller, if the node has that role, and the client through which the node reaches the
+// active controller.
+func (b *Broker) connectController(o Options, formattedUsers []*meta.UserScramCredentialRecord) {
 	clientOptions := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodeAuth.Inquirer(), BrokerDialer: b.nodeAuth.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
@@ -130,26 +155,25 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		b.controller.SetAskLevel(b.client.AskLevel)
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
+}
 
-	// Wait until the image is up to date. CatchUp alone could wait forever:
-	//  1. This node and other voters, all with empty log dirs, begin to found a cluster.
-	//  2. An existing cluster reports that they are its members, which makes each of them fail.
-	//  3. No controller is ever elected, so there is no metadata to catch up with.
-	// The wait therefore also ends when this node fails.
+// awaitImage waits until the metadata image is up to date, or this node fails. CatchUp alone could wait forever:
+//
+//  1. This node and other voters, all with empty log dirs, begin to found a cluster.
+//  2. An existing cluster reports that they are its members, which makes each of them fail.
+//  3. No controller is ever elected, so there is no metadata to catch up with.
+func (b *Broker) awaitImage(ctx context.Context) (err error) {
 	caughtUp := make(chan error, 1)
 	go func() { caughtUp <- b.client.CatchUp(ctx) }()
 	select {
 	case err = <-caughtUp:
 	case err = <-b.failed:
 	}
-	if err != nil {
-		return fmt.Errorf("join the cluster: %w", err)
-	}
-	if err := meta.CheckLevelOfCluster(b.meta.Image()); err != nil {
-		return fmt.Errorf("join the cluster: %w", err)
-	}
+	return err
+}
 
-	// Set up the components that need current metadata.
+// useImage sets up the components that need an up-to-date metadata image.
+func (b *Broker) useImage() {
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image, b.declared().configRights...)
@@ -161,12 +185,6 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Config: b.config, Image: b.meta.Image, Logins: b.logins.Authenticator, Authorizer: b.authorizer, DialBroker: b.client.ReachBroker,
 	}
 	b.admin = admin.New(b.meta.Image, b.forwarder, b.dirs, b.client.Unreachable, b.logLevel)
-	if !b.config.Cluster.IsController && quorum.HasVoter(b.meta.Members().Voters, b.config.NodeID) {
-		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
-	}
-	// Note in the other log dirs where the metadata log is, and give a dir that has lost its meta.properties its ID back.
-	b.dirs.RecordMetadataDir()
-	return b.dirs.RestoreIDs(b.meta.Image())
 }
 
 // createController sets b.controller, and adds the controller and its change handlers to clientOptions.

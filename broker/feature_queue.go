@@ -62,10 +62,15 @@ func (*queueFeature) declare(d *declarations) {
 // reach them through closures.
 func (f *queueFeature) open(Options) error {
 	b := f.b
+	// The delay service checks each append, and may refuse it.
 	b.seams.appendChecks = append(b.seams.appendChecks, func(a data.Append) data.Rules { return f.delay.CheckAppend(a) })
 
+	// Consumers and share groups must not see some records, such as delayed messages that are not due. One filter serves both.
 	f.filter = &visible.Filter{Image: b.meta.Image, Slots: b.decompressionSlots}
 	b.seams.fetchFilter, b.seams.shareFilter = f.filter, f.filter
+
+	// A dead letter is the copy of a record that a share group has given up on. Headers that would delay or expire the copy
+	// too get other names in it.
 	b.seams.renamesDeadLetterHeader = header.RenamedInDeadLetter
 
 	// A queue may still need old records, for example a delayed message that is not due yet. Its log therefore has a hold:
@@ -82,7 +87,9 @@ func (f *queueFeature) open(Options) error {
 	leaders := report.Client{Image: b.meta.Image, Call: b.calls.Call}
 	b.seams.countLag, b.seams.countShareLag = leaders.Count, leaders.ShareLag
 
-	// These two are for the mirror feature, which copies topics from another cluster.
+	// These two are for the mirror feature, which copies topics from another cluster. When a mirror cuts off the end of a log,
+	// it does not save the records that only cancel or purge delayed messages (hasNoContent). And it may copy delayed messages
+	// only while the topic's index of them has memory left (admitDelayed).
 	b.offers.hasNoContent = mark.HasNoContent
 	b.offers.admitDelayed = func(topic string) error { return f.delay.AdmitCopied(topic) }
 	return nil
@@ -93,6 +100,9 @@ func (f *queueFeature) open(Options) error {
 func (f *queueFeature) wake(p *replication.Partition) { f.consumed.Wake(p) }
 
 // connect creates the services, which need the replicas, the coordinators and the offers of other features.
+//
+// Three of the offers come from tiered storage. During a backup, deletionPaused keeps a partition's hold where it is, and
+// backupHoldsQueues keeps finished records from being deleted. remoteTimeMs gives the age of a backlog that begins in tiered storage.
 func (f *queueFeature) connect(o Options) {
 	b := f.b
 	// Filters on fields need decoders for records with a schema. The schema feature offers them, and tests pass their own.

@@ -150,20 +150,29 @@ type seams struct {
 	logPolicies []replica.LogPolicy // delay or prevent the deletion of records
 
 	// Set by queues.
-	fetchFilter             data.Filter                  // hides records from consumers
-	shareFilter             share.Filter                 // hides records from share groups
-	renamesDeadLetterHeader func(key, value []byte) bool // whether a record's header gets another name in its dead letter
-	progressStored          func(*replication.Partition) // called when a share group's progress has been stored
+
+	// The log of a queue has records that clients must not see, such as delayed messages that are not due. fetchFilter hides
+	// them from consumers, and shareFilter from share groups.
+	fetchFilter data.Filter
+	shareFilter share.Filter
+	// A dead letter is the copy of a record that a share group has given up on. A header of the original could delay or expire
+	// that copy too. renamesDeadLetterHeader reports whether the copy must have a header under another name.
+	renamesDeadLetterHeader func(key, value []byte) bool
+	// progressStored is called when a share group's progress has been stored, because the queue may then delete more records.
+	progressStored func(*replication.Partition)
 	// A partition's hold is an offset at or above which no record is deleted. It protects the delayed messages that are still
 	// waiting. DeleteRecords calls raiseHold to move the hold as far towards offset as is possible without losing such a message.
 	raiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
-	// countLag and countShareLag count the lag of consumer groups and of share groups.
+	// Because of the hidden records, lag is not a difference of offsets. countLag and countShareLag ask the partition leaders to
+	// count it, for consumer groups and for share groups.
 	countLag      func(context.Context, []counts.Question) []counts.Answer
 	countShareLag func([]sharestate.Key) []int64
 
 	// Set by tiered storage, which includes backups.
-	remoteLog       replica.RemoteLog // reads below the start of the local log
-	holdsTombstones func() bool       // whether compaction must keep all tombstones, for a backup
+	remoteLog replica.RemoteLog // reads below the start of the local log
+	// holdsTombstones reports whether a backup is in progress. A backup reads the logs as a new replica does, so compaction
+	// must keep all tombstones meanwhile.
+	holdsTombstones func() bool
 
 	// Set by the self-test.
 	serveTestLink func(net.Conn) // serves a connection of another broker's network test
@@ -178,31 +187,35 @@ type seams struct {
 // The others read them from connect on, so the order of the features does not matter. Without its feature, a field
 // has the default of newOffers.
 type offers struct {
-	// admitDelayed returns an error if a mirror may copy no more delayed records into a topic. The queue feature sets it.
+	// admitDelayed returns an error if a mirror may copy no more delayed messages into a topic, because the index of the topic's
+	// waiting messages has used up its share of the memory. The queue feature sets it.
 	admitDelayed func(topic string) error
 
 	// Tiered storage sets the next three fields, and queues call them.
 
-	// deletionPaused reports whether a backup in progress needs the partition's hold to stay where it is.
+	// deletionPaused reports whether a backup in progress needs the partition's hold (see seams.raiseHold) to stay where it is.
 	deletionPaused func(*replication.Partition) bool
-	// backupHoldsQueues reports whether a backup in progress needs all queues to keep the records that are finished.
+	// backupHoldsQueues reports whether a backup in progress needs all queues to keep the records that are finished. A message
+	// that moves from one partition to another might otherwise be in neither when the backup reads them.
 	backupHoldsQueues func() bool
 	// remoteTimeMs returns a bound on the time of the first record at or after offset, if only tiered storage has that record.
 	// It returns 0 or less if the time is unknown. Queues use it for the age of their backlog.
 	remoteTimeMs func(p *replication.Partition, offset int64) int64
 
-	// decoders turn the keys and values that have a schema ID into JSON. The schema feature sets them. The default is nil.
+	// decoders turn the keys and values that have a schema ID into JSON, so that queues can filter records by their fields. The
+	// schema feature sets them. The default is nil.
 	decoders framing.Decoders
 
 	// hasNoContent reports whether a record holds no message, and only cancels or purges delayed ones. The queue feature sets it,
-	// and mirrors call it.
+	// and mirrors call it, so that they do not save such a record when they cut off the end of a log.
 	hasNoContent func(batch.Batch, *batch.Record) bool
 
-	// hasRegistry reports whether a broker of the cluster serves schemas. The schema feature sets it.
+	// hasRegistry reports whether a broker of the cluster serves schemas. The schema feature sets it. Mirrors call it to
+	// warn if they would copy records without their schemas.
 	hasRegistry func() bool
 
 	// sourceSchemasEnd returns the end offset of the schemas in the source cluster, if this cluster mirrors its schemas. The
-	// mirror feature sets it.
+	// mirror feature sets it. It tells the schema registry how far its own copy must get to be complete.
 	sourceSchemasEnd func(context.Context) (int64, error)
 }
 

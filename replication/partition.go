@@ -13,8 +13,13 @@ import (
 )
 
 // Partition is this broker's replica of one partition. It joins a log to an isr.Replica, the state machine of the
-// replication protocol. An event is one call of that state machine. A Swap (swap.go) replaces the log with a copy in
-// another log dir.
+// replication protocol. An event is one call of that state machine, and takes these steps:
+//
+//  1. Lock p.mu, and call p.newEvent.
+//  2. Call a method of p.replica, which returns actions, and have p.act carry them out.
+//  3. Call p.unlock, which releases p.mu and then delivers the notifications that the actions have queued in p.waiters.
+//
+// A Swap (swap.go) replaces the log with a copy in another log dir.
 type Partition struct {
 	Topic   string
 	TopicID [16]byte
@@ -30,10 +35,16 @@ type Partition struct {
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the log is corrupt, and the goroutine of repair.go is running
 
-	tier        atomic.Pointer[isr.Tier] // what the remote store has; nil without tiered storage
-	lostFrom    atomic.Pointer[int64]    // where records may have been lost, or nil; see LostFrom
-	purgeOffset atomic.Int64             // the offset below which a queue's records were deleted on request; see NotePurge
-	keptFrom    atomic.Int64             // the first offset that a lagging follower needs; see KeptFrom
+	// tier is what the remote store has. It is nil without tiered storage.
+	tier atomic.Pointer[isr.Tier]
+	// lostFrom is nil unless the replica has become the leader with a log that may have lost records. It is then the first
+	// offset that may be lost.
+	lostFrom atomic.Pointer[int64]
+	// purgeOffset is the offset below which a user has asked to drop records. It lets share groups tell such a purge from a
+	// deletion by retention; see NotePurge.
+	purgeOffset atomic.Int64
+	// keptFrom is the first offset that a follower which is catching up still needs. Retention stops there; see KeptFrom.
+	keptFrom atomic.Int64
 
 	// appending tells the log's OnDurable callback that an append holds mu, so that the callback does not wait for mu.
 	appending appendState
@@ -41,14 +52,13 @@ type Partition struct {
 	// changes has the locks for the changes to the log that wait for the disk.
 	changes logChanges
 
-	// mu guards the fields below. It is never held across I/O. A goroutine that passes an event to the replica must
-	// release mu with Partition.unlock, which delivers the resulting notifications.
+	// mu guards the fields below. It is never held across I/O.
 	mu       sync.Mutex
 	replica  *isr.Replica
 	life     lifecycle
-	swapping bool // a Swap is in progress, so appends must wait
-	waiters  waiters
-	senders  []sender // one for each subscribed follower
+	swapping bool     // a Swap is in progress, so appends must wait
+	waiters  waiters  // the appends and watchers that wait for the partition
+	senders  []sender // on a leader, one for each follower that has subscribed to be sent its records
 	// servedAsFollower is whether consumers could read from this replica as a follower at the end of the last event.
 	servedAsFollower bool
 	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
@@ -81,7 +91,7 @@ var lifecycleTransitions = invariant.Transitions[lifecycle]{
 // The numbers begin above lastSubscription, so that none repeats a number of an earlier Partition with the same ID.
 func (p *Partition) start(l *partitionLog, lastSubscription uint64) {
 	p.mu.Lock()
-	defer p.unlock() // releases p.mu, and then runs the callbacks that were queued under it
+	defer p.unlock()
 	p.log.Store(l)
 	p.keptFrom.Store(isr.KeepNothing)
 	p.replica = isr.New(&p.node.config, currentLog{p}, l.Log.CheckpointedHighWatermark())

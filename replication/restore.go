@@ -84,30 +84,20 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 	maySkipLost := t.SkipsLost || !t.Restoring
 	lostAt := int64(-1) // the offset at which the store last reported a missing or corrupt object
 	for offset := p.LogEndOffset(); offset < t.End; {
-		// Read the next batches into buffer. The callback only checks and measures them. next is the offset after them.
-		size := 0
-		next, err := p.readTierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: &buffer}, func(b batch.Batch) error {
-			if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
-				return fmt.Errorf("a batch has %d bytes, more than the memory or log.slab.bytes of a broker allows; raise that", len(b))
-			}
-			size += len(b)
-			return nil
-		})
+		size, next, err := p.readForRestore(t, offset, &buffer)
 		lost, isLost := errors.AsType[*LostRangeError](err)
 		skip := isLost && maySkipLost
-		if skip && lostAt != offset { // ask once more, because a single answer may have been damaged on its way
+		switch {
+		case skip && lostAt != offset: // ask once more, because a single answer may have been damaged on its way
 			lostAt = offset
 			wait.Sleep(ctx.Done(), time.Second)
 			continue
-		}
-		if err == nil && next == offset {
-			return nil // the store has no further batch; endRestore makes the log reach the end of the store
-		}
-		// Extend the log to next: past the lost records, or with the batches that were read.
-		if skip {
+		case skip: // the second answer is the same
 			next = min(lost.Next, t.End)
 			err = p.skipLost(ctx, t, next, lost)
-		} else if err == nil {
+		case err == nil && next == offset:
+			return nil // the store has no further batch; endRestore makes the log reach the end of the store
+		case err == nil:
 			err = p.appendRestored(ctx, buffer.Bytes[:size])
 		}
 		if err != nil {
@@ -116,6 +106,19 @@ func (p *Partition) download(ctx context.Context, t *isr.Tier) error {
 		offset = next
 	}
 	return nil
+}
+
+// readForRestore reads the store's next batches, from offset on, into buffer.Bytes[:size]. next is the offset after them, or
+// offset itself if there are none.
+func (p *Partition) readForRestore(t *isr.Tier, offset int64, buffer *segment.BatchBuffer) (size int, next int64, err error) {
+	next, err = p.readTierBatches(t, segment.BatchOptions{Offset: offset, UpTo: t.End, Buffer: buffer}, func(b batch.Batch) error {
+		if t.Restoring && int64(len(b)) > p.node.opts.MaxBatchBytes() {
+			return fmt.Errorf("a batch has %d bytes, more than the memory or log.slab.bytes of a broker allows; raise that", len(b))
+		}
+		size += len(b)
+		return nil
+	})
+	return size, next, err
 }
 
 // syntheticBatches collects the batches that a restore makes itself, such as transaction markers, and gives them offsets.

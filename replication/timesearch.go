@@ -19,6 +19,11 @@ type TimeSearch struct {
 	slot batch.Slot
 }
 
+// searchLogFunc is the first of the two steps of a search, which searchLogThenStore runs. It returns the best record of the
+// local log, and the timestamp for the second step. That step looks in the remote store, below the local log, for the first
+// record with at least storeTimestamp. Such a record has a lower offset than found, and replaces it as the result.
+type searchLogFunc func(local segment.TimeSearch) (found segment.TimestampOffset, storeTimestamp int64, err error)
+
 // TimeSearch returns a search that takes the memory for its reads from slot.
 func (p *Partition) TimeSearch(slot batch.Slot) TimeSearch { return TimeSearch{p, slot} }
 
@@ -31,8 +36,11 @@ func (s TimeSearch) OffsetForTimestamp(timestamp int64) (segment.TimestampOffset
 }
 
 // MaxTimestamp finds the first record with the largest timestamp.
+//
+// It first determines that timestamp, over the log and the store together. searchLogThenStore then looks for an earlier record
+// with that timestamp in the store. For example, if the log's largest timestamp is 70 and the store's is 90, the store's first
+// record with 90 is the result. If the store's is 60, the log's record is the result.
 func (s TimeSearch) MaxTimestamp() (segment.TimestampOffset, error) {
-	// storeTimestamp is the largest timestamp of the log and the store together.
 	return s.searchLogThenStore(func(local segment.TimeSearch) (_ segment.TimestampOffset, storeTimestamp int64, _ error) {
 		found, err := local.MaxTimestamp()
 		tier := s.p.Tier()
@@ -70,14 +78,8 @@ func (s TimeSearch) maxTimestampInStore(local segment.TimeSearch, tier *isr.Tier
 	return atLeast, nil
 }
 
-// searchLogFunc searches the local log. It returns its result, and the timestamp to look for in the remote store.
-type searchLogFunc func(local segment.TimeSearch) (found segment.TimestampOffset, storeTimestamp int64, err error)
-
 // searchLogThenStore searches the local log and then the remote store. Records move from the log to the store meanwhile, so
 // the opposite order could miss a record in both places.
-//
-// If the store has a record below the local log whose timestamp is at least the storeTimestamp that searchLog returns, that
-// record comes first and replaces the result of searchLog.
 func (s TimeSearch) searchLogThenStore(searchLog searchLogFunc) (segment.TimestampOffset, error) {
 	local := segment.TimeSearch{Log: s.p.Log(), Slot: s.slot}
 	found, storeTimestamp, err := searchLog(local)

@@ -17,6 +17,18 @@ import (
 // subscribes to its leader, and the leader then sends it frames: messages with batches and the leader's offsets.
 // streamBroker and streamReplica implement the interfaces through which the transport calls in. appendAsFollower is the
 // follower's end of a subscription, and sender is the leader's.
+//
+// A follower handles a frame in these steps, all of which begin in TryStep:
+//
+//  1. The replica's state machine (Partition.replica) gets the frame's header. It returns actions, which Partition.act carries
+//     out. One of them may be to append the batches.
+//  2. appendAsFollower locks p.changes.endMu, and appends the batches.
+//  3. endFollowerAppend unlocks p.changes.endMu, and checks the result.
+//  4. logOperationDone reports the result to the state machine.
+//
+// The goroutine that delivers frames serves many partitions, and must not wait. If step 2 would wait, for the disk or for an
+// answer from the leader, TryStep returns a function that completes steps 2 to 4. The transport runs that function on another
+// goroutine, with a copy of the batches. p.changes.endMu stays locked meanwhile.
 
 // Throttle limits how fast a follower catches up.
 type Throttle = stream.Throttle
@@ -117,8 +129,7 @@ func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 // appendAsFollower appends the batches of a frame. If it would have to wait, it returns a function that does the rest
 // and must be called with the same bytes. After an error the replica subscribes again from its log end offset.
 //
-// appendAsFollower locks p.changes.endMu, which keeps out a truncation and a Swap of the log. endFollowerAppend unlocks it,
-// possibly within the returned function.
+// The lock p.changes.endMu keeps out a truncation, and a Swap, which replaces the log when it moves to another log dir.
 func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) (rest func([]byte) error, _ error) {
 	// The leader reads the batches from its file only while it sends them. If the leader is deposed and truncates meanwhile,
 	// the frame can hold the records of a later leader, which need not continue this log (KAFKA-18723).

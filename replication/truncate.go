@@ -16,10 +16,17 @@ import (
 // maxProducerRequests bounds the connections on which a node asks leaders for their producer state.
 const maxProducerRequests = 16
 
-// cut is a truncation or a restart of a log whose replica does not lead. A truncation removes the records from offset on.
-// A restart discards all records, and makes the log begin at offset.
+// cut is a removal of records from a log whose replica does not lead. There are five kinds:
+//   - Truncate removes the records from offset on.
+//   - Restart discards all records, and makes the log begin at offset.
+//   - DiscardDamaged and DiscardCorrupt truncate the log where records may be missing or cannot be read, so that the follower
+//     copies them again.
+//   - DiscardCopy removes all records of a compacted log that must be copied again from its start.
+//
+// The replica's requests for the first two go to startCut, and those for the other three to startDiscard (discard.go). Both
+// have cutLog carry out the cut on a worker, a goroutine of the node that may wait for a disk.
 type cut struct {
-	kind        isr.ActionKind // Truncate, Restart, DiscardDamaged, DiscardCorrupt or DiscardCopy
+	kind        isr.ActionKind
 	offset      int64
 	cause       isr.MessageKind // the leader's answer that made the cut necessary, if any; only for the log message
 	leader      int32           // the broker that leads
@@ -103,6 +110,8 @@ func (p *Partition) cutLog(c cut) (err error) {
 	current := p.log.Load()
 	log := current.Log
 	start, end := log.LogStartOffset(), log.LogEndOffset()
+
+	// 1. Cut the log.
 	removesCommitted := c.lostOffsets > 0 || c.forFailback
 	if c.kind == isr.Truncate && removesCommitted && log.MayBeCompactedFrom(c.offset) {
 		// Compaction may have removed a key's older record in favor of one that is truncated now. The remaining log would
@@ -119,7 +128,8 @@ func (p *Partition) cutLog(c cut) (err error) {
 	default: // Truncate and DiscardCopy
 		err = log.Truncate(c.offset)
 	}
-	// Correct the state that refers to the removed records. Do so even after an error, which may have left a partial cut.
+
+	// 2. Correct the state that refers to the removed records. Do so even after an error, which may have left a partial cut.
 	// The log has reported the records below current.reportedOffset as written, so that offset must not exceed the new end.
 	if newEnd := log.LogEndOffset(); current.reportedOffset.Load() > newEnd {
 		current.reportedOffset.Store(newEnd)
@@ -128,11 +138,13 @@ func (p *Partition) cutLog(c cut) (err error) {
 		return nil // no record was removed
 	}
 	p.changes.truncations.Add(1) // invalidates the copies of the log that are being made
-	// If the topic is a queue, its records below p.purgeOffset count as purged. New records will reuse the removed offsets, and
-	// must not count as purged.
+	// A queue is a topic that deletes its consumed records. Its records below p.purgeOffset count as purged. New records will
+	// reuse the removed offsets, and must not count as purged.
 	if newEnd := log.LogEndOffset(); p.purgeOffset.Load() > newEnd {
 		p.purgeOffset.Store(newEnd)
 	}
+
+	// 3. Write the log message.
 	if err != nil {
 		if p.Role() != isr.Stopped {
 			p.logFailure(slog.LevelWarn, "failed to truncate the log; retrying", err)

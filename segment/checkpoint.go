@@ -16,6 +16,9 @@ import (
 //
 // Appends continue during a checkpoint, and a log may be truncated, closed or deleted between any two steps. The steps
 // therefore check the state of the log again whenever they take Log.mu.
+//
+// Two more terms are used below. A segment is sealed once it takes no more appends and is durable together with its indexes.
+// A log is abandoned if it was closed on a full disk without its write-back, so that it still needs the journal.
 
 // checkpointState is the recovery point of one log, and its progress towards the next. Guarded by Log.mu.
 type checkpointState struct {
@@ -87,6 +90,8 @@ type checkpoint struct {
 
 // runCheckpoint takes one checkpoint of all logs. It reports true if the checkpoint has succeeded and has recycled every
 // journal file that was full at its start. With rotate, the current file counts as full however little it holds.
+//
+// A log that cannot complete its write-back drops out, and the others go on. A failed flush ends the checkpoint for all logs.
 func (d *Dir) runCheckpoint(rotate bool) (recycledAll bool) {
 	// The checkpoint makes room in the journal only at its end, so the writer paces its commit groups until then.
 	d.writer.CheckpointStarted()
@@ -95,7 +100,7 @@ func (d *Dir) runCheckpoint(rotate bool) (recycledAll bool) {
 	generation := d.journal.Rotate(rotate)
 	recyclable := true // cleared if some log still needs the journal after this checkpoint
 
-	// Choose each log's new recovery point, start its write-back, and write its producer snapshot.
+	// 1. Choose each log's new recovery point, start its write-back, and write its producer snapshot.
 	var checkpoints []*checkpoint
 	for _, l := range d.Logs() {
 		c, releasesJournal := l.beginCheckpoint()
@@ -107,61 +112,19 @@ func (d *Dir) runCheckpoint(rotate bool) (recycledAll bool) {
 		}
 	}
 
-	// Wait for the write-back. A log that will not complete it drops out of the checkpoint.
-	written := checkpoints[:0]
-	for _, c := range checkpoints {
-		if c.awaitWritten() {
-			written = append(written, c)
-		} else if c.log.write.needsJournal() {
-			recyclable = false
-		}
-	}
-	checkpoints = written
+	// 2. Wait for the write-back, and flush the files.
+	checkpoints, journalNeeded := awaitAllWritten(checkpoints)
+	recyclable = recyclable && !journalNeeded
 	d.fileWorker.Drain() // a recovery point must not pass a rolled segment that is not sealed
-	if d.offline() != nil {
-		return false // the kernel reports a failed flush only once, so a successful flush below would prove nothing
-	}
-
-	// Flush the files. Running out of file descriptors is temporary. Any other error takes the log dir offline.
-	logs := make([]*Log, len(checkpoints))
-	for i, c := range checkpoints {
-		logs[i] = c.log
-	}
-	d.replaceStaleEpochFiles(logs)
-	err := d.flushWritten(checkpoints)
-	if vfs.IsOutOfFiles(err) {
-		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
-		d.housekeeping.wake() // housekeeping closes idle logs if too many are open
+	if flushed := d.flushCheckpoints(checkpoints); !flushed {
 		return false
 	}
-	if err != nil {
-		d.fail(err)
-		return false
-	}
-	if d.offline() != nil {
-		return false // another goroutine's flush may have failed during flushWritten
-	}
 
-	// Advance the recovery points, first in memory and then on disk. Recovery derives leader epochs and aborted
-	// transactions only from the batches above the recovery point, so syncDerivedState must make those durable first.
-	// A failure in this step does not keep the journal from being recycled, because the records are on disk by now.
-	for _, c := range checkpoints {
-		if c.log.syncDerivedState() {
-			c.end()
-		}
-	}
-	err = d.recoveryPoints.Write()
-	if vfs.IsNoSpace(err) {
-		if madeRoom := d.space.Release(); madeRoom { // gives up the disk space reserve
-			err = d.recoveryPoints.Write()
-		}
-	}
-	if err != nil {
-		d.log.Warn("failed to write recovery points; the next startup will take longer",
-			"dir", d.opts.Path, "err", err)
-	}
+	// 3. Advance the recovery points. A failure here does not keep the journal from being recycled, because the records are on
+	// disk by now.
+	d.advanceRecoveryPoints(checkpoints)
 
-	// Remove what the checkpoint has made unnecessary: the previous snapshots, and the full journal files.
+	// 4. Remove what the checkpoint has made unnecessary: the previous snapshots, and the full journal files.
 	for _, c := range checkpoints {
 		if c.obsoleteSnapshot != "" {
 			_ = d.disk.Remove(c.obsoleteSnapshot) // a leftover snapshot only takes up space
@@ -181,14 +144,71 @@ func (d *Dir) runCheckpoint(rotate bool) (recycledAll bool) {
 	return true
 }
 
+// awaitAllWritten waits for the write-back of each log, and returns the checkpoints of the logs that have completed it. The
+// result reuses the argument's array. journalNeeded reports whether one of the other logs still needs the journal.
+func awaitAllWritten(checkpoints []*checkpoint) (written []*checkpoint, journalNeeded bool) {
+	written = checkpoints[:0]
+	for _, c := range checkpoints {
+		if c.awaitWritten() {
+			written = append(written, c)
+		} else if c.log.write.needsJournal() {
+			journalNeeded = true
+		}
+	}
+	return written, journalNeeded
+}
+
+// flushCheckpoints flushes the files of the checkpoints, and reports whether they are certain to be on disk. Running out of file
+// descriptors is temporary. Any other error takes the log dir offline.
+func (d *Dir) flushCheckpoints(checkpoints []*checkpoint) bool {
+	if d.offline() != nil {
+		return false // the kernel reports a failed flush only once, so a successful flush below would prove nothing
+	}
+	logs := make([]*Log, len(checkpoints))
+	for i, c := range checkpoints {
+		logs[i] = c.log
+	}
+	d.replaceStaleEpochFiles(logs)
+	err := d.flushWritten(checkpoints)
+	if vfs.IsOutOfFiles(err) {
+		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
+		d.housekeeping.wake() // housekeeping closes idle logs if too many are open
+		return false
+	}
+	if err != nil {
+		d.fail(err)
+		return false
+	}
+	return d.offline() == nil // another goroutine's flush may have failed during flushWritten
+}
+
+// advanceRecoveryPoints advances the recovery points of flushed checkpoints, first in memory and then on disk.
+func (d *Dir) advanceRecoveryPoints(checkpoints []*checkpoint) {
+	for _, c := range checkpoints {
+		// Recovery derives leader epochs and aborted transactions only from the batches above the recovery point, so
+		// syncDerivedState must make those durable first.
+		if c.log.syncDerivedState() {
+			c.end()
+		}
+	}
+	err := d.recoveryPoints.Write()
+	if vfs.IsNoSpace(err) {
+		if madeRoom := d.space.Release(); madeRoom { // gives up the disk space reserve
+			err = d.recoveryPoints.Write()
+		}
+	}
+	if err != nil {
+		d.log.Warn("failed to write recovery points; the next startup will take longer",
+			"dir", d.opts.Path, "err", err)
+	}
+}
+
 // beginCheckpoint chooses the log's next recovery point, and starts the write-back of its data. c is nil if the log takes
 // no part in this checkpoint. releasesJournal is false if the journal must be kept for this log.
 func (l *Log) beginCheckpoint() (c *checkpoint, releasesJournal bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.closed() {
-		// An abandoned log was closed while it waited for disk space, so the journal has the only copy of some of its
-		// data.
 		return nil, l.lifecycle != logAbandoned
 	}
 	if l.truncation == truncationCutting {

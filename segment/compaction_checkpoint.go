@@ -11,12 +11,19 @@ import (
 	"millrace/segment/vfs"
 )
 
-// This file records how far each log is compacted, in checkpoint files of the log dir.
+// This file records how far each log is compacted, in two checkpoint files of the log dir: firstDirty and horizons (see
+// compactionState).
 //
 // The same files tell recovery whether a gap in the offsets between two segments is legal. Millrace's compaction leaves no
 // such gaps, so a gap normally means that a file was lost. But Millrace can run on a log dir that Apache Kafka has written,
-// and Kafka's compaction does leave gaps. The part of a log that Kafka may have compacted is therefore allowed gaps until
-// Millrace has compacted that part again.
+// and Kafka's compaction does leave gaps. The rule is that a log with an entry in horizons has no legal gaps:
+//
+//  1. A start that finds that Kafka has run deletes all entries in horizons (invalidateAfterKafka).
+//  2. The recovery of a log without an entry allows gaps in the part that Kafka may have compacted, for example below offset
+//     500 (legalGapsBelow). The open log keeps that offset in Compaction.gapsBelow.
+//  3. The first compaction that reaches offset 500 has rewritten that part, and gives the log its entry (Compaction.End).
+//
+// A log that has no legal gaps gets its entry at the beginning of its first compaction (Compaction.Begin).
 
 // Compaction is the part of a log through which package compact works. A pass, which is one compaction of the log, calls
 // Cleanable and Begin, then NewCleaned for each group of adjacent segments, and finally End. Each group is replaced by one
@@ -31,6 +38,72 @@ type Compaction struct {
 	validBelow int64
 	pauseCount int            // calls of PauseCompaction without a matching ResumeCompaction
 	queue      *iosched.Queue // nil until the first pass
+}
+
+// Compaction returns the operations by which the log is compacted.
+func (l *Log) Compaction() *Compaction { return &l.compaction }
+
+// Begin starts a pass, and must be called before Cleaned.Replace. It durably records that compaction may remove records
+// from the log from now on. firstDirty is the first offset that has never been compacted. Only the first pass of a log
+// stores firstDirty, so later passes normally have nothing to write.
+func (p *Compaction) Begin(firstDirty int64) error {
+	l := p.log
+	c := &l.dir.compaction
+	l.mu.Lock()
+	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
+		l.mu.Unlock()
+		return ErrClosed
+	}
+	p.validBelow = math.MaxInt64 // no truncation yet
+	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
+		c.firstDirty.Set(l.topic, l.partition, firstDirty)
+		if p.gapsBelow == 0 { // an entry in horizons tells recovery that the log has no legal gaps between segments
+			c.horizons.Set(l.topic, l.partition, NoHorizon)
+		}
+	}
+	l.mu.Unlock()
+	return c.write()
+}
+
+// End durably records a completed pass: everything below firstDirty is compacted, and the earliest remaining
+// delete horizon is horizonMs, which may be NoHorizon.
+func (p *Compaction) End(firstDirty, horizonMs int64) error {
+	l := p.log
+	c := &l.dir.compaction
+	l.mu.Lock()
+	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
+		l.mu.Unlock()
+		return ErrClosed
+	}
+	// If the log was truncated during the pass, only the part below the truncation counts as compacted.
+	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, p.validBelow, l.end.Load()))
+	if firstDirty >= p.gapsBelow { // the pass has rewritten all segments between which Kafka may have left gaps
+		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
+		p.gapsBelow = 0
+	}
+	l.mu.Unlock()
+	return c.write()
+}
+
+// PauseCompaction prevents the log's segments from being replaced until a matching ResumeCompaction. It waits for a
+// replacement that is in progress.
+//
+// The pause protects a copy that is being made of the log. If compaction removed a tombstone after the record that it deletes
+// had been copied, the copy would keep that record.
+func (l *Log) PauseCompaction() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.compaction.pauseCount++
+	for l.swapping {
+		l.changed.Wait()
+	}
+}
+
+// ResumeCompaction ends a PauseCompaction.
+func (l *Log) ResumeCompaction() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.compaction.pauseCount--
 }
 
 // diskQueue returns the queue in which the reads and writes of the log's passes wait. It takes Log.mu.
@@ -64,15 +137,11 @@ const NoHorizon = math.MaxInt64
 // replaced, so a log without an entry has lost no records to its own compaction.
 //
 // horizons holds the earliest delete horizon that the last pass left in a log. The presence of an entry also says that the
-// log has no legal gaps between segments. A log therefore gets its entry only when Millrace has recompacted everything that
-// Kafka may have compacted.
+// log has no legal gaps between segments.
 type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
 	afterKafka           bool // afterKafkaFile exists
 }
-
-// Compaction returns the operations by which the log is compacted.
-func (l *Log) Compaction() *Compaction { return &l.compaction }
 
 // load reads the state from the files of d. A corrupt checkpoint file only causes a warning.
 func (c *compactionState) load(d *Dir) (err error) {
@@ -160,27 +229,6 @@ func (c *compactionState) copyEntries(logCopy *Log, from *compactionState, origi
 	c.horizons.Set(logCopy.topic, logCopy.partition, horizon)
 }
 
-// PauseCompaction prevents the log's segments from being replaced until a matching ResumeCompaction. It waits for a
-// replacement that is in progress.
-//
-// The pause protects a copy that is being made of the log. If compaction removed a tombstone after the record that it deletes
-// had been copied, the copy would keep that record.
-func (l *Log) PauseCompaction() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.compaction.pauseCount++
-	for l.swapping {
-		l.changed.Wait()
-	}
-}
-
-// ResumeCompaction ends a PauseCompaction.
-func (l *Log) ResumeCompaction() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.compaction.pauseCount--
-}
-
 // forget durably removes the entries of l.
 func (c *compactionState) forget(l logID) error {
 	return errors.Join(c.firstDirty.Forget(l.topic, l.partition), c.horizons.Forget(l.topic, l.partition))
@@ -203,28 +251,6 @@ func (c *compactionState) write() error {
 // SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// Begin starts a pass, and must be called before Cleaned.Replace. It durably records that compaction may remove records
-// from the log from now on. firstDirty is the first offset that has never been compacted. Only the first pass of a log
-// stores firstDirty, so later passes normally have nothing to write.
-func (p *Compaction) Begin(firstDirty int64) error {
-	l := p.log
-	c := &l.dir.compaction
-	l.mu.Lock()
-	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
-		l.mu.Unlock()
-		return ErrClosed
-	}
-	p.validBelow = math.MaxInt64 // no truncation yet
-	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
-		c.firstDirty.Set(l.topic, l.partition, firstDirty)
-		if p.gapsBelow == 0 { // an entry in horizons tells recovery that the log has no legal gaps between segments
-			c.horizons.Set(l.topic, l.partition, NoHorizon)
-		}
-	}
-	l.mu.Unlock()
-	return c.write()
-}
-
 // MayBeCompactedFrom reports whether a truncation to offset may remove a record that has replaced an older one in a
 // compaction. For example, a key has records at the offsets 10 and 50, and compaction removes the one at 10. A truncation
 // to 40 then leaves the key without any record.
@@ -245,24 +271,4 @@ func (l *Log) MayBeCompactedFrom(offset int64) bool {
 func (l *Log) WasCompacted() bool {
 	_, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition)
 	return ok
-}
-
-// End durably records a completed pass: everything below firstDirty is compacted, and the earliest remaining
-// delete horizon is horizonMs, which may be NoHorizon.
-func (p *Compaction) End(firstDirty, horizonMs int64) error {
-	l := p.log
-	c := &l.dir.compaction
-	l.mu.Lock()
-	if l.lifecycle.closed() { // the checkpoint entries may belong to a re-created partition by now
-		l.mu.Unlock()
-		return ErrClosed
-	}
-	// If the log was truncated during the pass, only the part below the truncation counts as compacted.
-	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, p.validBelow, l.end.Load()))
-	if firstDirty >= p.gapsBelow { // the pass has rewritten all segments between which Kafka may have left gaps
-		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
-		p.gapsBelow = 0
-	}
-	l.mu.Unlock()
-	return c.write()
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"millrace/net/wait"
 	"millrace/segment/filecache"
@@ -28,8 +29,11 @@ import (
 // B.log.swap exists, it repeats steps 2 and 3. Otherwise B.log is the new file, and any .swap indexes belong to it.
 //
 // In memory the new segment enters the log between steps 1 and 2, with its file already open. A goroutine that wants to
-// open one of these files by name meanwhile waits for the segment's openMu. A goroutine that has an old file open goes on
-// reading it.
+// open one of its files by name meanwhile waits for the segment's openMu, which serializes such opens. A goroutine
+// that has an old file open goes on reading it.
+//
+// Replace runs the swap: begin excludes other changes to the sealed segments, commit is step 1, and install is the change in
+// memory and steps 2 and 3. recoverSwaps runs after a crash.
 
 // commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
 var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffix, logSuffix}
@@ -59,8 +63,8 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	c.close()
 	l := c.log
 	// After a crash, recovery must not write old data of the group over the new segment. So wait until the journal, the
-	// log dir's write-ahead log, holds none of that data. Then write the recovery point to disk, because the one stored there
-	// may not be above the group yet.
+	// log dir's write-ahead log, holds none of that data. Then store the recovery point, the offset below which the segments are
+	// known to be on disk, because the stored one may not be above the group yet.
 	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
@@ -206,10 +210,26 @@ func (w *swap) install(ctx context.Context) error {
 	seg.timestampsKnown = true // Cleaned.Append has tracked the timestamps
 	seg.markRecoveredSealed()  // as for a segment that recovery finds: all of it is on disk
 
-	// Exchange the segments in memory. The new segment's openMu is held until its files have their final names. The old
-	// segments' are held until they are marked as replaced, after which their files are never opened by name again.
-	seg.openMu.Lock()
+	seg.openMu.Lock() // held until the new files have their final names
 	defer seg.openMu.Unlock()
+	newestSnapshot, delay := w.exchangeSegments()
+
+	// Close the old segments, and exchange the files. Those that were renamed to .deleted are deleted even after an error.
+	for _, s := range w.group {
+		s.seg.indexes.Swap(nil).release()
+		s.seg.handle.Close()
+	}
+	firstFiles, otherFiles, err := w.renameFiles(ctx, newestSnapshot)
+	l.dir.deleter.Schedule(0, firstFiles...) // without delay; renameFiles says why
+	l.dir.deleter.Schedule(delay, otherFiles...)
+	return err
+}
+
+// exchangeSegments puts the new segment in the place of the group, in memory. It holds the openMu of the old segments until
+// they are marked as replaced, after which their files are never opened by name again. It returns two values that Log.mu
+// guards: the path of the newest producer snapshot, and the delay for deleting files.
+func (w *swap) exchangeSegments() (newestSnapshot string, deleteDelay time.Duration) {
+	l, seg := w.log, w.seg
 	for _, s := range w.group {
 		s.seg.openMu.Lock()
 	}
@@ -222,22 +242,13 @@ func (w *swap) install(ctx context.Context) error {
 		s.seg.replaced.Store(true) // its path may name the new segment's files from now on
 		s.seg.dropped = true       // it has left the log
 	}
-	newestSnapshot := l.checkpoint.snapshotPath
-	delay := l.cfg.deleteDelay()
+	newestSnapshot = l.checkpoint.snapshotPath
+	deleteDelay = l.cfg.deleteDelay()
 	l.mu.Unlock()
 	for _, s := range w.group {
 		s.seg.openMu.Unlock()
 	}
-
-	// Close the old segments, and exchange the files. Those that were renamed to .deleted are deleted even after an error.
-	for _, s := range w.group {
-		s.seg.indexes.Swap(nil).release()
-		s.seg.handle.Close()
-	}
-	firstFiles, otherFiles, err := w.renameFiles(ctx, newestSnapshot)
-	l.dir.deleter.Schedule(0, firstFiles...) // without delay; renameFiles says why
-	l.dir.deleter.Schedule(delay, otherFiles...)
-	return err
+	return newestSnapshot, deleteDelay
 }
 
 // renameFiles performs steps 2 and 3, and returns the files to delete. firstFiles are those of the first old segment.

@@ -26,6 +26,15 @@ import (
 	"millrace/segment/vfs"
 )
 
+// This file opens a log dir (OpenDir) and the logs in it (OpenLog). Together they recover from a crash: OpenDir replays the
+// journal into the segments, and OpenLog then checks the batches after the log's recovery point.
+//
+//   - The journal is a write-ahead log that all logs of the log dir share. Small appends become durable there, and are
+//     copied to their segments later.
+//   - A log's recovery point is the offset below which its segments are known to be on disk.
+//   - A checkpoint flushes the segments, advances the recovery points, and frees the journal's files for reuse.
+//   - The reserve is a preallocated file that is removed when the disk is full, to make room for important writes.
+
 // blockSize is the alignment of the positions, lengths and memory of direct writes, in bytes.
 const blockSize = slab.Align
 
@@ -149,20 +158,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 
 // open does the work of OpenDir. If it fails, OpenDir closes the files that it has opened.
 func (d *Dir) open() (err error) {
-	// Lock the directory, and check that it belongs to this node.
-	if err := os.MkdirAll(d.opts.Path, 0o755); err != nil {
-		return err
-	}
-	if d.root, err = os.Open(d.opts.Path); err != nil {
-		return err
-	}
-	if d.lockFile, err = dirmeta.Lock(d.opts.Path); err != nil {
-		return err
-	}
-	if err := d.checkMeta(); err != nil {
-		return err
-	}
-	if d.linkedDisks, err = vfs.OpenLinkedFileSystems(d.opts.Path); err != nil {
+	if err := d.claimDirectory(); err != nil {
 		return err
 	}
 	// Choose how to write. With io_uring, writes in flight go on after the process is killed. The engine therefore gets the
@@ -188,7 +184,37 @@ func (d *Dir) open() (err error) {
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()
 	}
-	// Set the limits on memory, open files and concurrent work.
+	d.setLimits()
+	d.segmentCreator.dir = d
+	if err := d.startWriter(engine); err != nil {
+		return err
+	}
+	d.startBackgroundWork()
+	return nil
+}
+
+// claimDirectory creates the directory if necessary, locks it, and checks that it belongs to this node.
+func (d *Dir) claimDirectory() (err error) {
+	if err := os.MkdirAll(d.opts.Path, 0o755); err != nil {
+		return err
+	}
+	if d.root, err = os.Open(d.opts.Path); err != nil {
+		return err
+	}
+	if d.lockFile, err = dirmeta.Lock(d.opts.Path); err != nil {
+		return err
+	}
+	if err := d.checkMeta(); err != nil {
+		return err
+	}
+	if d.linkedDisks, err = vfs.OpenLinkedFileSystems(d.opts.Path); err != nil {
+		return err
+	}
+	return nil
+}
+
+// setLimits sets the limits on memory, open files and concurrent work.
+func (d *Dir) setLimits() {
 	d.pool = d.newPool()
 	maxOpenLogs, maxReadFiles := fileLimits(d.opts.Dirs)
 	d.files = filecache.New(min(maxReadFiles, defaultOpenFiles), maxReadFiles, d.Device().reads, d.Device().replicaReads)
@@ -200,11 +226,10 @@ func (d *Dir) open() (err error) {
 	d.fileOpSlots = make(chan struct{}, maxFileOps)
 	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
-	d.segmentCreator.dir = d
-	// Start the goroutines. Only the writer can fail to start.
-	if err := d.startWriter(engine); err != nil {
-		return err
-	}
+}
+
+// startBackgroundWork starts the log dir's goroutines, except for the writer.
+func (d *Dir) startBackgroundWork() {
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Queue: d.Device().deletions, Logger: d.log,
 		AppendedBytes: d.stats.AppendedBytes.Load, OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wake})
@@ -223,7 +248,6 @@ func (d *Dir) open() (err error) {
 	go d.ends.run()
 	d.scrubber = startScrubber(d)
 	go d.housekeeping.run()
-	return nil
 }
 
 // loadState reads the checkpoint files, reads and removes the clean-shutdown marker, and creates the disk space reserve.
@@ -283,37 +307,16 @@ func (d *Dir) OpenLog(topic string, partition int32, o LogOptions) (*Log, error)
 // openLog opens the log in the directory path under the name tp. If it fails only to sync the recovered log, it returns
 // both the log and the error, and the log dir is offline.
 func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error) {
-	d.mu.Lock()
-	if d.closed.Load() {
-		d.mu.Unlock()
-		return nil, ErrClosed
+	if err := d.reserveName(tp); err != nil {
+		return nil, err
 	}
-	if _, taken := d.logs[tp]; taken {
-		d.mu.Unlock()
-		return nil, fmt.Errorf("open log %s: already open", d.logPath(tp))
-	}
-	d.logs[tp] = nil // reserves the name; the log is published after recovery
-	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
 	// The broker itself writes to some logs, such as those for dead letters or delayed messages. If this is such a log,
 	// producers must leave some of the disk free for it.
 	d.keepHeadroom(&o.Config)
 	files := logFiles{logID{d, tp.topic, tp.partition, path, filepath.Base(path)}, o.TopicID, o.Config.SpacePriority}
-	// Recover the log, without d.mu. On a full disk, recovery starts over after space was released from the reserve.
-	var r *logRecovery
-	err := d.space.RetryWithReserve(func() (err error) {
-		r = newRecovery(files, o.Config)
-		err = r.open()
-		if err != nil {
-			r.producers.SetBudget(nil) // the producers of this attempt no longer count against the node's budget
-		}
-		return err
-	})
-	if vfs.IsNoSpace(err) {
-		d.noteFull()
-		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
-	}
+	r, err := d.recoverLog(files, o.Config)
 	<-d.openSlots
 
 	// Publish the log, or free its name again.
@@ -347,6 +350,39 @@ func (d *Dir) openLog(tp topicPartition, path string, o LogOptions) (*Log, error
 	err = d.syncRecovered([]*Log{l})
 	d.mu.Lock() // for the deferred Unlock
 	return l, err
+}
+
+// reserveName puts a nil entry for tp in d.logs, so that no other call opens the same log while it is being recovered.
+func (d *Dir) reserveName(tp topicPartition) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed.Load() {
+		return ErrClosed
+	}
+	if _, taken := d.logs[tp]; taken {
+		return fmt.Errorf("open log %s: already open", d.logPath(tp))
+	}
+	d.logs[tp] = nil
+	return nil
+}
+
+// recoverLog recovers a log from its files. On a full disk it starts over after space was released from the reserve, and
+// returns ErrNoSpace if that does not help. It is called without d.mu.
+func (d *Dir) recoverLog(files logFiles, cfg LogConfig) (*logRecovery, error) {
+	var r *logRecovery
+	err := d.space.RetryWithReserve(func() (err error) {
+		r = newRecovery(files, cfg)
+		err = r.open()
+		if err != nil {
+			r.producers.SetBudget(nil) // the producers of this attempt no longer count against the node's budget
+		}
+		return err
+	})
+	if vfs.IsNoSpace(err) {
+		d.noteFull()
+		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
+	}
+	return r, err
 }
 
 // AwaitName waits until the journal holds no data of a deleted log with this topic and partition. After a crash, such data

@@ -17,7 +17,8 @@ const (
 	// hotTailTimeout is how long a slab stays in the pool for readers after its data was written, unless the memory is
 	// needed earlier.
 	hotTailTimeout = time.Minute
-	// checkpointInterval is how often a checkpoint, which advances the recovery points, is requested if logs have new data.
+	// checkpointInterval is how often a checkpoint is requested if logs have new data. A checkpoint flushes the segments
+	// and advances their recovery points, so that recovery after a crash has less to read.
 	checkpointInterval = 5 * time.Second
 	// diskFullRetentionInterval is how often retention runs while the disk is full, whatever is configured.
 	diskFullRetentionInterval = 3 * time.Second
@@ -76,20 +77,11 @@ func (h *housekeeping) close() {
 	h.saveRunning <- struct{}{}
 }
 
-// tick does what is due.
-//
-// On a full disk, deleted files are removed without waiting for file.delete.delay.ms. That is safe, because readers keep
-// the files that they use open. Serving producers matters more than the chance to restore a deleted file.
+// tick does what is due: first the work for the whole log dir, and then the work for each log. Retention and the writing
+// of checkpoint files wait for the disk, so tick only starts them.
 func (h *housekeeping) tick(now time.Time) {
 	h.dir.checkFilesExist()
-	diskFull := h.dir.space.ClearFull() // the disk is full, or was since the last tick
-	if diskFull {
-		h.dir.deleter.Expedite()
-	}
-	// Space may have become free. Retry the new segments that found none, and recreate the reserve if it was released.
-	h.dir.segmentCreator.retry()
-	h.dir.space.Restore()
-	h.dir.checkSpaceAgain() // notes whether a full disk has ample space again
+	diskFull := h.checkDiskSpace()
 	h.dir.pool.Trim(hotTailTimeout)
 
 	// Decide which of the less frequent tasks are due. A negative interval disables retention, and a retention pass does not
@@ -131,6 +123,22 @@ func (h *housekeeping) tick(now time.Time) {
 		withHighWatermarks := restartIfDue(&h.lastHighWatermarks, now, h.dir.opts.HighWatermarkCheckpointInterval)
 		go h.saveOffsets(withHighWatermarks)
 	}
+}
+
+// checkDiskSpace reports whether the disk is full, or was since the last tick. It also retries the work that has found no
+// space.
+//
+// On a full disk, deleted files are removed without waiting for file.delete.delay.ms. That is safe, because readers keep
+// the files that they use open. Serving producers matters more than the chance to restore a deleted file.
+func (h *housekeeping) checkDiskSpace() (diskFull bool) {
+	diskFull = h.dir.space.ClearFull()
+	if diskFull {
+		h.dir.deleter.Expedite()
+	}
+	h.dir.segmentCreator.retry()
+	h.dir.space.Restore()   // recreates the file that reserves disk space, if it was released
+	h.dir.checkSpaceAgain() // notes whether a full disk has ample space again
+	return diskFull
 }
 
 // saveOffsets writes the checkpoint files that have changed. It has its own goroutine, because housekeeping must go on

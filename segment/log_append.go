@@ -60,9 +60,13 @@ type afterAppend struct {
 }
 
 // append is the part of TryAppendInTxn that runs under Log.mu. It first makes all checks and obtains disk space and memory,
-// any of which may fail. From copyIn on, nothing can fail.
+// any of which may fail (steps 1 to 3). Then it stores the batch, which cannot fail (step 4).
+//
+// If b is refused for lack of room, the producer will retry it, and may already have sent later batches. A log that does not
+// know the producer yet accepts any first sequence number. It could thus accept a later batch, and would then refuse the retry
+// of b as out of order. The calls of producers.Expect make the log refuse the later batches until b is retried.
 func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info AppendInfo, next afterAppend, err error) {
-	// Check the log's state and the producer's. A retry of a stored batch gets the offsets of the original, even in a topic
+	// 1. Check the log's state and the producer's. A retry of a stored batch gets the offsets of the original, even in a topic
 	// that has since become read-only.
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
@@ -86,44 +90,35 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err
 	}
-	// Check the size limits: segment.bytes for the batch, and the AppendLimit (queue.max.bytes) for the log. The broker's own
-	// batches are exempt from both. An example is the copy that delivers a delayed message when it is due. No producer could
-	// react to a refusal, and the log start offset may be unable to advance without those batches.
+
+	// 2. Check the size limits: segment.bytes for the batch, and the AppendLimit (queue.max.bytes) for the log. The broker's own
+	// batches, such as the copy that delivers a delayed message, are exempt from both. No producer could react to a refusal,
+	// and the log start offset may be unable to advance without those batches.
 	fromBroker := b.ProducerID() == batch.BrokerProducerID
 	if len(b) > int(l.cfg.SegmentBytes) && !fromBroker {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
 	}
 	now := l.dir.nowMs()
-	// The priority says how much space the batch may use on a nearly full disk. The lowest is space.Data, which the batches of
-	// ordinary producers have.
-	priority := l.leaderPriority(b, rules)
+	priority := l.leaderPriority(b, rules) // how much space b may use on a nearly full disk; producers have the lowest, space.Data
 	exemptFromLimit := b.IsControl() || fromBroker
 	err = l.limit.check(exemptFromLimit)
 	if rules.FollowersFull && priority == space.Data {
-		err = errFollowersFull // takes precedence over an error from the AppendLimit
+		err = errFollowersFull // the followers' disks are full; takes precedence over an error from the AppendLimit
 	}
 	if err != nil {
-		// The producer will retry b, and may already have sent later batches. If the log does not know the producer yet, it
-		// accepts any first sequence number. It could thus accept a later batch, and would then refuse the retry of b as out
-		// of order. Expect makes the log refuse the later batches until b is retried.
 		l.producers.Expect(b, now)
 		return info, next, err
 	}
-	// Obtain a segment with room for the batch, and room in the slabs, the buffers that hold the log's newest bytes.
+
+	// 3. Obtain disk space and memory.
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
-	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
-	if err == nil {
-		err = l.reserveMemory(seg, b, false /* following */)
-	}
+	seg, err := l.reserveRoom(b, priority, last, leaderEpoch, now)
 	if err != nil {
-		err = l.dir.busyIfOutOfFiles(err)
-		if errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace) {
-			l.producers.Expect(b, now) // as above, the producer will retry
-		}
 		return info, next, err
 	}
-	// Store the batch, and queue the log for the writer.
+
+	// 4. Store the batch, and queue the log for the writer.
 	l.copyIn(seg, b, base, leaderEpoch)
 	l.recordAppend(seg, b, base, last, leaderEpoch, now)
 	if b.IsControl() {
@@ -137,6 +132,23 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		info.AppendTimeMs = b.MaxTimestamp()
 	}
 	return info, next, nil
+}
+
+// reserveRoom returns a segment with room for a leader's batch, and reserves room in the slabs, the buffers that hold the log's
+// newest bytes. last is the batch's last offset.
+func (l *Log) reserveRoom(b batch.Batch, priority space.Priority, last int64, leaderEpoch int32, now int64) (*segment, error) {
+	seg, err := l.segmentFor(b, priority, last, leaderEpoch, now)
+	if err == nil {
+		err = l.reserveMemory(seg, b, false /* following */)
+	}
+	if err != nil {
+		err = l.dir.busyIfOutOfFiles(err)
+		if errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace) {
+			l.producers.Expect(b, now) // the producer will retry; see append
+		}
+		return nil, err
+	}
+	return seg, nil
 }
 
 // reserveMemory reserves slab memory for a batch. following is set if this log is a follower. If the batch does not fit now,

@@ -19,6 +19,18 @@ import (
 // Bytes below size are appended, those below durablePos are committed, those below written are in the segment's file, and
 // those below flushed are on disk there. A mark is a position together with the offset of the next record.
 //
+// The appender and the writer (through log_commit_steps.go) call the methods of this file in this order:
+//
+//	operation        queued by        begun by          carried in     applied by
+//	journal commit   schedule         addToGroup        groupEnd       markCommitted
+//	direct commit    schedule         prepareCommit     currentWrite   applyWrite
+//	write-back       queueWriteback   prepareWriteback  currentWrite   applyWrite
+//
+// After each operation, resume queues the work that remains.
+//
+// A segment is rolled when it takes no more appends. Once all its bytes are written, it is sealed: its files are truncated to
+// size and synced.
+//
 // Several methods have a parameter pressure. It is 0 while there is enough slab memory, and rises as memory gets short.
 
 // opState is the progress of a log's commit or write-back.

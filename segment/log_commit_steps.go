@@ -18,8 +18,13 @@ import (
 //	written to durablePos   committed in the journal, and still in slabs
 //	durablePos to size      appended to slabs, not committed
 //
-// A commit advances durablePos, either through the journal or by a direct write to the segment, which also advances
-// written. A write-back advances written to durablePos. A checkpoint (checkpoint.go) advances flushed to written.
+// Three operations advance the positions:
+//
+//   - A commit advances durablePos. By default, a commit of at least minDirectCommitBytes is a direct commit: a durable write to
+//     the segment, which also advances written. A smaller one joins a commit group, which is one durable write to the journal
+//     for many logs. choosePath decides.
+//   - A write-back copies journaled bytes from the slabs to the segment, and advances written up to durablePos.
+//   - A checkpoint (checkpoint.go) flushes the segment, and advances flushed to written.
 
 // commitPath is the kind of operation that the writer performs for a log.
 type commitPath int8
@@ -52,12 +57,14 @@ const (
 	maxDirectCommitBytes = 4 << 20
 )
 
-// The next five methods implement commit.Log, which is how the writer drives a log's commits. For a queued commit the
-// writer calls Dispatch first. The later calls depend on the kind of work:
+// A committer is the commit state of one log. Its next five methods implement commit.Log, which is how the writer drives the
+// log's commits. For a queued commit the writer calls Dispatch first. One method begins each operation, and notes in a field
+// which bytes it covers. The writer then does the I/O without Log.mu, and a second method applies the result:
 //
-//	a commit in a commit group   FinishGroup
-//	a direct commit              StartCommit, FinishWrite
-//	a write-back                 StartWriteback, FinishWrite
+//	operation                    begun by         field          ended by
+//	a commit in a commit group   Dispatch         groupEnd       FinishGroup
+//	a direct commit              StartCommit      currentWrite   FinishWrite
+//	a write-back                 StartWriteback   currentWrite   FinishWrite
 //
 // A method returns needsWriteback if the log has queued a write-back. The writer must then call StartWriteback.
 //

@@ -20,6 +20,12 @@ import (
 // log dir's deleter removes that directory later, in the background. The rename frees the partition's name for a re-created
 // topic, so nothing may use the old log's paths after it.
 //
+// The log dir also knows a log by its name in three places, and none of them may apply to the next log of that name:
+//
+//   - The checkpoint files hold offsets of each log, such as its recovery point.
+//   - The journal is a write-ahead log that all logs of the log dir share. It is replayed into them at the next start.
+//   - The manifest describes the logs as they were at the last clean shutdown.
+//
 // The second half of this file cleans up after a restart. It deals with directories that the cluster's metadata does not
 // know (Orphans), and with checkpoint entries that have no directory (ForgetGone).
 
@@ -220,16 +226,16 @@ func (d *Dir) orphanPath(name string) string {
 	}
 }
 
-// Orphans sets aside the partition directories that the cluster's metadata does not know by name and topic ID: it renames
-// them, and returns their new paths. It keeps their data, because the metadata may be what is wrong. The callback isKnown
-// reports whether the metadata has a partition. It gets a zero ID if the directory's partition.metadata is missing or
-// corrupt.
+// Orphans compares the directories of the log dir with the cluster's metadata. The first case that fits a directory applies:
 //
-// Orphans also deletes two kinds of directories: those that were marked as deleted before the last stop, and those for
-// whose topic ID the callback isDeleted returns true. The second kind remains if the broker crashed, or the log dir
-// was offline, when the topic was deleted.
+//  1. It was marked as deleted before the last stop. It is deleted.
+//  2. It is not a partition directory, its log is open, or isKnown finds its name and topic ID in the metadata. It stays.
+//  3. isDeleted reports that its topic was deleted. It is deleted. Such a directory remains if the broker crashed, or the log
+//     dir was offline, when the topic was deleted.
+//  4. Otherwise it is an orphan, and is set aside: it is renamed but keeps its data, because the metadata may be what is wrong.
 //
-// Orphans may be called before or after logs are opened. An open log is never an orphan.
+// Orphans returns the new paths of the orphans. The callbacks get a zero ID if the directory's partition.metadata is missing or
+// corrupt. Orphans may be called before or after logs are opened.
 func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) bool, isDeleted func(id [16]byte) bool) ([]string, error) {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {
@@ -245,26 +251,22 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 			continue
 		}
 		path := filepath.Join(d.opts.Path, e.Name())
-		if dirmeta.IsDeleted(e.Name()) {
+		if dirmeta.IsDeleted(e.Name()) { // case 1
 			toDelete = append(toDelete, path)
 			continue
 		}
 		topic, partition, ok := dirmeta.ParsePartition(e.Name())
-		if !ok || d.isOpen(topic, partition) {
+		if !ok || d.isOpen(topic, partition) { // case 2
 			continue
 		}
-		// Take the topic ID from the manifest that the last clean shutdown has written, or else from partition.metadata.
-		id, ok := d.manifest.topicID(topic, partition, path)
-		if !ok {
-			id, _ = dirmeta.ReadTopicID(path) // zero if the read fails
-		}
-		if isKnown(topic, partition, id) {
+		id := d.topicIDOfDir(topic, partition, path)
+		if isKnown(topic, partition, id) { // also case 2
 			continue
 		}
 		// The directory is about to lose its name. The offsets that the journal's replay has recorded under that name must
 		// not apply to the next log that has it.
 		d.replayed.forget(e.Name())
-		if isDeleted(id) {
+		if isDeleted(id) { // case 3
 			to, err := d.renameDeletedDir(path)
 			if err != nil {
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
@@ -275,7 +277,7 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 			leftovers++
 			continue
 		}
-		to, err := d.SetAside(e.Name())
+		to, err := d.SetAside(e.Name()) // case 4
 		if vfs.IsNoSpace(err) {
 			d.log.Error("failed to set aside a partition directory that is not in the metadata; will retry at the next start", "dir", path, "err", err)
 			continue
@@ -293,6 +295,15 @@ func (d *Dir) Orphans(isKnown func(topic string, partition int32, id [16]byte) b
 	}
 	d.saveRecoveryPoints() // the entries of the renamed directories were removed only in memory
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
+}
+
+// topicIDOfDir returns the topic ID of the partition directory at path: from the manifest, or else from partition.metadata.
+func (d *Dir) topicIDOfDir(topic string, partition int32, path string) [16]byte {
+	id, ok := d.manifest.topicID(topic, partition, path)
+	if !ok {
+		id, _ = dirmeta.ReadTopicID(path) // zero if the read fails
+	}
+	return id
 }
 
 // dropReusedLinks returns those of the deleted directories whose contents are safe to remove. entries lists the log dir.

@@ -12,17 +12,27 @@ import (
 )
 
 // A log keeps its leader epochs in memory, in Log.epochs (the cache), and in the file leader-epoch-checkpoint. Unlike in
-// Kafka, a new epoch is not written at once. Recovery finds the epochs above the recovery point in the batches, so the file
-// must be up to date and durable only before the recovery point advances.
+// Kafka, a new epoch is not written at once, because recovery finds the epochs above the recovery point in the batches.
+//
+// The rule is that the recovery point advances only when the file has the epochs of the records below it, and is on disk.
+// syncDerivedState enforces the rule. The recovery point advances in a checkpoint, which flushes many logs of a log dir
+// together, and when a rolled segment is flushed (sealed).
 //
 // Two things are therefore tracked: whether the file lacks an epoch that it must have (stale), and whether its last write is
-// on disk (epochFileState).
+// on disk (epochFileState). For example, after a change of leader:
 //
-// The code below writes the file in three ways:
-//   - Usually, epochFile.write replaces the file and flushes it.
-//   - While the partition directory is not durable, epochFile.write normally omits the flush. A checkpoint flushes the file
-//     later (beginFlush and endFlush).
-//   - replaceStaleEpochFiles replaces the files of many logs with one shared flush (stage and finish).
+//	event                                  function              stale   state
+//	epoch 7 begins, in memory only         AssignLeaderEpoch     no      epochsDurable
+//	its first record is appended           require               yes     epochsDurable
+//	a checkpoint replaces the file         stage, finish         no      epochsUnsynced
+//	the checkpoint flushes the new file    beginFlush, endFlush  no      epochsDurable
+//	the recovery point is about to move    syncDerivedState      no      epochsDurable
+//
+// stage, finish, beginFlush and endFlush let many logs share their flushes. If they are skipped or fail, syncDerivedState calls
+// epochFile.write, which replaces the file of one log.
+//
+// Log.mu is released during each write and flush. The counters in epochFileStatus tell afterwards whether the epochs or the file
+// have changed meanwhile.
 //
 // Recovery, createDirectory, log_close.go and log_future.go write the file with their own code.
 
@@ -224,8 +234,8 @@ func (f *epochFile) write() error {
 	path := l.files.epochPath()
 	content := f.content()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
-	// While the directory is not durable, a crash may lose it together with the file. The flush is then left to a
-	// checkpoint. The state epochsNeedDurableWrite is the exception, because only a write with a flush ends it.
+	// A new partition directory is not durable until it has been synced, so a crash may lose it together with the file. The
+	// flush is then left to a checkpoint. The state epochsNeedDurableWrite is the exception: only a write with a flush ends it.
 	flush := l.directory.durable() || f.needsDurableWrite()
 	next := epochsDurable // the state after the write
 	if !flush {

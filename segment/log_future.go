@@ -115,36 +115,18 @@ func (l *Log) Seal(current *Log) error {
 // sealFuture closes the future log and makes its files durable. start and end are the offsets of the current log.
 // producers and epochs are the contents of a producer snapshot and of leader-epoch-checkpoint.
 func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
-	// Refuse appends, and wait until all batches are in the segment files and the file worker has finished its jobs.
-	l.beginClose()
-	err := l.write.drain()
-	l.dir.fileWorker.Drain()
-	if l.start.Load() < start { // take over the log start offset of the current log
-		l.start.Store(start)
-	}
-	var unsynced []string // the paths, without a suffix, of the segments that are not sealed
-	for _, s := range l.segments {
-		if !s.sealed() {
-			unsynced = append(unsynced, s.path)
-		}
-	}
-	// Sync before closing, because the journal discards the data of a closed log. The log is closed even after an error, so
-	// the errors are collected.
-	for _, path := range unsynced {
-		err = errors.Join(err, syncFiles(l.dir.disk, path+logSuffix))
-	}
-	err = errors.Join(err, l.close(), l.dir.offline())
+	// 1. Close the log.
+	unsynced, err := l.closeFuture(start)
 	if err != nil {
 		return err
 	}
-	// The copy must end where the current log does. The exception is an empty current log, if the copy has no segments:
+	// 2. The copy must end where the current log does. The exception is an empty current log, if the copy has no segments:
 	// the copy then takes its end offset from the log start offset when it is opened again.
 	bothEmpty := start == end && len(l.segments) == 0
 	if got := l.end.Load(); got != end && !bothEmpty {
 		return fmt.Errorf("the future log ends at offset %d, but the current log at %d", got, end)
 	}
-	// Closing has truncated the segment files and written their indexes, so sync them again. Then write the current log's
-	// producers and epochs, and sync the directory.
+	// 3. Sync the files that closing has changed, write the current log's producers and epochs, and sync the directory.
 	const flush = true
 	disk := l.dir.disk
 	for _, path := range unsynced {
@@ -167,7 +149,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
-	// Everything is on disk, so move the recovery point to the end, and write the checkpoint files of the log dir.
+	// 4. Everything is on disk, so move the recovery point to the end, and write the checkpoint files of the log dir.
 	l.markClosedCleanly()
 	l.dir.startOffsets.Set(l.topic, l.partition, start)
 	for _, c := range l.dir.checkpoints() {
@@ -176,6 +158,29 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 		}
 	}
 	return vfs.SyncDir(disk, l.dir.opts.Path)
+}
+
+// closeFuture closes the future log with all its batches on disk, and raises its log start offset to start. It closes the log
+// even after an error. unsynced has the paths, without a suffix, of the segments that were not sealed. Closing truncates their
+// files and writes their indexes, so the caller must sync them again.
+func (l *Log) closeFuture(start int64) (unsynced []string, err error) {
+	// Refuse appends, and wait until all batches are in the segment files and the file worker has finished its jobs.
+	l.beginClose()
+	err = l.write.drain()
+	l.dir.fileWorker.Drain()
+	if l.start.Load() < start { // take over the log start offset of the current log
+		l.start.Store(start)
+	}
+	for _, s := range l.segments {
+		if !s.sealed() {
+			unsynced = append(unsynced, s.path)
+		}
+	}
+	// Sync before closing, because the journal, the log dir's write-ahead log, discards the data of a closed log.
+	for _, path := range unsynced {
+		err = errors.Join(err, syncFiles(l.dir.disk, path+logSuffix))
+	}
+	return unsynced, errors.Join(err, l.close(), l.dir.offline())
 }
 
 // Promote durably renames the directory of a sealed future log from futureName to the partition's name, so that OpenLog

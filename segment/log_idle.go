@@ -18,8 +18,15 @@ import (
 
 // A log that has not been appended to for a while becomes idle. It then holds no open file, memory map, slab (write
 // buffer) or preallocated space, and its files look as they do after a clean shutdown. The next append activates it again.
-// In this file, to close a log means to make it idle. When very many logs are being written, the least recently used ones
-// are closed early, so that the process stays within its limit of open files.
+// In this file, to close a log means to make it idle (closeIdle).
+//
+// Logs are also closed early, least recently used first, so that the process stays within its limit of open files (evictIdle).
+// For example, with a limit of 10,000 files and one log dir:
+//
+//   - At most 5,700 logs may be open (openLogShare). A further log gets ErrBusy instead of being activated (checkOpenLimit).
+//   - Eviction begins above 90% of those 5,700, and goes down to 80% or further.
+//   - Connections need descriptors too. Once the process uses 9,400 (fdThreshold), the logs count as at their limit even if
+//     far fewer are open.
 //
 // Closing and activating are file operations: they run through Log.runFileOp, one at a time for each log, and appends wait
 // for them. They begin and end with Log.mu held, and release it around their system calls with withoutLock.
@@ -185,6 +192,11 @@ func (d *Dir) evictIdle() {
 	}
 	minBatch := min(len(logs)/2, evictBatchSize)
 	excess := max(len(logs)-limit*8/10, minBatch)
+	d.closeLeastRecent(logs, excess)
+}
+
+// closeLeastRecent tries to close excess of the logs, beginning with the least recently appended. It skips busy logs.
+func (d *Dir) closeLeastRecent(logs []*Log, excess int) {
 	type aged struct {
 		log          *Log
 		lastAppendMs int64
@@ -215,8 +227,7 @@ func (d *Dir) evictIdle() {
 func (l *Log) busy(seg *segment) bool {
 	changingFiles := l.fileOp.running || l.swapping // swapping: sealed segments are being replaced or removed
 	writing := !l.write.idle() || l.checkpoint.pending != nil
-	// In the background, the log dir's file worker gives seg its final name (named), preallocates it (extending) and enlarges
-	// its indexes (growing).
+	// In the background, the log dir's file worker gives seg its final name, preallocates it and enlarges its indexes.
 	awaitsFileWorker := !seg.hasFinalName || seg.extending || seg.growingIndexes
 	working := changingFiles || writing || awaitsFileWorker
 

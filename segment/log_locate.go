@@ -182,17 +182,17 @@ type headerWalk struct {
 }
 
 // walkHeaders follows batch headers to the first batch for which done returns true, and returns that batch. It returns
-// false if the segment ends first.
+// false if the segment ends first. A walk from an index entry fails with errBadIndex if its first header does not match the
+// entry. Every later batch begins at a known boundary, so an invalid header there means that the segment is corrupt.
 func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
 	l := r.log
 	seg, pos, atKnownBoundary := walk.seg, walk.pos, walk.atKnownBoundary
 	expected := walk.expectedOffset // for the batch at pos; its meaning depends on atKnownBoundary, as in headerWalk
 	window := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(window)
-	windowPos, windowLen := int64(0), 0 // the window holds windowLen bytes of the segment, starting at windowPos
-	readSize := len(window.b) / 4       // how many bytes the next read of the file asks for
+	cursor := headerCursor{seg: seg, window: window, readSize: len(window.b) / 4}
 	for {
-		// If pos is in a known corrupt range, step over the range or fail. badAt may also return a range after pos.
+		// 1. If pos is in a known corrupt range, step over the range or fail. badAt may also return a range after pos.
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 			if walk.wantedOffset < bad.ToOffset {
 				return batchLocation{}, false, l.integrity.reportCorruptRead(seg, bad)
@@ -200,8 +200,8 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			pos, expected = bad.To, bad.ToOffset
 			atKnownBoundary = true // pos no longer comes from an index entry, which may have pointed into the range
 		}
-		// Take the header from the tail slabs if all of it is there.
-		var header []byte
+
+		// 2. Stop at the end of the segment.
 		l.mu.Lock()
 		size, endOffset := seg.size, seg.nextOffset
 		if !atKnownBoundary && pos+headerSize > size { // the index entry points beyond the last header
@@ -212,44 +212,22 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			l.mu.Unlock()
 			return batchLocation{}, false, nil
 		}
-		var readEnd int64  // the file is read up to this position at most
-		bytesFromSlab := 0 // bytes at the end of the header that were copied from a slab
-		writtenEnd := seg.written
-		if n := l.tail.copyOut(seg, pos, window.b[:headerSize]); n == headerSize {
-			header = window.b[:headerSize]
-			windowLen = 0 // the copy has overwritten the window
-		} else {
-			// The header must come from the file. The file has only the bytes below writtenEnd, so it may have only the
-			// first part of the header. In that case, copy the rest from its slab now, to its place in the window after that part.
-			readEnd = max(writtenEnd, min(pos+headerSize, size))
-			if pos < writtenEnd && writtenEnd < readEnd {
-				readEnd = writtenEnd
-				bytesFromSlab = l.tail.copyOut(seg, writtenEnd, window.b[writtenEnd-pos:headerSize])
-			}
-		}
+
+		// 3. Get the header from the tail slabs, or else from the file.
+		header, remainder := cursor.fromTail(l, pos, size)
 		l.mu.Unlock()
-		// If the slabs did not have the header, take it from the window, which is first filled from the file if necessary.
-		inWindow := windowPos <= pos && pos+headerSize <= windowPos+int64(windowLen)
-		if header == nil && !inWindow {
-			n, err := r.readHeaders(seg, window.b[:min(int64(readSize), readEnd-pos)], pos, writtenEnd)
-			if err != nil {
+		if header == nil {
+			var err error
+			if header, err = cursor.fromFile(r, pos, remainder); err != nil {
 				return batchLocation{}, false, err
 			}
-			// If the header straddles the end of the written bytes, its rest is already in the window, copied from the
-			// slab.
-			if reachedReadEnd := n == int(readEnd-pos); reachedReadEnd && n < headerSize {
-				n += bytesFromSlab
-			}
-			windowPos, windowLen = pos, n
-			if n < headerSize { // the file ends inside the header
-				rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: endOffset}
-				return batchLocation{}, false, l.integrity.reportCorruptRead(seg, rest)
-			}
 		}
-		if header == nil {
-			header = window.b[pos-windowPos:][:headerSize]
+		if header == nil { // the file ends inside the header
+			rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: endOffset}
+			return batchLocation{}, false, l.integrity.reportCorruptRead(seg, rest)
 		}
-		// Check the header by itself, and then against expected.
+
+		// 4. Check the header by itself, and then against expected.
 		const anyOffset = 0
 		found, ok := seg.parseHeader(header, pos, anyOffset, size)
 		ok = ok && found.lastOffset < endOffset
@@ -263,15 +241,79 @@ func (r reader) walkHeaders(walk headerWalk, done func(batchLocation) bool) (bat
 			rest := badRange{From: pos, To: size, FromOffset: expected, ToOffset: expected}
 			return batchLocation{}, false, l.integrity.reportCorruptRead(seg, rest)
 		}
+
+		// 5. Return the batch, or go on to the next one.
 		if done(found) {
 			return found, true, nil
 		}
 		pos, expected = pos+found.size, found.lastOffset+1
-		if found.size >= int64(len(window.b)) {
-			readSize = headerSize // batches are large, so read only their headers
-		} else {
-			readSize = len(window.b)
+		cursor.adaptReadSize(found.size)
+	}
+}
+
+// headerCursor gets the headers of one segment for walkHeaders, at rising positions. For each header, walkHeaders calls
+// fromTail with Log.mu held. If that returns no header, it calls fromFile without the lock. Both return a slice of the
+// window, which is valid until the next call.
+type headerCursor struct {
+	seg       *segment
+	window    *headerWindow
+	windowPos int64 // the position in the segment of the last read of the file
+	windowLen int   // the bytes that the window holds from there on; later headers among them need no further read
+	readSize  int   // how many bytes the next read of the file asks for
+}
+
+// fileRemainder tells fromFile how to read a header that was not wholly in the tail slabs.
+type fileRemainder struct {
+	writtenEnd    int64 // the segment's bytes below this position are in the file
+	readEnd       int64 // the file is read up to this position at most
+	bytesFromSlab int   // bytes at the end of the header that fromTail has already put in the window
+}
+
+// fromTail returns the header at pos if all of it is in the tail slabs. Otherwise it returns nil, and the argument for
+// fromFile. size is the size of the segment. Log.mu must be held.
+//
+// A header may be split between the file and a slab. For example, if pos is 4076 and 4096 bytes are written, the file has only
+// the first 20 bytes of the header. fromTail then copies the others to window.b[20:], and fromFile reads the 20 before them.
+func (c *headerCursor) fromTail(l *Log, pos, size int64) ([]byte, fileRemainder) {
+	writtenEnd := c.seg.written
+	if n := l.tail.copyOut(c.seg, pos, c.window.b[:headerSize]); n == headerSize {
+		c.windowLen = 0 // the copy has overwritten the window
+		return c.window.b[:headerSize], fileRemainder{}
+	}
+	remainder := fileRemainder{writtenEnd: writtenEnd, readEnd: max(writtenEnd, min(pos+headerSize, size))}
+	if isSplit := pos < writtenEnd && writtenEnd < remainder.readEnd; isSplit {
+		remainder.readEnd = writtenEnd
+		remainder.bytesFromSlab = l.tail.copyOut(c.seg, writtenEnd, c.window.b[writtenEnd-pos:headerSize])
+	}
+	return nil, remainder
+}
+
+// fromFile returns the header at pos, and reads the file unless the window has the header already. It returns nil and no
+// error if the file ends inside the header.
+func (c *headerCursor) fromFile(r reader, pos int64, remainder fileRemainder) ([]byte, error) {
+	if inWindow := c.windowPos <= pos && pos+headerSize <= c.windowPos+int64(c.windowLen); !inWindow {
+		available := remainder.readEnd - pos
+		n, err := r.readHeaders(c.seg, c.window.b[:min(int64(c.readSize), available)], pos, remainder.writtenEnd)
+		if err != nil {
+			return nil, err
 		}
+		if n == int(available) && n < headerSize { // the read has reached the part of a split header that fromTail copied
+			n += remainder.bytesFromSlab
+		}
+		c.windowPos, c.windowLen = pos, n
+		if n < headerSize {
+			return nil, nil
+		}
+	}
+	return c.window.b[pos-c.windowPos:][:headerSize], nil
+}
+
+// adaptReadSize chooses the size of the next read of the file from the size of the last batch.
+func (c *headerCursor) adaptReadSize(batchBytes int64) {
+	if batchBytes >= int64(len(c.window.b)) {
+		c.readSize = headerSize // batches are large, so read only their headers
+	} else {
+		c.readSize = len(c.window.b)
 	}
 }
 

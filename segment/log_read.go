@@ -10,7 +10,12 @@ import (
 )
 
 // This file has two ways to read a log. Read copies nothing, and returns references to ranges of memory and of files. Batches
-// copies and checks each batch.
+// calls Read, and then copies and checks each batch.
+//
+// A consumer's Read passes through three levels:
+//  1. readRanges checks the offsets, and starts over if the log changes during the read.
+//  2. read finds the first batch and the position at which the read ends.
+//  3. collect walks the segments between the two, and takes each range from memory or from a file.
 //
 // These terms recur:
 //   - A slab is a pooled buffer in which a log keeps its most recent batches. Log.tail holds the log's slabs.
@@ -170,9 +175,14 @@ func (r reader) read(dst []Range, o *ReadOptions) ([]Range, error) {
 			return dst, err
 		}
 	}
-	// Collect the ranges. If the log has other replicas, verify those that come from files (log_verify.go).
+	return r.collectAndVerify(dst, offset, firstBatch, limit, budget)
+}
+
+// collectAndVerify appends the ranges of a read at offset to dst. If the log has other replicas, it verifies the ranges that
+// come from files (log_verify.go). After an error it has appended nothing.
+func (r reader) collectAndVerify(dst []Range, offset int64, firstBatch batchLocation, limit mark, budget int64) ([]Range, error) {
 	oldLen := len(dst)
-	dst, err = r.collect(dst, firstBatch, limit, budget)
+	dst, err := r.collect(dst, firstBatch, limit, budget)
 	if err != nil {
 		// If only a later file cannot be opened, return what was found so far. The file may be missing or unreadable
 		// (isPersistent), or may already count as a corrupt range for that reason (ErrCorrupt from openByName).
@@ -233,9 +243,10 @@ func (r reader) boundary(upTo int64) (mark, error) {
 	return mark{p.seg, p.pos, upTo}, err
 }
 
-// collect appends to dst the ranges from firstBatch to the batch boundary limit, up to budget bytes. It takes them from
-// slabs where it can. It stops early, without an error, before a corrupt range, at a suspect segment, and after a
-// segment that may be followed by lost files. It may return ranges together with an error.
+// collect appends to dst the ranges from firstBatch to the batch boundary limit, up to budget bytes. It may stop early without
+// an error; see endInSegment. It may return ranges together with an error.
+//
+// Each iteration takes one range or moves to the next segment. It holds Log.mu except while it takes a range of a file.
 func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budget int64) ([]Range, error) {
 	l := r.log
 	seg, pos := firstBatch.seg, firstBatch.pos
@@ -245,29 +256,7 @@ func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budge
 			l.mu.Unlock()
 			return dst, errReplaced
 		}
-		// Find the position at which the read ends in this segment, and whether it goes on in the next one.
-		end := seg.size
-		endsHere := seg == limit.seg
-		if endsHere {
-			end = min(end, limit.pos)
-		}
-		if nextBad, ok := seg.badAt(pos); ok { // a corrupt range at or after pos
-			end = min(end, nextBad.From)
-			endsHere = true
-		}
-		if seg.suspect.Load() {
-			if requested := seg.scrubRequested.Swap(true); !requested { // a scrub that fails clears the flag after a delay
-				l.dir.scrubber.requestScrub(l, seg)
-			}
-			if seg != firstBatch.seg {
-				l.mu.Unlock()
-				return dst, nil // the next read verifies the first batch of this segment
-			}
-			end = min(end, firstBatch.pos+firstBatch.size) // only the first batch has been verified
-			endsHere = true
-		}
-		// A segment that recovery did not read may be followed by lost files. The next read checks for that gap.
-		endsHere = endsHere || seg.endUnverified
+		end, endsHere := r.endInSegment(seg, pos, firstBatch, limit)
 		if pos >= end { // this segment is done
 			seg = l.segments.after(seg)
 			l.mu.Unlock()
@@ -277,18 +266,9 @@ func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budge
 			pos = 0
 			continue
 		}
-		// Take the next range from a slab if possible, and otherwise from the file. Bytes at or above seg.written are only
-		// in slabs.
+		// Take the next range from a slab if possible, and otherwise from the file.
 		n := min(budget, end-pos)
-		var part Range
-		fileEnd := seg.written // where a range of the file would have to end
-		if pos < seg.sizeAtReopen && l.replicated.Load() {
-			// An idle log closes its active segment. When the segment was reopened, these bytes may have been copied from the
-			// file into a slab, unchecked. Serve them as a file range, because only file ranges are verified.
-			fileEnd = seg.sizeAtReopen
-		} else if pos >= seg.written || r.prefersMemory() {
-			part, fileEnd = l.tail.read(seg, pos, n) // if no slab has pos, fileEnd is where the next slab begins
-		}
+		part, fileEnd := r.slabRange(seg, pos, n)
 		inMemory := part.Mem != nil
 		if inMemory {
 			dst = append(dst, part)
@@ -299,19 +279,76 @@ func (r reader) collect(dst []Range, firstBatch batchLocation, limit mark, budge
 		l.mu.Unlock()
 		if !inMemory {
 			n = min(n, fileEnd-pos)
-			f, err := r.openToRead(seg)
+			fromFile, err := r.fileRange(seg, pos, n, written)
 			if err != nil {
 				return dst, err
 			}
-			f.MarkStable(written)   // the file no longer changes below this position
-			f.NoteRead(pos, int(n)) // pages that have left the page cache must be verified again
-			dst = append(dst, Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f})
+			dst = append(dst, fromFile)
 			l.dir.stats.FileReadBytes.Add(n)
 		}
 		pos += n
 		budget -= n
 	}
 	return dst, nil
+}
+
+// endInSegment returns the position up to which a read that has reached pos may take bytes from seg. endsHere reports that
+// the read must not go on in the next segment. If seg is suspect, endInSegment also requests a scrub. Log.mu must be held.
+//
+// A read ends at the first of these places:
+//   - at limit;
+//   - before a corrupt range;
+//   - after its first batch if that is in a suspect segment, and before any later suspect segment;
+//   - after a segment that may be followed by lost files.
+func (r reader) endInSegment(seg *segment, pos int64, firstBatch batchLocation, limit mark) (end int64, endsHere bool) {
+	end = seg.size
+	endsHere = seg == limit.seg
+	if endsHere {
+		end = min(end, limit.pos)
+	}
+	if nextBad, ok := seg.badAt(pos); ok { // a corrupt range at or after pos
+		end = min(end, nextBad.From)
+		endsHere = true
+	}
+	if seg.suspect.Load() {
+		if requested := seg.scrubRequested.Swap(true); !requested { // a scrub that fails clears the flag after a delay
+			r.log.dir.scrubber.requestScrub(r.log, seg)
+		}
+		if seg != firstBatch.seg {
+			return pos, true // take nothing; the next read verifies the first batch of this segment
+		}
+		end = min(end, firstBatch.pos+firstBatch.size) // only the first batch has been verified
+		endsHere = true
+	}
+	// A segment that recovery did not read may be followed by lost files. The next read checks for that gap.
+	return end, endsHere || seg.endUnverified
+}
+
+// slabRange returns up to n bytes at pos of seg from a slab. If the bytes must come from the file instead, part.Mem is nil, and
+// the range of the file must end at or before fileEnd. Log.mu must be held.
+func (r reader) slabRange(seg *segment, pos, n int64) (part Range, fileEnd int64) {
+	switch {
+	case pos < seg.sizeAtReopen && r.log.replicated.Load():
+		// An idle log closes its active segment. When the segment was reopened, these bytes may have been copied from the
+		// file into a slab, unchecked. Serve them as a file range, because only file ranges are verified.
+		return Range{}, seg.sizeAtReopen
+	case pos >= seg.written || r.prefersMemory(): // bytes at or above seg.written are only in slabs
+		return r.log.tail.read(seg, pos, n) // if no slab has pos, fileEnd is where the next slab begins
+	default:
+		return Range{}, seg.written
+	}
+}
+
+// fileRange returns the n bytes at pos of seg as a range of its file. written is seg.written, as read under Log.mu. Log.mu must
+// not be held, because fileRange may open the file.
+func (r reader) fileRange(seg *segment, pos, n, written int64) (Range, error) {
+	f, err := r.openToRead(seg)
+	if err != nil {
+		return Range{}, err
+	}
+	f.MarkStable(written)   // the file no longer changes below this position
+	f.NoteRead(pos, int(n)) // pages that have left the page cache must be verified again
+	return Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f}, nil
 }
 
 // prefersMemory reports whether bytes that are in both a slab and the file should come from the slab. They should not

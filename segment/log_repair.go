@@ -19,6 +19,14 @@ import (
 //     owner through LogOptions.OnCorrupt.
 //  2. The scrubber, which verifies segments in the background, rereads the suspect segment and finds the exact corrupt ranges.
 //  3. The owner gets them from CorruptRanges, fetches their batches from another replica, and calls Patch.
+//
+// Many reads may meet the same corruption. Three flags of the segment keep them from each requesting a scrub:
+//
+//	suspect           the segment may have corrupt ranges that are not known yet; a completed scrub clears the flag
+//	scrubRequested    CorruptRanges and the reads of a suspect segment request a scrub only if they are the first to set it
+//	corruptionLogged  a failed read logs the corruption and requests a scrub only if it is the first to set it
+//
+// A scrub that fails clears the last two after a delay, so that it is requested again.
 
 // CorruptRange is a part of a segment file that holds no valid batch. From and To are positions in the file, and FromOffset and
 // ToOffset bound the offsets that were stored there. Inside the package it is also called badRange.
@@ -49,7 +57,7 @@ func (l *Log) CorruptRanges() (ranges []CorruptRange) {
 	for _, seg := range l.segments {
 		if seg.suspect.Load() {
 			if wasRequested := seg.scrubRequested.Swap(true); !wasRequested {
-				l.dir.scrubber.requestScrub(l, seg) // requests the scrub
+				l.dir.scrubber.requestScrub(l, seg)
 			}
 		}
 		for _, b := range seg.badRanges() {
@@ -74,9 +82,7 @@ func (g *integrity) noteFailedRead(seg *segment, b badRange) {
 	if isLostFile {
 		seg.addBadRanges(b)
 	} else if wasSuspect := seg.suspect.Swap(true); !wasSuspect {
-		// The segment has just become suspect, and needs one scrub. Clearing corruptionLogged makes the caller,
-		// integrity.reportCorruptRead, request that scrub. Setting scrubRequested keeps others from
-		// requesting a second one.
+		// The segment has just become suspect. Make the caller, reportCorruptRead, the one that requests its scrub.
 		seg.scrubRequested.Store(true)
 		seg.corruptionLogged.Store(false)
 	}

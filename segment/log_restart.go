@@ -19,7 +19,8 @@ import (
 // has the records that it needs. It has nothing to do with a restart of the process. The steps are:
 //
 //  1. beginRestart creates the file OFFSET.restart.
-//  2. completeRestart makes that file durable, removes the log's files and moves its checkpoint entries to OFFSET.
+//  2. completeRestart makes that file durable, removes the log's files and moves its checkpoint entries to OFFSET. Those
+//     are the log's lines in the log dir's checkpoint files, such as log-start-offset-checkpoint.
 //  3. endRestart, which completeRestart calls last, removes the file.
 //
 // A crash during step 2 can leave a part of the old records, or an empty log at the wrong offset. Recovery then finds the
@@ -30,8 +31,8 @@ import (
 const restartSuffix = ".restart"
 
 // Restart durably discards all records, leader epochs and producers, and makes the log begin and end at offset, which
-// may be any offset. The log is then no longer damaged. After a crash the log is either unchanged or restarted. Restart
-// blocks and fails like Truncate.
+// may be any offset. The log is then no longer damaged, that is, marked as possibly having lost records. After a crash the log
+// is either unchanged or restarted. Restart blocks and fails like Truncate.
 func (l *Log) Restart(offset int64) error { return l.RestartWith(offset, nil) }
 
 // RestartWith is like Restart, but the emptied log begins with the given producer state. producers is nil, or the result
@@ -94,28 +95,35 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.mu.Lock()
 	l.epochs = epoch.Cache{} // before the epoch file is removed, so that no goroutine writes the old epochs again
 	l.mu.Unlock()
-	err := d.retryOnEMFILE(func() error {
-		// These locks keep others from writing leader-epoch-checkpoint and transaction indexes while the files are
-		// removed.
-		l.epochFile.mu.Lock()
-		defer l.epochFile.mu.Unlock()
-		l.aborts.writeMu.Lock()
-		defer l.aborts.writeMu.Unlock()
-		err := d.space.RetryWithReserve(func() error { return l.files.completeRestart(offset) })
-		noSpaceForCheckpoints := errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err)
-		if noSpaceForCheckpoints && offset >= l.end.Load() {
-			// The log's files are gone, but the checkpoint files still have its old offsets. Finish anyway: those offsets
-			// are not above the new start, so they hide no new record. Until they are replaced, a crash leaves an empty log
-			// that counts as damaged.
-			return l.files.endRestart(offset)
-		}
-		return err
-	})
+	err := d.retryOnEMFILE(func() error { return l.tryCompleteRestart(offset) })
 	if err != nil {
 		d.failSoon(fmt.Errorf("restart %s at offset %d: %w", l.path, offset, err))
 		return err
 	}
-	// Reset the state in memory to that of an empty log at offset.
+	l.resetToEmpty(offset, producers)
+	return nil
+}
+
+// tryCompleteRestart is one attempt at steps 2 and 3 for an open log. Log.mu must not be held.
+func (l *Log) tryCompleteRestart(offset int64) error {
+	// These locks keep others from writing leader-epoch-checkpoint and transaction indexes while the files are removed.
+	l.epochFile.mu.Lock()
+	defer l.epochFile.mu.Unlock()
+	l.aborts.writeMu.Lock()
+	defer l.aborts.writeMu.Unlock()
+	err := l.dir.space.RetryWithReserve(func() error { return l.files.completeRestart(offset) })
+	noSpaceForCheckpoints := errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err)
+	if noSpaceForCheckpoints && offset >= l.end.Load() {
+		// The log's files are gone, but the checkpoint files still have its old offsets. Finish anyway: those offsets
+		// are not above the new start, so they hide no new record. Until they are replaced, a crash leaves an empty log
+		// that counts as damaged.
+		return l.files.endRestart(offset)
+	}
+	return err
+}
+
+// resetToEmpty sets the state in memory to that of an empty log at offset, with the given producers. Log.mu must not be held.
+func (l *Log) resetToEmpty(offset int64, producers *producer.State) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.start.Store(offset)
@@ -134,8 +142,7 @@ func (l *Log) restart(offset int64, producers *producer.State) error {
 	l.compaction.gapsBelow = 0  // no gaps between segments remain
 	l.compaction.validBelow = 0 // a compaction in progress is void
 	l.trim.requestedStart = offset
-	d.openLogs.remove(l) // the log has no open segment any more
-	return nil
+	l.dir.openLogs.remove(l) // the log has no open segment any more
 }
 
 // beginRestart creates the file OFFSET.restart. needsDirSync is set if the partition directory may not be on disk yet, in

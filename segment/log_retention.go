@@ -5,6 +5,16 @@ import (
 	"os"
 )
 
+// A retention pass begins in ApplyRetention or in retention.job. It decides under Log.mu, where no system call may run, so it
+// reads what it needs from the disk first:
+//
+//  1. loadOldTimestamps loads the largest timestamps of the oldest segments.
+//  2. statFileAges reads the age of the files of those segments whose timestamps give no age.
+//  3. retention.plan collects the log's limits in a retentionRules, and retentionRules.plan selects the segments.
+//  4. deleteOldest deletes them, or rolls an active segment so that a later pass can delete it.
+//
+// dropDue runs steps 2 to 4 for a few segments, and is repeated until it deletes nothing.
+
 // RetentionScope says which retention limits a log applies at the moment. In every scope, the segments that lie wholly
 // below the log start offset are deleted.
 type RetentionScope uint8

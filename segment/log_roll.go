@@ -15,6 +15,18 @@ import (
 	"millrace/segment/vfs"
 )
 
+// To roll a log is to end its last segment and begin a new one. The last segment is either active, with its files open for
+// appends, or idle, with its files closed until the next append. After the roll, the old segment is sealed in the background:
+// its files are truncated to size and synced. There are three ways to roll:
+//
+//   - roll is for an append, and makes no system call. If the next segment's file does not exist yet, the append returns
+//     ErrWouldBlock, and is tried again after prepareNextFile has created the file.
+//   - rollActive is for background work, which can wait. It calls prepareNextFile and then roll.
+//   - rollIdle is for an idle segment. The new segment is an empty file, so this roll works on a full disk.
+//
+// An append makes no system call for space either. allocateAhead has space preallocated in the background, and extend
+// provides it if the append comes first.
+//
 // Several functions in this file are file operations. They must be called through Log.runFileOp, which runs one at a time
 // for each log and makes appends wait. They begin and end with Log.mu held, and release it around their system calls with
 // withoutLock. The log may begin to close or to be truncated in that time, which canMaintain then reports.
@@ -30,8 +42,7 @@ const (
 
 // roller decides when a log begins a new segment, and provides the files and the space that appends need. Log.mu guards it.
 //
-// Invariants: a roll during an append makes no system call, because the file is created in advance. Each roll queues a
-// producer snapshot ahead of the job that seals the old segment.
+// Invariant: each roll queues a producer snapshot ahead of the job that seals the old segment.
 type roller struct {
 	log          *Log
 	lastAppendMs int64         // when the last batch was appended, or the active segment was opened

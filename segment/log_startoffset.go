@@ -11,8 +11,14 @@ import (
 // the log's entry in Dir.startOffsets, a checkpoint file of the log dir. storeStartOffset raises that entry in memory,
 // and Write makes it durable.
 //
-// Recovery must be able to tell deleted segments from lost ones. Something on disk must therefore show a deletion at every
-// moment, and the functions below order their steps to ensure that.
+// Recovery must be able to tell deleted segments from lost ones. It expects the log to begin at the stored offset or at the
+// start of the first leader epoch, whichever is higher. If the first segment begins later, recovery reports a loss, unless
+// it finds earlier files named *.deleted. So retention deletes segments, say those below offset 500, in this order:
+//
+//  1. prepareToDropFirst makes sure that the disk shows where the log continues, if any segment remains.
+//  2. dropSegments raises Log.start to 500, and renames the files to *.deleted. Those names now explain the gap below 500.
+//  3. deleteDropped writes the leader epochs, which now begin at 500, or else the stored offset. Recovery then sees no gap.
+//  4. Only then does deleteDropped schedule the removal of the renamed files.
 
 // trimState is the state of AdvanceStartOffset.
 type trimState struct {
@@ -125,7 +131,7 @@ func (l *Log) startAdvanced(oldStart int64) {
 // full disk may keep that name for a long time. Recovery then needs a recovery point on disk that has reached segment n.
 // prepareToDropFirst writes the recovery point if that is all that is missing.
 func (l *Log) prepareToDropFirst(n int) bool {
-	if l.segments[n].hasFinalName { // the file has its final name
+	if l.segments[n].hasFinalName {
 		return true
 	}
 	if l.checkpoint.recoveryPoint < l.segments[n].baseOffset {
@@ -188,11 +194,8 @@ func (l *Log) dropSegments(n int) error {
 	return err
 }
 
-// deleteDropped schedules the removal of the files that dropSegments has renamed.
-//
-// The renamed files show recovery that the segments were deleted and not lost. Before the files are removed, something else
-// on disk must show that. deleteDropped therefore writes the leader epochs, which now begin at the new start of the log. If
-// that fails, it writes the log start offset instead.
+// deleteDropped schedules the removal of the files that dropSegments has renamed. Until now, only those files show recovery
+// that the segments were not lost. So it first writes the leader epochs or, if that fails, the log start offset.
 func (l *Log) deleteDropped(delay time.Duration, paths []string) {
 	l.epochFile.save() // returns nothing; epochFile.needsDurableWrite reports the result
 	l.mu.Lock()

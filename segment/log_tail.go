@@ -38,6 +38,9 @@ func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 // The log owns a slab until all of its bytes are in the segment's file. It then parks the slab: it hands its reference to
 // the pool, but keeps the entry for readers. The pool may recycle a parked slab, or move it to its cache, at any time.
 // Reads of the slab detect that. Parked slabs need not be adjacent in the file.
+//
+// Bytes can be durable (below segment.durablePos) before they are in the segment's file (below segment.written). Small appends
+// first go to the journal, the log dir's write-ahead log. Write-back later copies them from the slabs to the segment's file.
 type tail struct {
 	pool       *slab.Pool
 	blockBytes int64 // the block size: slabs begin at multiples of this in the file
@@ -99,7 +102,7 @@ const (
 // reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
 // is used up, or the bytes would take more than maxSlabsPerBatch slabs. If urgent is set, the slabs may exceed the budget.
 func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
-	// Work out how many bytes need new slabs. When a slab fills up, adapt the size of the next one to the log's rate.
+	// Work out how many bytes need new slabs.
 	need := n
 	if t.hasCurrent && t.slabs[len(t.slabs)-1].seg == seg {
 		need -= t.room()
@@ -107,13 +110,7 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 			return true
 		}
 		t.parkedMostlyEmpty = false // this batch fills the current slab
-		fillTime := time.Since(t.openedAt)
-		switch {
-		case t.nextClass > slab.Small && t.needsSmallerSlabs(fillTime):
-			t.nextClass--
-		case t.nextClass < slab.Large && fillTime < fastFillTime && t.pool.LowUsage():
-			t.nextClass++
-		}
+		t.adaptNextClass()
 	} else {
 		need += int(seg.size % t.blockBytes) // a new slab begins with a copy of the last, partial block
 	}
@@ -140,6 +137,17 @@ func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 		}
 	}
 	return true
+}
+
+// adaptNextClass adapts the size of the next slab to the log's rate. It is called when the current slab fills up.
+func (t *tail) adaptNextClass() {
+	fillTime := time.Since(t.openedAt)
+	switch {
+	case t.nextClass > slab.Small && t.needsSmallerSlabs(fillTime):
+		t.nextClass--
+	case t.nextClass < slab.Large && fillTime < fastFillTime && t.pool.LowUsage():
+		t.nextClass++
+	}
 }
 
 // needsSmallerSlabs reports whether the current slab has filled slowly, or the pool has little memory to spare.

@@ -287,6 +287,13 @@ func (l TimeSearch) FindInBatch(b batch.Batch, start, ts int64) (TimestampOffset
 
 // largestTimestamp returns the segment's largest timestamp, or -1, and the last offset of the batch that has it. It may
 // wait for the disk. No lock may be held.
+//
+// The result is kept in the segment, and s.timestampsKnown says that it is there. A segment that was opened without being
+// read does not have it yet. The functions below then find it:
+//
+//  1. The last entry of the time index should hold the timestamp. timeIndexMatches compares that entry with the batches.
+//  2. If the entry is wrong, checkedTimeIndexes rebuilds the indexes, and the new last entry is used.
+//  3. If the rebuild fails too, scanTimestamps reads the whole segment, and stores the result in s itself.
 func (l *Log) largestTimestamp(s *segment) (ts, offset int64, err error) {
 	l.mu.Lock()
 	if s.timestampsKnown {
@@ -294,7 +301,6 @@ func (l *Log) largestTimestamp(s *segment) (ts, offset int64, err error) {
 		return s.maxTimestamp, s.maxTimestampOffset, nil
 	}
 	l.mu.Unlock()
-	// The timestamp is the last entry of the time index, unless checkedTimeIndexes has had to scan the segment for it.
 	idx, err := l.checkedTimeIndexes(s)
 	if err != nil {
 		l.integrity.checkFilesAfter(err) // if a file is missing or unreadable, its segment's offsets are recorded as corrupt
@@ -302,7 +308,7 @@ func (l *Log) largestTimestamp(s *segment) (ts, offset int64, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !s.timestampsKnown && idx != nil {
+	if !s.timestampsKnown && idx != nil { // after step 3 the timestamp is known, and idx is wrong
 		if ts, offset, ok := idx.times.Last(); ok {
 			s.maxTimestamp, s.maxTimestampOffset = ts, offset
 		}

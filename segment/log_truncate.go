@@ -24,8 +24,12 @@ import (
 //
 // Restart (log_restart.go) shares the first two steps.
 //
-// The journal is the log dir's write-ahead log. A log is damaged if recovery has found that it may have lost records. A
-// truncation that removes the damaged part repairs the log.
+// Readers are not waited for, and may still hold byte ranges of the file that is cut. New records at those positions would be
+// sent in place of the removed ones. So such a file is not appended to again: the log rolls, or replaces the file if it is empty.
+//
+// The journal is the log dir's write-ahead log. The recovery point is the offset below which everything is on disk in the
+// segment files, and a checkpoint flushes those files to advance it. A log is damaged if recovery has found that it may have
+// lost records. A truncation that removes the damaged part repairs the log.
 
 // Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs that
 // have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends wait,
@@ -148,15 +152,18 @@ func (l *Log) whileCutting(cut func() error) error {
 
 // truncation holds the state of one call of Truncate, from the moment when nothing else uses the log's files.
 type truncation struct {
-	log             *Log
+	log *Log
+
+	// Step 3 (prepare) sets these fields, and step 4 (apply) acts on them.
 	lastKept        *segment   // becomes the last segment
 	removed         []*segment // the segments after lastKept
 	cutPos          int64      // the size in bytes to which lastKept is cut
 	newEndOffset    int64      // the log end offset after the truncation
 	snapshotOffsets []int64    // the offsets of all producer snapshots
 	repairsSegment  bool       // the truncation removes all corruption of lastKept
-	// beingRead is set if readers hold ranges of lastKept's file. Nothing may be appended to that file again. Otherwise those
-	// readers would send the new records in place of the removed ones.
+
+	// beingRead is set by detach if readers hold ranges of lastKept's file. changeFiles then replaces the file if nothing of it
+	// is kept. Otherwise lockAndTruncate rolls the log.
 	beingRead bool
 }
 
@@ -322,8 +329,9 @@ func (t *truncation) lowerRecoveryPoint(offset int64) error {
 	})
 }
 
-// apply is step 4. It changes the files and then the state of the log. It cannot be undone, so if the process is out of file
-// descriptors it waits and retries instead of failing.
+// apply is step 4. It closes the affected segments (detach), removes and shortens their files (changeFiles), reads the new
+// state from the files (recover), and gives that state to the log (install). It cannot be undone, so if the process is out
+// of file descriptors it waits and retries instead of failing.
 func (t *truncation) apply() error {
 	l := t.log
 	l.dir.truncationSlots <- struct{}{}

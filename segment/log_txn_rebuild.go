@@ -15,7 +15,11 @@ import (
 
 // This file loads the transaction index of a rolled segment when a read_committed consumer needs it. A wrong or missing
 // index would show aborted records to the consumer. So Millrace keeps a checksum file (.txnsum) beside each index, and
-// rebuilds an index that it cannot trust by replaying the segment's batches.
+// rebuilds an index that it cannot trust by replaying the segment's batches. load makes that decision, derive replays, and
+// storeRebuilt writes the result.
+//
+// A replay skips corrupt ranges, the parts of a segment that hold no valid batches. Its result is then incomplete, until a
+// patch overwrites those ranges with the batches of another replica.
 
 // undecided marks an index entry that stands for transactions whose outcome is unknown, because their markers may lie in
 // a corrupt range. Such an entry has these fields:
@@ -69,18 +73,7 @@ func (a *segmentAborts) addUndecided(skipped skippedRange, producers *producer.S
 // abortIndex.loadMu.
 func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 	l := x.log
-	var stored index.Txns
-	seg.openMu.Lock()             // compaction must not be renaming the files
-	cause := seg.checkPathValid() // why the stored index cannot be used, or nil
-	if cause == nil {
-		stored, cause = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
-	}
-	missing := false // there are no entries and no checksum file, which is normal for a segment without aborts
-	if cause == nil && len(stored) == 0 {
-		_, err := os.Stat(seg.path + txnChecksumSuffix)
-		missing = err != nil
-	}
-	seg.openMu.Unlock()
+	stored, missing, cause := readStoredTxns(seg) // cause is why the stored index cannot be used, or nil
 	unchecked := errors.Is(cause, index.ErrNoChecksum)
 	corrupt := errors.Is(cause, index.ErrCorrupt)
 	mayBeLost := missing && x.mayHaveAborts(seg)
@@ -88,11 +81,14 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 		return stored, cause // either the index is good, or cause is an error that a rebuild would not cure
 	}
 	derived, complete, err := x.derive(seg)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case unchecked && !complete:
+	}
+	if unchecked && !complete {
 		return stored, nil // a corrupt range prevents the comparison, so trust the stored index
+	}
+	// The derived index is the result. Warn if the files were wrong.
+	switch {
 	case mayBeLost:
 		if len(derived) > 0 {
 			l.dir.log.Warn("transaction index is missing; rebuilt it from the log", "file", seg.path+txnSuffix)
@@ -106,6 +102,22 @@ func (x *abortIndex) load(seg *segment) (index.Txns, error) {
 		x.storeRebuilt(seg, derived)
 	}
 	return derived, nil
+}
+
+// readStoredTxns reads the transaction index of a rolled segment from its files. missing reports that there are no entries
+// and no checksum file, which is normal for a segment without aborts. With index.ErrNoChecksum, stored has the entries.
+func readStoredTxns(seg *segment) (stored index.Txns, missing bool, err error) {
+	seg.openMu.Lock() // compaction must not be renaming the files
+	err = seg.checkPathValid()
+	if err == nil {
+		stored, err = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
+	}
+	if err == nil && len(stored) == 0 {
+		_, statErr := os.Stat(seg.path + txnChecksumSuffix)
+		missing = statErr != nil
+	}
+	seg.openMu.Unlock()
+	return stored, missing, err
 }
 
 // mayHaveAborts reports whether a rolled segment may hold an abort marker. A producer state knows the offset after its

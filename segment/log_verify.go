@@ -20,6 +20,9 @@ import (
 // A range that consumers read again is not checked again while it stays in the page cache; see
 // filecache.File.MarkVerified.
 //
+// verifyRanges splits a read by segment. For each segment, segmentCheck.run skips what needs no check, and segmentCheck.walk
+// checks the remaining batches, which it reads through a fileWindow.
+//
 // Throughout this file, minOffset is the lowest base offset that the next batch may have.
 
 // verification says what a read checks in the file ranges that it returns.
@@ -141,30 +144,22 @@ func (c *segmentCheck) run(pos, end, writtenEnd, minOffset int64) error {
 
 // walk checks the batches from pos to end, and advances c.verifiedTo. It returns the position and the offset that it has
 // reached. After an error, those are where the bad batch begins.
+//
+// A batch is good once its header and its CRC have passed, unless it follows a gap in the offsets. For example, offset 100 is
+// expected and the batch begins at 164. Either compaction has left a gap, or the base offset, which no CRC covers, is corrupt.
+// The next header decides: if that batch begins at 110, the 164 was corrupt. A batch after a gap therefore counts as good only
+// once the next header has passed, even if that header lies at end.
 func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
-	// afterGap is set if the previous batch began above the expected offset. For example, offset 100 is expected and the
-	// batch begins at 164. Either compaction has left a gap, or the base offset, which no CRC covers, is corrupt. The next
-	// header decides: if that batch begins at 110, the 164 was corrupt. A batch after a gap therefore counts as good only
-	// once the next header has passed, even if that header lies at end.
-	afterGap := false
-	checkedEpoch := int32(-1) // of the previous batch; hasExpectedEpoch is called only when the epoch changes
+	afterGap := false         // the previous batch follows a gap
+	checkedEpoch := int32(-1) // of the previous batch
 	for pos+headerSize <= c.window.limit {
 		isNeeded := pos < end || pos == end && afterGap
 		if !isNeeded {
 			break
 		}
-		// Check the header.
-		h, err := c.window.bytesAt(pos, headerSize)
+		b, loc, err := c.checkedHeaderAt(pos, minOffset, checkedEpoch)
 		if err != nil {
 			return pos, minOffset, err
-		}
-		b := batch.Batch(h)
-		loc, ok := c.seg.parseHeader(h, pos, minOffset, c.size)
-		if !ok || loc.lastOffset >= c.nextOffset {
-			return pos, minOffset, batch.ErrCorrupt
-		}
-		if b.LeaderEpoch() != checkedEpoch && !c.log.hasExpectedEpoch(b) {
-			return pos, minOffset, batch.ErrCorrupt
 		}
 		// The header has passed, so a gap before the previous batch is real, and that batch is good.
 		if afterGap && c.verification != verifyHeaders {
@@ -187,6 +182,24 @@ func (c *segmentCheck) walk(pos, end, minOffset int64) (int64, int64, error) {
 		pos, minOffset = pos+loc.size, loc.lastOffset+1
 	}
 	return pos, minOffset, nil
+}
+
+// checkedHeaderAt returns the header at pos, which is valid until the window is read again. It returns batch.ErrCorrupt if the
+// header does not fit the segment or has the wrong leader epoch. An epoch equal to checkedEpoch is not looked up again.
+func (c *segmentCheck) checkedHeaderAt(pos, minOffset int64, checkedEpoch int32) (batch.Batch, batchLocation, error) {
+	h, err := c.window.bytesAt(pos, headerSize)
+	if err != nil {
+		return nil, batchLocation{}, err
+	}
+	b := batch.Batch(h)
+	loc, ok := c.seg.parseHeader(h, pos, minOffset, c.size)
+	if !ok || loc.lastOffset >= c.nextOffset {
+		return nil, batchLocation{}, batch.ErrCorrupt
+	}
+	if b.LeaderEpoch() != checkedEpoch && !c.log.hasExpectedEpoch(b) {
+		return nil, batchLocation{}, batch.ErrCorrupt
+	}
+	return b, loc, nil
 }
 
 // checkCRC returns batch.ErrCorrupt unless the CRC of the batch at loc is wantCRC. The batch may be larger than the window.

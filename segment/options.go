@@ -22,6 +22,10 @@ const (
 )
 
 // DirOptions configures one log dir. A zero value selects the default that the field's comment gives.
+//
+// Several options tune the write path. An append copies its batch into a slab, a pooled memory buffer. The log dir's writer
+// then makes the new bytes of many logs durable together, as a commit group. It writes them either to their segment files or to
+// the journal, a write-ahead log that all logs share. A checkpoint flushes the segment files, so that the journal can be reused.
 type DirOptions struct {
 	Path      string
 	NodeID    int32
@@ -73,19 +77,21 @@ type DirOptions struct {
 	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second. Default: 5 s.
 	HighWatermarkCheckpointInterval time.Duration
 
+	// The next four functions let a broker correct for a wall clock that is wrong, which could otherwise delete records early.
 	Now      func() time.Time // default time.Now
 	ExpiryMs func() int64     // the clock by which records and producers expire; default Now
-
-	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember; default: no limit
-	// MaxSegments is a soft limit on the segments of the log dir. Once it is reached, logs postpone rolling small segments;
-	// see log_roll_limit.go. Default: no limit.
-	MaxSegments int64
 	// AgeMs returns the age of the timestamp ms by the clock of ExpiryMs. A timestamp in the future has a negative age.
 	// Default: ExpiryMs() - ms.
 	AgeMs func(ms int64) int64
 	// FileTimeMs converts a file's modification time to the clock of Now. Default: no conversion.
 	FileTimeMs func(time.Time) int64
-	// RetentionScope says which retention limits apply to a log at the moment. It is called with no lock held.
+
+	ProducerBudget *producer.Budget // limits the producers that all log dirs of a node remember; default: no limit
+	// MaxSegments is a soft limit on the segments of the log dir. Once it is reached, logs postpone rolling small segments;
+	// see log_roll_limit.go. Default: no limit.
+	MaxSegments int64
+	// RetentionScope says which retention limits apply to a log at the moment. For example, a follower leaves deletion by age
+	// to its leader, and a broker that has lost the controller suspends retention. It is called with no lock held.
 	// Default: always RetentionBySizeAndAge.
 	RetentionScope func(*Log) RetentionScope
 
@@ -159,8 +165,9 @@ type LogConfig struct {
 	FileDeleteDelayMs  int64
 	Preallocate        bool           // allocate a segment's full size at once, instead of in steps
 	SpacePriority      space.Priority // how much of the disk space reserve the log may use on a full disk
-	// CopiesRecords is set if the broker appends copies of a queue's delayed messages to the log. DeadLetters is set if it
-	// appends dead letters. Both kinds of append may use the headroom, which is disk space that producers must leave free.
+	// Before a queue can delete an old record, the broker may have to store it again: as a copy if its delivery is still
+	// delayed, or as a dead letter in another topic if it could not be processed. CopiesRecords and DeadLetters mark the logs that
+	// get those appends. The log dir then keeps headroom for them, which is disk space that producers must leave free.
 	CopiesRecords        bool
 	DeadLetters          bool
 	Durability           Durability
@@ -170,9 +177,12 @@ type LogConfig struct {
 	Recreated       bool
 	AppendLimit     AppendLimit // the size at which a queue refuses appends: queue.max.bytes
 	UnusedSideFiles string      // recovery removes files with this suffix, such as a queue's obsolete key indexes
-	Holds           string      // space-separated names of holds, which keep retention from deleting records; see Log.RaiseHold
-	Refusal         Refusal     // set for mirrored topics and read-only topics
-	// AwaitsLimit is set by tiering. It makes retention delete nothing until Log.LimitRetention has set a limit.
+	// Holds has the space-separated names of the log's holds. A hold is an offset at or above which retention keeps the records,
+	// as a queue needs for messages that are still delayed. It begins at the log start offset; see Log.RaiseHold.
+	Holds   string
+	Refusal Refusal // set for mirrored topics and read-only topics
+	// AwaitsLimit is set by tiering, so that no segment is deleted before it is uploaded. Retention then deletes nothing until
+	// Log.LimitRetention has said how far it may go.
 	AwaitsLimit bool
 }
 

@@ -18,7 +18,8 @@ import (
 // This file recovers one log from its partition directory; logRecovery.recover has the steps. The main rule concerns the
 // recovery point, below which everything is known to have been on disk. Segments wholly below it are trusted without
 // being read. The others are scanned (recovery_segment.go). Invalid data there is truncated if it can be a write that the
-// crash interrupted. Otherwise it is kept as a corrupt range, and the log is marked as damaged.
+// crash interrupted, a torn write. Otherwise it is kept as a corrupt range: bytes whose offsets cannot be read. The log is
+// then marked as damaged, which means that records may be missing from some offset on.
 
 // recoveredLog is the state that recovery reads from the files of a log. newLog copies it into a Log.
 //
@@ -122,7 +123,19 @@ func (r *logRecovery) recover() error {
 		}
 	}
 
-	// Rebuild the producer state and the aborted transactions.
+	if err := r.recoverProducerState(); err != nil {
+		return err
+	}
+
+	// The recovery point does not move until what was found above it has been flushed.
+	r.pending.needsSync = r.end > recoveryPoint || len(r.segments.unsyncedRecoveredFiles()) > 0
+	r.pending.recoveredTo = recoveryPoint
+	r.saveDerivedState(epochsOnDisk, recoveryPoint)
+	return nil
+}
+
+// recoverProducerState rebuilds the producer state and the aborted transactions, and records what they may lack.
+func (r *logRecovery) recoverProducerState() error {
 	if err := r.recoverProducers(r.segmentsEndOffset()); err != nil {
 		return err
 	}
@@ -137,11 +150,6 @@ func (r *logRecovery) recover() error {
 		r.producers.SetBudget(nil) // the discarded producers no longer count against the limit
 		r.resetProducers()
 	}
-
-	// The recovery point does not move until what was found above it has been flushed.
-	r.pending.needsSync = r.end > recoveryPoint || len(r.segments.unsyncedRecoveredFiles()) > 0
-	r.pending.recoveredTo = recoveryPoint
-	r.saveDerivedState(epochsOnDisk, recoveryPoint)
 	return nil
 }
 
@@ -278,7 +286,13 @@ func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	return vfs.SyncDir(r.dir.disk, r.path)
 }
 
+// logEndsHere takes the place of the next segment's base offset if the log does not continue in a later segment.
+const logEndsHere = -1
+
 // recoverSegment recovers segment i. It may remove later segments that hold no valid batch.
+//
+// Before it scans the segment, it must know whether the log continues in a later one. A later segment is written only after
+// all of this one. So if the log continues, invalid data at the end of this segment is corruption and not a torn write.
 func (r *logRecovery) recoverSegment(i int, recoveryPoint int64) error {
 	seg := r.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
@@ -301,52 +315,23 @@ func (r *logRecovery) recoverSegment(i int, recoveryPoint int64) error {
 		return nil
 	}
 
-	// Find out whether the log continues after this segment. A later segment is written only after all of this one. So if
-	// a later segment has batches, invalid data at the end of this segment is corruption and not a torn write.
+	// The log continues if a later segment begins with a valid batch. Even if none does, the next segment may have had
+	// acknowledged records, and its first batch may be corrupt.
 	laterHasBatch, err := r.anyBeginsWithBatch(r.segments[i+1:])
 	if err != nil {
 		return err
 	}
-	// The next segment may have had acknowledged records even if its first batch is corrupt.
 	nextHadRecords := !isLast && r.endBeforeCrash > r.segments[i+1].baseOffset
-	const logEndsHere = -1
-	nextBase := int64(logEndsHere) // the next segment's base offset, if the log continues there
+	nextBase := int64(logEndsHere)
 	if laterHasBatch || nextHadRecords {
 		nextBase = r.segments[i+1].baseOffset
 	}
 
-	// Scan the segment.
-	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: recoveryPoint, nextSegmentBase: nextBase}
-	if err := sr.run(fi.Size()); err != nil {
-		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
+	if err := r.scanSegment(seg, fi.Size(), recoveryPoint, nextBase); err != nil {
+		return err
 	}
-	r.dir.stats.RecoveredBytes.Add(sr.scannedBytes)
-	// sr.epoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended, so
-	// drop any entry of leader-epoch-checkpoint that claims so.
-	if len(seg.badAtRecovery) == 0 { // the segment has no corrupt range
-		if dropped := r.epochs.DropContradicted(sr.lastEpoch, seg.nextOffset, seg.baseOffset); dropped {
-			r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.lastEpoch)
-		}
-	}
-
-	// nextHadRecords is only an inference. For example, with endBeforeCrash 120 and a next segment at 100, the records 100 to
-	// 119 were expected in the next segment. If the scan has found them in this one, the two segments overlap. That is
-	// harmless if nothing was ever written to the later files.
-	if nextHadRecords && !laterHasBatch && seg.nextOffset > nextBase {
-		blank, err := r.allUnwritten(r.segments[i+1:])
-		if err != nil {
-			return err
-		}
-		if blank {
-			nextBase = logEndsHere // the next file was created, but the log continued without it
-		}
-	}
-	if nextBase == logEndsHere {
-		if err := r.dropSegmentsAfter(i); err != nil {
-			return err
-		}
-	} else if seg.nextOffset > nextBase {
-		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
+	if err := r.checkLaterSegments(i, nextBase, laterHasBatch); err != nil {
+		return err
 	}
 	seg.markRecoveredSealed()
 	// The next append continues the last segment, unless that ends with a corrupt range. The list may have shrunk above.
@@ -354,6 +339,49 @@ func (r *logRecovery) recoverSegment(i int, recoveryPoint int64) error {
 		seg.setState(segmentIdle)
 	}
 	return nil
+}
+
+// scanSegment reads seg to find its end, and makes the leader epochs agree with its batches. nextBase is the next segment's
+// base offset, or logEndsHere.
+func (r *logRecovery) scanSegment(seg *segment, fileSize, recoveryPoint, nextBase int64) error {
+	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: recoveryPoint, nextSegmentBase: nextBase}
+	if err := sr.run(fileSize); err != nil {
+		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
+	}
+	r.dir.stats.RecoveredBytes.Add(sr.scannedBytes)
+	// sr.lastEpoch is the leader epoch of the segment's last batch. No newer epoch can have started before that batch ended, so
+	// drop any entry of leader-epoch-checkpoint that claims so.
+	if len(seg.badAtRecovery) == 0 { // the segment has no corrupt range
+		if dropped := r.epochs.DropContradicted(sr.lastEpoch, seg.nextOffset, seg.baseOffset); dropped {
+			r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", r.path, "epoch", sr.lastEpoch)
+		}
+	}
+	return nil
+}
+
+// checkLaterSegments compares the end of segment i, which has just been scanned, with nextBase. If the log ends in segment i,
+// it drops the later segments. If segment i overlaps a next segment that has been written to, it fails with ErrCorrupt.
+func (r *logRecovery) checkLaterSegments(i int, nextBase int64, laterHasBatch bool) error {
+	seg := r.segments[i]
+	if nextBase == logEndsHere {
+		return r.dropSegmentsAfter(i)
+	}
+	if seg.nextOffset <= nextBase {
+		return nil
+	}
+	// The segments overlap. If no later segment has a batch, it was only inferred that the log continues. For example, with
+	// endBeforeCrash 120 and a next segment at 100, the records 100 to 119 were expected in the next segment, but the scan
+	// has found them in this one. That is harmless if nothing was ever written to the later files.
+	if !laterHasBatch {
+		blank, err := r.allUnwritten(r.segments[i+1:])
+		if err != nil {
+			return err
+		}
+		if blank { // the next file was created, but the log continued without it
+			return r.dropSegmentsAfter(i)
+		}
+	}
+	return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 }
 
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its

@@ -333,14 +333,28 @@ func replayableParts(e *journal.Entry) iter.Seq2[int64, []byte] {
 // disk.
 const replayedFile = ".millrace_replayed"
 
-// replayedOffsets records, by partition directory, the offset up to which the journal held records. It has entries only for
-// logs that have not been opened yet. A log's bytes enter the journal only when all earlier ones are durable, so anything
-// missing below that offset had been acknowledged. The offset is not a recovery point: each batch above the recovery point is
-// still checked.
+// replayedFile reuses the format of a checkpoint file, which maps a topic and a partition number to an offset. The topic field
+// holds the name of a partition directory, and the partition field holds one of these kinds of entry. For the last two kinds,
+// only the presence of the entry matters.
+const (
+	replayedEnd      = 0 // the offset up to which the journal held records
+	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
+	replayedFileLost = 2 // a lost file of the journal may have held later records
+)
+
+// replayedOffsets tells the recovery of each log what the journal held for it, after the journal itself has been discarded.
 //
-// Nothing is missing if the journal was intact. If it was corrupt, the offsets are the only evidence that the records
-// after the corruption were acknowledged and must not be truncated. They are then persisted, in case this startup is
-// interrupted.
+// A log's bytes enter the journal only when all earlier ones are durable, so anything missing below the log's replayedEnd had
+// been acknowledged. For example, the journal held a log's offsets 100 to 129, and the group with 110 to 119 is corrupt.
+// The gap looks like the end of an interrupted write. Only the replayedEnd of 130 shows that 120 to 129 were acknowledged
+// and must not be truncated. That offset is not a recovery point: each batch above the recovery point is still checked.
+//
+// The entries are used in this order:
+//
+//  1. openJournal calls load, and adds to the entries with markAll and add.
+//  2. If the journal was corrupt or incomplete, openJournal calls persist, in case this startup is interrupted.
+//  3. The recovery of each log reads its entries with end and mayHaveHeld, and then calls forget.
+//  4. When the recovered logs are on disk, prune removes the forgotten entries from replayedFile too.
 type replayedOffsets struct {
 	*checkpointfile.File
 	persisted atomic.Bool // replayedFile exists
@@ -358,15 +372,6 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 	}
 	return err
 }
-
-// replayedFile reuses the format of a checkpoint file, which maps a topic and a partition number to an offset. The topic field
-// holds the name of a partition directory, and the partition field holds one of these kinds of entry. For the last two kinds,
-// only the presence of the entry matters.
-const (
-	replayedEnd      = 0 // the offset up to which the journal held records
-	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
-	replayedFileLost = 2 // a lost file of the journal may have held later records
-)
 
 // markAll notes that every log with a directory may have lost its newest records. kind is replayedSuspect or replayedFileLost.
 func (r *replayedOffsets) markAll(d *Dir, kind int32) error {

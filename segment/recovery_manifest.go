@@ -133,7 +133,7 @@ func (s *manifestCache) topicID(topic string, partition int32, path string) (id 
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
 func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
-	// Compare the entry with the checkpoint files, the modification times and the sizes of the segments.
+	// 1. Compare the entry with the checkpoint files, the modification times and the sizes of the segments.
 	recoveryPoint, hasRecoveryPoint := r.dir.recoveryPoints.Get(r.topic, r.partition)
 	start, _ := r.dir.startOffsets.Get(r.topic, r.partition)
 	start = max(start, entry.Segments[0].BaseOffset)
@@ -145,20 +145,9 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	if mtimeNs(r.path) != entry.DirMtimeNs || mtimeNs(r.metadataPath()) != entry.MetadataMtimeNs {
 		return false
 	}
-	segments := make([]*segment, len(entry.Segments))
-	for i, listed := range entry.Segments {
-		seg := newSegment(r.path, listed.BaseOffset)
-		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != listed.Size {
-			return false
-		}
-		seg.size = listed.Size
-		seg.nextOffset = entry.NextOffset
-		if i < len(segments)-1 {
-			seg.nextOffset = entry.Segments[i+1].BaseOffset
-			seg.endUnverified = true // the segment is not read, so its end is only assumed
-		}
-		seg.markRecoveredSealed()
-		segments[i] = seg
+	segments, ok := r.matchingSegments(entry)
+	if !ok {
+		return false
 	}
 	if len(entry.Producers) > 0 {
 		if err := r.producers.DecodeSnapshot(entry.Producers); err != nil {
@@ -166,7 +155,7 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 		}
 	}
 
-	// Everything matches, so restore the state of the log.
+	// 2. Everything matches. Restore the transactions, and make the last segment idle: closed, but ready for appends.
 	highWatermark, _ := r.dir.highWatermarks.Get(r.topic, r.partition)
 	r.producers.FirstUnstable(highWatermark) // called only to forget the transactions that have ended below it
 	last := segments[len(segments)-1]
@@ -176,12 +165,15 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	last.firstTimestamp = entry.FirstTimestamp
 	last.maxTimestamp, last.maxTimestampOffset = entry.MaxTimestamp, entry.MaxTimestampAt
 	r.segments = segments
+
+	// 3. Restore the leader epochs.
 	r.epochs = epoch.NewCache(entry.Epochs)
 	last.lastEpoch = r.epochs.Latest()
 	r.epochs.TruncateFromEnd(end + 1) // drops the epochs that start beyond the end
 	// leader-epoch-checkpoint and the manifest may disagree about epochs that have no records. The file must therefore be
 	// written again once the log has been appended to. r.epochFile.newest is deliberately left unset, which causes that write.
 
+	// 4. Restore the offsets and the state of the checkpoints.
 	r.start = start
 	r.plainFrom = entry.PlainFrom
 	r.end = end
@@ -193,6 +185,27 @@ func (r *logRecovery) openFromManifest(entry *manifest.Entry) bool {
 	r.gapsBelow = r.legalGapsBelow(last.baseOffset) // how far Kafka's compaction may have left gaps between segments
 	r.checkpoint.snapshotPath = r.snapshotPath(end)
 	return true
+}
+
+// matchingSegments returns the entry's segments, all marked as sealed. It reports false if a segment's file is missing or
+// has another size.
+func (r *logRecovery) matchingSegments(entry *manifest.Entry) ([]*segment, bool) {
+	segments := make([]*segment, len(entry.Segments))
+	for i, listed := range entry.Segments {
+		seg := newSegment(r.path, listed.BaseOffset)
+		if fi, err := os.Stat(seg.path + logSuffix); err != nil || fi.Size() != listed.Size {
+			return nil, false
+		}
+		seg.size = listed.Size
+		seg.nextOffset = entry.NextOffset
+		if i < len(segments)-1 {
+			seg.nextOffset = entry.Segments[i+1].BaseOffset
+			seg.endUnverified = true // the segment is not read, so its end is only assumed
+		}
+		seg.markRecoveredSealed()
+		segments[i] = seg
+	}
+	return segments, true
 }
 
 // cleanShutdownMarker is the content of .kafka_cleanshutdown. Kafka writes the first two fields.
@@ -251,6 +264,8 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifest.Entry) {
 func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	markerPath := filepath.Join(d.opts.Path, cleanShutdownFile)
 	manifestPath := filepath.Join(d.opts.Path, manifestFile)
+
+	// 1. Read the marker, and load the manifest that it names.
 	content, err := os.ReadFile(markerPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -265,11 +280,14 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, manifestPath)
 	}
-	// Refuse a log dir with old message formats before removing anything. If the operator then goes back to Kafka, Kafka still
+
+	// 2. Refuse a log dir with old message formats before removing anything. If the operator then goes back to Kafka, Kafka still
 	// finds its clean-shutdown marker.
 	if err := d.checkMessageFormats(); err != nil {
 		return clean, err
 	}
+
+	// 3. Record whether Kafka may have compacted the logs since Millrace last ran.
 	hasShutdownFile := clean || hasManifest
 	if m.ManifestID == "" && hasShutdownFile {
 		// A marker without an ID is Kafka's. A manifest without a marker means that Kafka has run and crashed. Either way
@@ -279,19 +297,24 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 			return clean, err
 		}
 	}
+	return clean, d.removeShutdownFiles(markerPath, manifestPath)
+}
+
+// removeShutdownFiles durably removes the marker and the manifest. Either may be absent.
+func (d *Dir) removeShutdownFiles(markerPath, manifestPath string) error {
 	removed := false
 	for _, p := range []string{markerPath, manifestPath} {
 		switch err := d.disk.Remove(p); {
 		case err == nil:
 			removed = true
 		case !errors.Is(err, fs.ErrNotExist):
-			return clean, err
+			return err
 		}
 	}
 	if removed {
-		return clean, vfs.SyncDir(d.disk, d.opts.Path)
+		return vfs.SyncDir(d.disk, d.opts.Path)
 	}
-	return clean, nil
+	return nil
 }
 
 // loadManifest reads the manifest that the marker names. If that fails, the logs are recovered from their files.

@@ -8,9 +8,17 @@ import (
 )
 
 // This file is where OpenLog enters recovery. A log is opened in one of three ways: without a directory, from the
-// manifest of a clean shutdown (recovery_manifest.go), or by recovering its files (recovery.go). The result is compared
-// with the offsets that the log dir has stored for the log. A log that may have lost records still opens, but is marked
-// as damaged; see Log.Damaged.
+// manifest, which is the state of the logs at the last clean shutdown (recovery_manifest.go), or by recovering its files
+// (recovery.go).
+//
+// A log that has lost its newest records still looks valid. So its end is compared with what the log dir has stored about it:
+//   - dir.recoveryPoints: the offset below which the segment files were flushed. It lags by several seconds.
+//   - dir.ends, the stored end offset: how far the log was on disk. It is updated a moment after each durable write.
+//   - dir.highWatermarks: the checkpointed high watermark.
+//   - dir.replayed: how far the journal, the log dir's write-ahead log, held records of the log.
+//
+// For example, a log that ends at 90 although its stored end offset is 100 has lost records. It still opens, but is marked as
+// damaged from offset 90 on. The mark is kept in dir.damage, and so survives a restart; see Log.Damaged.
 
 // open recovers the log from its directory, if it has one. The directory is created only with the first segment, so
 // partitions that were never written cost nothing on disk.
@@ -29,8 +37,13 @@ func (r *logRecovery) open() error {
 		r.checkRecoveredEnd()
 		return nil
 	}
-	// The log must be recovered from its files. If there is a manifest, OpenDir has skipped its check for old message
-	// formats. Do that check here, because this log's files may have changed since the shutdown.
+	return r.openFromFiles()
+}
+
+// openFromFiles recovers a log that has a directory, but no usable entry in the manifest.
+func (r *logRecovery) openFromFiles() error {
+	// If there is a manifest, OpenDir has skipped its check for old message formats. Do that check here, because this log's
+	// files may have changed since the shutdown.
 	if r.dir.manifest.loaded() {
 		if err := r.dir.checkPartitionFormat(r.path); err != nil {
 			return err
@@ -44,7 +57,7 @@ func (r *logRecovery) open() error {
 	}
 	r.loadDamage()
 	r.start, _ = r.dir.startOffsets.Get(r.topic, r.partition)
-	// Both the journal (the log dir's write-ahead log) and the stored end offset show how far the log was on disk before the crash.
+	// Both the journal and the stored end offset show how far the log was on disk before the crash.
 	r.endBeforeCrash = max(r.dir.replayed.end(r.name), r.acknowledgedEnd())
 	if err := r.recover(); err != nil {
 		return err

@@ -12,11 +12,16 @@ import (
 	"millrace/segment/vfs"
 )
 
-// This file scans a segment that may have been written to when the process crashed. Its main task is to tell two kinds of
-// invalid data apart (classifyInvalid):
+// This file scans a segment that may have been written to when the process crashed. segmentRecovery.run has the outline.
+//
+// The recovery point is the offset below which the log was on disk. The scan begins at the last index entry below that
+// point, or at the start of the segment. Its main task is to tell two kinds of invalid data apart (classifyInvalid):
 //
 //   - A torn write, which the crash interrupted, was never acknowledged. The segment is truncated there.
 //   - Data that had been on disk is corrupt. It becomes a badRange of the segment, and the batches after it are kept.
+//
+// For example, let the recovery point be 100. An invalid batch at offset 90 had been on disk, so it is corrupt. An invalid
+// batch at offset 120 counts as a torn write, unless there is evidence that its write had completed.
 //
 // The CRC of a batch covers neither its base offset nor its leader epoch, so those are checked against the neighboring
 // batches (checkJump).
@@ -59,7 +64,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 
-	// Scan from the last trusted index entry to the end of the data.
+	// 1. Scan from the last trusted index entry to the end of the data.
 	pos, minOffset, err := r.openIndexes(fileSize)
 	if err != nil {
 		return err
@@ -74,6 +79,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	r.scannedBytes = pos - startPos
+
+	// 2. Record where the segment ends, and load its aborted transactions below the recovery point.
 	seg := r.seg
 	seg.size, seg.nextOffset = pos, minOffset
 	seg.lastEpoch = r.lastEpoch
@@ -82,12 +89,19 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	if err := r.loadAborts(); err != nil {
 		return err
 	}
+
+	// 3. Make the log file and the indexes agree with the result.
 	if err := r.truncateFile(fileSize); err != nil {
 		return err
 	}
+	keptOldIndexes := startPos > 0
+	return r.completeIndexes(keptOldIndexes)
+}
 
-	// Complete the indexes. If there was no disk space for them, the last segment keeps its entries in memory.
-	if r.segIndexes == nil {
+// completeIndexes seals the indexes that the scan has filled, and gives them to the segment.
+func (r *segmentRecovery) completeIndexes(keptOldIndexes bool) error {
+	seg := r.seg
+	if r.segIndexes == nil { // there was no disk space for them; the last segment keeps its entries in memory
 		if !r.isLastSegment() {
 			seg.pendingEntries = nil // the first lookup that finds disk space rebuilds the indexes
 		}
@@ -102,16 +116,24 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	seg.indexes.Store(r.segIndexes)
-	keptOldIndexes := startPos > 0
 	if keptOldIndexes { // write them again, because their flush before the crash may have failed
 		return r.rewriteIndexes()
 	}
 	return nil
 }
 
-// truncateFile makes the file end where the segment ends, which removes preallocated zeros and a torn write. If this recovery
-// is part of a Log.Truncate, it flushes the file at once. At startup the flush happens later, but before the next append
-// (recovery_sync.go).
+// truncateFile makes the file end where the segment ends, which removes preallocated zeros and a torn write. It also
+// makes sure that the content reaches the disk. The steps depend on why the recovery runs:
+//
+//	startup after a crash           rewrite, truncate, and leave the flush for later
+//	startup after a clean shutdown  truncate, and leave the flush for later
+//	Log.Truncate                    truncate, and flush at once
+//
+// The last two cases do nothing if the file has the right size and no batch above the recovery point. A flush that is left
+// for later happens before the next append (recovery_sync.go).
+//
+// To rewrite is to write the batches above the recovery point again, unchanged. If their flush failed before the crash,
+// Linux has marked their pages clean, and another flush alone would not write them.
 func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	end := r.seg.size
 	if r.seg.endsBad() {
@@ -119,10 +141,8 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	}
 	hasNewBatches := r.seg.nextOffset > r.recoveryPoint
 	changed := end != fileSize || hasNewBatches
-	// After a crash, a flush may have failed. So write the batches above the recovery point again, and set the file's size
-	// again. If end < fileSize, the truncation below sets the size.
-	if r.mustRewrite() {
-		setSize := end == fileSize
+	if r.mustRewrite() { // a startup after a crash
+		setSize := end == fileSize // the size on disk may be stale too, and no truncation below will set it
 		if err := r.rewrite(setSize); err != nil {
 			return err
 		}
@@ -292,16 +312,21 @@ func (r *segmentRecovery) scanBatches(pos, minOffset, fileSize int64) (endPos, e
 		r.recordCorrupt(badRange{From: pos, To: toPos, FromOffset: minOffset, ToOffset: toOffset})
 		pos, minOffset = toPos, toOffset
 	}
+	endPos, endOffset = r.checkLostEnd(pos, minOffset)
+	return endPos, endOffset, nil
+}
+
+// checkLostEnd returns where the segment ends, after the scan has reached the end of the file at pos. If the file is too
+// short, the lost offsets become a corrupt range of one byte beyond its end, so that the segment still ends at requiredEnd.
+func (r *segmentRecovery) checkLostEnd(pos, minOffset int64) (endPos, endOffset int64) {
 	gapIsLegal := !r.isLastSegment() && r.nextSegmentBase <= r.gapsBelow // Kafka's compaction leaves gaps between segments
 	if r.endsEarly(minOffset) && !gapIsLegal {
-		// Every batch in the file is valid, but the file is too short. Record the lost offsets as a corrupt range of one
-		// byte beyond the end of the file, so that the segment still ends at the required offset.
 		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", minOffset, "to_offset", r.requiredEnd())
 		r.addBadRange(badRange{From: pos, To: pos + 1, FromOffset: minOffset, ToOffset: r.requiredEnd()})
-		return pos + 1, r.requiredEnd(), nil
+		return pos + 1, r.requiredEnd()
 	}
-	return pos, minOffset, nil
+	return pos, minOffset
 }
 
 // recordCorrupt logs a corrupt range and adds it to the segment.

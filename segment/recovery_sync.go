@@ -14,6 +14,10 @@ import (
 // Flushing each log as it is opened would take several thousand flushes for a thousand logs. So all logs of a startup are
 // flushed together, in SyncRecovered. Until then a log's recovery point does not move, and a log that is appended to flushes
 // its own files first (syncBeforeAppend).
+//
+// If the log dir's write-ahead log (the journal) was corrupt, Dir.replayed has offsets that tell recovery which records may
+// have been lost. They are kept in a file until the recovered logs are on disk. d.replayed.prune then removes the offsets of
+// the opened logs.
 
 // recoveryState is what a log knows about its recovery until the result is on disk. Guarded by Log.mu.
 type recoveryState struct {
@@ -50,9 +54,7 @@ func (d *Dir) SyncRecovered() error {
 	d.unsyncedLogs.syncStarted = true
 	d.unsyncedLogs.mu.Unlock()
 	if len(logs) == 0 {
-		// The file .millrace_replayed keeps offsets from the replay of a corrupt journal until the recovered logs are on disk.
-		// Nothing waits for a flush, so the opened logs no longer need their entries.
-		d.replayed.prune(d)
+		d.replayed.prune(d) // no log waits for a flush
 		return nil
 	}
 	return d.syncRecovered(logs)
@@ -84,13 +86,15 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 	return nil
 }
 
-// flushRecoveredLogs flushes the logs. Usually it leaves that to flushAll, which flushes a few logs one by one, and many with
-// a single syncfs.
+// flushRecoveredLogs flushes the logs. One syncfs is faster than many single flushes, but on an old kernel it does not report
+// every failure. There are therefore three cases, in which "many" means more than vfs.MaxSingleSyncs:
 //
-// On a kernel whose syncfs does not report every failure, flushAll always flushes one by one, which is slow for many logs. If
-// many logs are unmodified, flushRecoveredLogs therefore covers those with one syncfs, and passes only the modified ones to
-// flushAll. An unmodified log has no new batches that an unreported failure could lose: it was idle at the crash, and recovery
-// has only set its file size again (recovery_rewrite.go).
+//   - A few logs are flushed one by one (flushAll).
+//   - Many logs are flushed with one syncfs if the kernel reports its failures (also flushAll).
+//   - On an old kernel, one syncfs covers the unmodified logs if there are many. All other logs are flushed one by one.
+//
+// The last case is safe because an unmodified log has no new batches that an unreported failure could lose. It was idle at the
+// crash, and recovery has only set its file size again (recovery_rewrite.go).
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	numUnmodified := len(logs) - len(modified)

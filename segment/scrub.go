@@ -197,12 +197,18 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if err != nil && l.hasSealedSegment(seg, check.size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
+	s.recordFindings(check, err)
+	return true
+}
 
-	// Record the corrupt ranges, unless the fault is not in this segment.
+// recordFindings makes the corrupt ranges that check has found known to readers. readErr is the result of check.Run. A
+// suspect segment stays suspect unless the scrub was complete: it has read the whole segment, which has not changed meanwhile.
+func (s *scrubber) recordFindings(check *segmentScrub, readErr error) {
+	l, seg := check.log, check.seg
 	if len(check.Found) > 0 {
 		if !s.dir.diskReadable() {
 			seg.allowScrubRetry()
-			return true // the whole disk is unreadable, which the next write reports
+			return // the fault is not in this segment: the whole disk is unreadable, which the next write reports
 		}
 		seg.writeCorruptMarker(l.dir.disk)
 	}
@@ -212,9 +218,9 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		_ = unix.Fadvise(check.Scanner.Fd(), 0, 0, unix.FADV_DONTNEED)
 	}
 	published := l.markCorrupt(seg, check.size, check.Found) // false if the segment has changed during the scrub
-	if err != nil || !published {
+	if readErr != nil || !published {
 		seg.allowScrubRetry()
-		return true // the scrub is incomplete, so a suspect segment stays suspect until a later scrub completes
+		return
 	}
 	// All corrupt ranges are known now, so clear seg.suspect. A segment that was suspect and has no corrupt range needs no
 	// marker file either.
@@ -222,7 +228,6 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if wasSuspect && len(seg.badRanges()) == 0 {
 		seg.removeCorruptMarker(l.dir.disk)
 	}
-	return true
 }
 
 // allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay. It clears the two flags that

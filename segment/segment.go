@@ -25,14 +25,20 @@ const (
 	deletedSuffix     = ".deleted" // a startup removes such files, as Kafka does
 )
 
-// segment is one .log file with its indexes. Log.mu guards the fields, unless they are atomic or say otherwise.
+// segment is one .log file with its indexes. The last segment of a log is active while it is open for appends, and idle while
+// its files are closed because the log is not in use. Once a newer segment exists, it is rolled. It is then sealed: cut to its
+// size, and flushed together with its indexes.
+//
+// Log.mu guards the fields, unless they are atomic or say otherwise.
 type segment struct {
 	baseOffset int64  // immutable
 	path       string // directory and base name, without a suffix; immutable
 	lastEpoch  int32  // no batch has a higher leader epoch; known only for the last segment
 	createdMs  int64  // when the segment was created or, after a restart, recovered; for time-based rolls
 
-	state segmentState
+	// The life cycle.
+
+	state segmentState // active, idle, rolled, being sealed, or sealed
 	// hasFinalName is set when the file has its final name and its directory entry is on disk. Writes begin only then.
 	hasFinalName bool
 	extending    bool // the file worker, which runs a log dir's slow file operations, is preallocating more of the file
@@ -41,6 +47,8 @@ type segment struct {
 	// replaced is set when compaction has put another segment under the same name. Readers must then start over. It
 	// is set with openMu and Log.mu held.
 	replaced atomic.Bool
+
+	// How far the data has been appended, committed and written.
 
 	// Positions in bytes, which the package documentation illustrates. The bytes below each position are:
 	//
@@ -64,6 +72,8 @@ type segment struct {
 	writebackTarget   mark
 	journalGeneration uint64 // the number of the last journal file with data of the segment; 0 if none has any
 
+	// Timestamps, for time-based rolls, retention and lookups by time.
+
 	firstTimestamp     int64 // largest timestamp of the first batch, or -1
 	maxTimestamp       int64 // largest timestamp of the segment, or -1
 	maxTimestampOffset int64 // last offset of the batch that has maxTimestamp
@@ -75,10 +85,14 @@ type segment struct {
 
 	aborts segmentAborts // the transactions whose abort markers are in this segment
 
+	// The open .log file.
+
 	out        *file          // open for writing until the segment is sealed or idle, otherwise nil
 	handle     filecache.Slot // open for reading; the file cache may close it
 	openMu     sync.Mutex     // serializes opening handle and indexes by path
 	logDeleted bool           // the log was deleted, so the path may belong to another log; guarded by openMu
+
+	// The offset index and the time index.
 
 	indexes         atomic.Pointer[indexes] // nil until they are created or first used
 	pendingEntries  []indexEntry            // entries that wait until the indexes are created or enlarged
@@ -88,13 +102,15 @@ type segment struct {
 	growingIndexes  bool                    // the file worker is enlarging the indexes
 	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
+	// Corruption. Recovery finds it, and so does a scrub (scrub.go), which rereads a segment and checks the CRC of each batch.
+
 	// badAtRecovery holds the corrupt ranges that recovery found, in order. If the list changes later, updatedBad holds the
 	// whole list, and takes precedence; see badRanges. The slice in updatedBad is replaced under Log.mu and never modified,
 	// so it may be read without the lock.
 	badAtRecovery []badRange
 	updatedBad    atomic.Pointer[[]badRange]
 	// suspect is set if the segment may have corrupt ranges that are not in the list yet: it was corrupt before this
-	// start, or a read has failed. Reads then check each batch, until a scrub (scrub.go) has found the ranges.
+	// start, or a read has failed. Reads then check each batch, until a scrub has found the ranges.
 	suspect          atomic.Bool
 	scrubRequested   atomic.Bool // the scrub of the suspect segment has been requested, and is not requested again
 	corruptionLogged atomic.Bool // a read has logged corruption and requested a scrub, so later reads do neither

@@ -53,65 +53,78 @@ func (sc *segmentCreator) add(p pendingSegment) {
 	}
 }
 
-// run names all waiting segments. The segments of one log are named in offset order. Otherwise a crash could leave only a
-// later segment, and the log would begin there, after offsets that consumers have yet to read.
+// namingAttempt is a segment that one call of run tries to name, with the outcome so far.
+type namingAttempt struct {
+	pendingSegment
+	dirIsNew bool // the segment's partition directory is new
+	err      error
+}
+
+// run names all queued segments.
 func (sc *segmentCreator) run() {
 	sc.mu.Lock()
 	pending := sc.queued
 	sc.queued = nil
 	sc.mu.Unlock()
-	errs := make([]error, len(pending))
-	dirIsNew := make([]bool, len(pending)) // the segment's partition directory is new
 	// For many segments, one sync of the whole file system replaces the syncs of the single directories.
 	useSyncfs := vfs.PreferSyncfs(sc.dir.disk, len(pending))
 	slices.SortFunc(pending, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
-	byLog := map[*Log][]int{} // indexes into pending, errs and dirIsNew, in offset order
+	attempts := make([]namingAttempt, len(pending))
+	byLog := map[*Log][]*namingAttempt{} // in offset order
 	for i, p := range pending {
-		byLog[p.log] = append(byLog[p.log], i)
+		attempts[i].pendingSegment = p
+		byLog[p.log] = append(byLog[p.log], &attempts[i])
 	}
 	logs := slices.Collect(maps.Keys(byLog))
 
-	// Rename the files, for different logs in parallel. The errors are collected in errs.
-	_ = vfs.Parallel(len(logs), func(k int) error {
-		// unnamed lists all unnamed segments of the log, including those that are not in pending because they wait for
-		// disk space. Only its first segment may be named next. The list is empty for a closed log, where rename does nothing.
-		unnamed := logs[k].segmentsAwaitingName()
-		for _, i := range byLog[logs[k]] {
-			earlierIsUnnamed := len(unnamed) > 0 && unnamed[0] != pending[i].seg
-			if earlierIsUnnamed {
-				errs[i] = unix.ENOSPC // sends the segment to retryLater below, to wait with the earlier one
-				continue
-			}
-			errs[i] = sc.dir.retryOnEMFILE(func() (err error) {
-				syncDir := !useSyncfs
-				dirIsNew[i], err = pending[i].rename(syncDir)
-				return err
-			})
-			if errs[i] == nil && len(unnamed) > 0 {
-				unnamed = unnamed[1:]
-			}
-		}
-		return nil
+	// 1. Rename the files, for different logs in parallel.
+	_ = vfs.Parallel(len(logs), func(i int) error {
+		sc.renameInOrder(logs[i], byLog[logs[i]], !useSyncfs /* syncDir */)
+		return nil // each attempt has its own error
 	})
 
-	// Sync what the segments share: the whole file system, or the log dir if it has new partition directories.
+	// 2. Sync what the segments share: the whole file system, or the log dir if it has new partition directories.
 	var sharedSyncErr error
 	if useSyncfs {
 		sharedSyncErr = sc.dir.syncAll()
-	} else if slices.Contains(dirIsNew, true) {
+	} else if slices.ContainsFunc(attempts, func(a namingAttempt) bool { return a.dirIsNew }) {
 		sharedSyncErr = sc.dir.retryOnEMFILE(func() error { return vfs.SyncDir(sc.dir.disk, sc.dir.opts.Path) })
 	}
 
-	// Finish each segment, or keep it for a retry if the disk is full.
-	for i, p := range pending {
-		needsSharedSync := dirIsNew[i] || useSyncfs
-		if errs[i] == nil && needsSharedSync {
-			errs[i] = sharedSyncErr
+	// 3. Finish each segment, or keep it for a retry if the disk is full.
+	for _, a := range attempts {
+		needsSharedSync := a.dirIsNew || useSyncfs
+		if a.err == nil && needsSharedSync {
+			a.err = sharedSyncErr
 		}
-		if vfs.IsNoSpace(errs[i]) {
-			sc.retryLater(p)
+		if vfs.IsNoSpace(a.err) {
+			sc.retryLater(a.pendingSegment)
 		} else {
-			p.finish(errs[i])
+			a.finish(a.err)
+		}
+	}
+}
+
+// renameInOrder renames the files of one log's attempts, which are in offset order, and stores each outcome in its attempt.
+//
+// A segment is not renamed before all earlier segments of its log are. Otherwise a crash could leave only a later segment,
+// and the log would begin there, after offsets that consumers have yet to read.
+func (sc *segmentCreator) renameInOrder(l *Log, attempts []*namingAttempt, syncDir bool) {
+	// unnamed also has the segments that are not in attempts because they wait for disk space. It is empty for a closed log,
+	// where rename does nothing.
+	unnamed := l.segmentsAwaitingName()
+	for _, a := range attempts {
+		earlierIsUnnamed := len(unnamed) > 0 && unnamed[0] != a.seg
+		if earlierIsUnnamed {
+			a.err = unix.ENOSPC // makes run pass the segment to retryLater, to wait with the earlier one
+			continue
+		}
+		a.err = sc.dir.retryOnEMFILE(func() (err error) {
+			a.dirIsNew, err = a.rename(syncDir)
+			return err
+		})
+		if a.err == nil && len(unnamed) > 0 {
+			unnamed = unnamed[1:]
 		}
 	}
 }

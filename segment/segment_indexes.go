@@ -15,9 +15,17 @@ import (
 // entry, so missing entries make it slower but not wrong.
 //
 // Kafka preallocates both at their maximum size. Here they start small and in memory, and are enlarged when they are half
-// full. The file worker does that: the log dir's goroutine for slow file operations. An append never waits for it: an
-// entry that cannot be added yet is kept in segment.pendingEntries. Sizes are given for the offset index. The size of the
-// time index follows from that.
+// full. The file worker does that: the log dir's goroutine for slow file operations. An append never waits for it.
+// The two communicate through fields of the segment, under Log.mu:
+//
+//  1. An append calls addIndexEntry, which asks for larger indexes once there are more than growAtEntries entries. The append
+//     then queues growIndexes for the file worker, and sets growAtEntries to math.MaxInt so that no later append asks again.
+//  2. growIndexes sets growingIndexes, releases Log.mu, and reopens the files with more room. While growingIndexes is set or
+//     the indexes are full, addIndexEntry keeps new entries in pendingEntries.
+//  3. setIndexes installs the larger indexes, moves pendingEntries into them, clears growingIndexes, and sets growAtEntries
+//     to half of their capacity.
+//
+// Sizes are given for the offset index. The size of the time index follows from that.
 //
 // Two states of a segment matter here (log_state.go). A sealed segment is complete, and takes no more appends. An idle
 // segment is a log's last segment while it is not open for appending; the next append reopens it. The indexes of both are
@@ -162,6 +170,8 @@ func (l *Log) growIndexes(seg *segment) {
 		return
 	}
 	l.mu.Unlock()
+
+	// Reopen the files without the lock. Appends leave x alone meanwhile, because growingIndexes is set.
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
 		// On a full disk, Admit fails with ENOSPC unless this log may use the disk space reserve.
@@ -170,6 +180,7 @@ func (l *Log) growIndexes(seg *segment) {
 			return err
 		})
 	})
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -325,8 +336,6 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 //
 //   - The indexes are still in memory, and this batch takes the segment to inMemorySegmentBytes. Enlarging gives them files.
 //   - The indexes have more than s.growAtEntries entries.
-//
-// A caller that makes the request sets s.growAtEntries to math.MaxInt, which prevents a second request.
 func (s *segment) addIndexEntry(lastOffset, pos int64, size int, intervalBytes int32) (grow bool) {
 	reachesLimit := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
 	inMemory := s.indexBytes <= inMemoryIndexBytes

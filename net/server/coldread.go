@@ -58,7 +58,7 @@ type readerPools struct {
 	pools map[any]*readerPool // by File.Device
 }
 
-// of returns the pool for a file's disk, starting it if necessary.
+// poolFor returns the pool for a file's disk, starting it if necessary.
 func (p *readerPools) poolFor(f File) *readerPool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,7 +184,7 @@ func (p *readerPool) close() {
 	dropped := p.prefetches
 	p.prefetches = nil
 	p.mu.Unlock()
-	p.nonEmpty.Broadcast() // the idle readers see p.stop and exit
+	p.nonEmpty.Broadcast() // the idle readers see p.stopping and exit
 	for _, job := range dropped {
 		job.file.Release()
 	}

@@ -30,7 +30,11 @@ import (
 // The connections of a loop take turns. One turn is limited in bytes (readTurnBytes) and in time (beginTurnTime).
 
 // input is the state of a connection's partial frame, and the input that it holds while it is paused. Only the
-// connection's loop uses it.
+// connection's loop uses it. A frame passes through these stages, which may span several calls of consume:
+//
+//  1. Between frames, prefixReceived and frameLen are 0.
+//  2. While the length prefix arrives, prefixReceived counts its bytes. parseFrameLength then sets frameLen.
+//  3. While the request arrives, receivedBytes counts up to frameLen. frameFilled or beginCopy then resets frameLen.
 type input struct {
 	prefix         [4]byte   // the length prefix
 	prefixReceived int       // bytes received into prefix; 0 again once it is complete
@@ -73,7 +77,7 @@ func (in *input) betweenFrames() bool { return in.frameLen == 0 && in.prefixRece
 // connection should be closed.
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
-	// If an earlier read brought at most the length prefix of a frame, the frame has passed the budget check below, but
+	// If an earlier read brought at most the length prefix of a frame, the frame has passed mayStartFrame, but
 	// nothing has been charged for it. Any number of one user's connections can pass in that way, and their frames
 	// together could exceed the user's share. The share is therefore checked again now that more of the frame arrives.
 	admittedUncharged := !in.betweenFrames() && in.chargedBytes == 0
@@ -91,14 +95,8 @@ func (l *loop) consume(c *Conn, data []byte) error {
 		if in.betweenFrames() {
 			// A new frame starts. A login may have changed the user since the previous frame.
 			l.bindAccount(c)
-			// The first request of another node never waits. Any other frame waits for its budgets and for its turn.
-			if !c.awaitsHello() {
-				if l.mustPause(c, data) {
-					return l.hold(c, data) // consumeHeld continues with data when c is resumed
-				}
-				if turnOver := turn.countFrame(data); turnOver {
-					return l.hold(c, data)
-				}
+			if !l.mayStartFrame(c, data, &turn) {
+				return l.hold(c, data) // consumeHeld continues with data when c is resumed
 			}
 			in.began = l.now
 		}
@@ -124,6 +122,19 @@ func (l *loop) consume(c *Conn, data []byte) error {
 		return l.readDirect(c)
 	}
 	return nil
+}
+
+// mayStartFrame reports whether the frame at the start of next may be read now. The first request of another node never
+// waits. Any other frame waits for its budgets and for its turn.
+func (l *loop) mayStartFrame(c *Conn, next []byte, turn *beginTurn) bool {
+	if c.awaitsHello() {
+		return true
+	}
+	if l.mustPause(c, next) {
+		return false
+	}
+	turnOver := turn.countFrame(next)
+	return !turnOver
 }
 
 // beginTurnTime is how long one connection may begin requests before the loop serves others. One read can have hundreds of fetches,

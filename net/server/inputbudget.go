@@ -13,20 +13,17 @@ import (
 // and the type usage divides it among users (both in account.go):
 //
 //   - While the total is below the budget, any user may begin requests.
-//   - Above the budget there is a reserve of the same size. A user who holds little may use it for any request (usage.admits).
-//     Other users may use it only for small requests other than Produce, and only up to their share: the fraction
-//     controlShare of the memory that no other user holds.
-//   - A connection that waits for this budget resumes at lower thresholds (usage.readmits), so that it does not pause and
-//     resume with every response.
+//   - Above the budget there is a reserve of the same size. A user who holds less than a quarter of what is left of the reserve
+//     may use it for any request (usage.admits).
+//   - Other users may use the reserve only for small requests other than Produce, and only up to their share: 13/16
+//     (controlShare) of the memory that no other user holds.
+//   - A connection that waits for this budget resumes at lower thresholds, so that it does not pause and resume with every
+//     response (usage.readmits). Either the total must be below three quarters of the budget, or the user must hold less than
+//     an eighth of what is left of budget and reserve.
 //
-// Several predicates tell whether this memory is short. All but the last are about one user:
-//
-//	usage.admits       the user may begin any request            decides whether a connection pauses
-//	readmits           the same, with lower thresholds           decides whether it resumes
-//	userShortOfMemory  the opposite of readmits                  selects the stalled connections to close
-//	overShare          the user holds more than a given share    bounds the use of the reserve
-//	holdsHalfOfBudget  the user's requests hold half the budget  limits pipelining and long polls
-//	Conn.InputShort    all users hold more than half the budget  is for handlers
+// For example, the budget is 256 MiB, and one user's unanswered Produce requests hold all of it. That user's connections pause
+// before their next Produce, and resume when the total is below 192 MiB. Its heartbeats on other connections still pass. A second
+// user may go on producing, because it holds less than a quarter of the remaining 256 MiB.
 
 // minRequestBytes is the least that a request is charged: the Request itself, and the state of its handler.
 const minRequestBytes = 2 << 10

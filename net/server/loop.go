@@ -221,7 +221,7 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 	}
 	c.consuming = false
 	// If only the next frame is at fault and earlier requests are in flight, closing c now would lose their responses. In that
-	// case refuse returns nil, and c is closed after those responses have been sent. Otherwise refuse returns err unchanged.
+	// case handleInputError returns nil, and c is closed after those responses have been sent. Otherwise it returns err unchanged.
 	err = l.handleInputError(c, err)
 	if err != nil {
 		return err

@@ -7,21 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A request of a few bytes can produce a response of a megabyte, so unsent responses are bounded per connection and for
-// the process. Past the bound, handlers that run off the loop wait before building the next response
-// (AwaitOutputBudget), and connections whose clients do not read are closed (shouldShed). A client that reads its
-// responses has little queued and is never delayed.
+// A request of a few bytes can produce a response of a megabyte, so the memory of unsent responses is bounded. Each response
+// is charged to its connection, its user and the process until it is sent (chargeOutput). The budget of the process is
+// Options.MaxOutputBytes. Three rules enforce the bound. None affects a client that has read all of its responses.
 //
-// Waiting alone does not bound a user with many connections: each connection may always have one response, and handlers
-// that reply later do not wait. The connections of a user that exceeds its share are therefore closed (overOutputShare).
-//
-// The budget of the process, Options.MaxOutputBytes, is divided in two ways:
-//
-//   - Among users, by the rules of the type usage (account.go). A user may build another response while the total is below
-//     the budget, or while the user holds little (usage.admits). A user exceeds its share if it holds most of the memory
-//     that the other users leave (usage.exceeds).
-//   - Among connections. A connection's fair share is three quarters of the budget, divided by the number of connections
-//     (exceedsFairShare). A connection at or above its fair share is closed if its client stops reading.
+//  1. Handlers wait (AwaitOutputBudget). A handler that runs off the event loop does not build the next response while the
+//     connection has Options.MaxConnQueued bytes unsent. It also waits while the budget is used up, unless its user holds
+//     little (usage.admits in account.go).
+//  2. A user that holds too much loses connections (overOutputShare). Waiting alone does not bound a user with many
+//     connections: each connection may always have one response, and handlers that reply later do not wait. A user's share
+//     is 14/16 of the memory that the other users leave, out of twice the budget (outputShare).
+//  3. A connection that holds too much is closed if its client stops reading (shouldShed). This applies once three quarters
+//     of the budget are in use. A connection's fair share is that amount divided by the number of connections. For example,
+//     with a budget of 256 MiB and 96 connections, the rule applies from 192 MiB on, to connections that hold 2 MiB or more.
 
 const (
 	// smallOutputBytes is the size up to which a response is not charged. Such a response takes less memory than its

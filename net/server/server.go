@@ -124,8 +124,8 @@ func (s *Server) startLoops() error {
 		if err != nil {
 			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
-		// During the enrollment, events.OnOpen has set l.ev to the gnet loop that got the socket. If loopOf finds an earlier
-		// loop with the same value, gnet has put two wakeup sockets on one of its loops.
+		// During the enrollment, events.OnOpen has set l.eventLoop to the gnet loop that got the socket. If loopOf finds an
+		// earlier loop with the same value, gnet has put two wakeup sockets on one of its loops.
 		if l.eventLoop == nil || s.loopOf(l.eventLoop) != l {
 			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}

@@ -86,35 +86,43 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		b.Status = Active
 	}
 	d.brokers = append(d.brokers, b)
-
-	// Decide for each partition what the restart means for this broker's replica.
-	damaged := make(map[PartitionID]bool, len(r.Damaged))
-	for _, id := range r.Damaged {
-		damaged[id] = true
-	}
 	cleanShutdown := known && r.CleanShutdownEpoch == old.Epoch
-	for p := range d.affectedPartitions() {
-		e := newEdit(p, reasonRegistered)
-		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
-		mayLackRecords := damaged[p.ID] || !isInLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed
-		isOneOfSeveral := len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID)
-		if mayLackRecords {
-			// The replica must be in neither the ISR nor the ELR.
-			d.removeUnavailable(&e) // first, so that the brokers that have failed together leave the ISR in one step
-			e.disqualify(r.ID)
-		} else if !cleanShutdown && isOneOfSeveral && !slices.Contains(p.Unverified, r.ID) {
-			// The replica should have survived the crash, but a disk that was rolled back would look the same. It may
-			// stay eligible, but as Unverified: its log must be compared with others before it is elected.
-			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review drops it again unless it is in the ELR
-		}
-		d.review(&e)
-	}
+	d.reviewRestartedReplicas(old, r, cleanShutdown)
 
 	// The broker epoch is the offset that the RegisterBroker record will have in the metadata log.
 	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)+len(d.brokerRecords)))
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
 	*d.session(r.ID) = session{lastHeartbeat: now, hasSentHeartbeat: true} // the registration counts as a heartbeat
 	return b.Epoch, d.finish(), nil
+}
+
+// reviewRestartedReplicas decides for each partition what the restart of a broker means for its replica. old is the broker's
+// previous registration. There are three cases:
+//
+//   - The replica may lack records: its log is damaged, its log dir may be gone, or a crash may have lost records that were not
+//     flushed. It leaves both the ISR and the ELR.
+//   - The broker has crashed, and the replica should have survived that. But a disk that was rolled back would look the same.
+//     If the partition has other replicas, this one stays eligible only as Unverified: its log must be compared with others
+//     before it is elected.
+//   - The broker has shut down cleanly, and the replica is intact. The partition needs only the usual review.
+func (d *draft) reviewRestartedReplicas(old Broker, r Registration, cleanShutdown bool) {
+	damaged := make(map[PartitionID]bool, len(r.Damaged))
+	for _, id := range r.Damaged {
+		damaged[id] = true
+	}
+	for p := range d.affectedPartitions() {
+		e := newEdit(p, reasonRegistered)
+		mayLackUnflushed := !cleanShutdown && !survivesCrash(&p)
+		mayLackRecords := damaged[p.ID] || !isInLogDirs(&p, &old, r.LogDirs) || mayLackUnflushed
+		isOneOfSeveral := len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID)
+		if mayLackRecords {
+			d.removeUnavailable(&e) // first, so that the brokers that have failed together leave the ISR in one step
+			e.disqualify(r.ID)
+		} else if !cleanShutdown && isOneOfSeveral && !slices.Contains(p.Unverified, r.ID) {
+			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review drops it again unless it is in the ELR
+		}
+		d.review(&e)
+	}
 }
 
 // mayStillRun reports whether the broker's previous process, which made the old registration, may still be running.

@@ -8,16 +8,23 @@ import (
 	"millrace/replication/isr"
 )
 
-// This file compares the logs of the replicas in an election without an ISR. The aim is a safe leader: one that has
-// every committed record. Membership in the ELR (eligible leader replicas, KIP-966) alone does not prove that. A replica
-// may have lost records without knowing it, as when its disk was rolled back. Each replica therefore reports its log
-// (isr.Summary), and the reports are checked against each other. The rule is in safeLeaders.
+// This file finds a safe leader, one that has every committed record, in an election without an ISR. Each replica reports
+// its log (isr.Summary), and safeLeaders applies this argument to the reports:
+//
+//  1. Each member of the ELR (eligible leader replicas, KIP-966) had every committed record when it left the ISR.
+//  2. If the member's broker has not crashed since then, the member and its report are trusted. Otherwise the member is
+//     unverified: it may have lost records without knowing it, as when its disk was rolled back.
+//  3. The protocol tolerates such a loss on min.insync.replicas-1 replicas. So the reports include an intact log if one of
+//     them is trusted, or if min.insync.replicas members, and at least two, have reported. A smaller ELR must report in full.
+//  4. The longest reported log in the ELR, called the reference, then has every committed record. So does any replica that
+//     has stored the committed records of the reference.
+//
+// For example, min.insync.replicas is 2, and the ELR is {1, 2}. Both brokers have crashed. Broker 2 reports first, with a log
+// that ends at offset 80, which proves nothing. Broker 1 then reports that it has stored up to 100 in the same epoch, so its
+// log is the reference. Broker 1 is safe, and broker 2 is not. Broker 3, outside the ELR, is safe if it has stored those 100.
 //
 // A report has two ends. EndOffset is the log end offset. StoredOffset is the end of the records that count as stored
 // under the topic's durability, and is 0 if the log is damaged.
-//
-// A replica and its report are trusted if the replica is in the ELR and is not marked as unverified. Its broker has then not
-// crashed since it left the ISR.
 
 // evidence holds the reports of a partition's available replicas, in the order of the replicas.
 type evidence []*LogReport
@@ -112,14 +119,8 @@ func (v evidence) comparableWith(trusted evidence) evidence {
 	})
 }
 
-// safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
-// knowing it. The result is empty if the reports prove this for no replica.
-//
-// The reference, best, is the longest reported log in the ELR. That log has every committed record in two cases:
-//   - A trusted replica has reported.
-//   - So many members of the ELR have reported that one of them must be intact.
-//
-// Any other replica is then safe if it is trusted, or if it contains the reference.
+// safeLeaders returns the replicas that have every committed record, by the argument at the top of this file. The result
+// is empty if the reports prove this for no replica.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	// Drop the logs that lack committed records or may have diverged.
 	remaining := v.reachingHighWatermark(p)
@@ -127,30 +128,34 @@ func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
 
-	// Without a trusted report, enough members of the ELR must have reported. Those dropped above count too.
+	// The reports must include an intact log (point 3 of the argument). The reports that were dropped above count too.
 	neededWithoutTrusted := min(len(p.ELR), max(2, p.EffectiveMinISR()))
-	if len(trusted) == 0 && len(v.from(p.ELR)) < neededWithoutTrusted {
+	includesIntactLog := len(trusted) > 0 || len(v.from(p.ELR)) >= neededWithoutTrusted
+	if !includesIntactLog || len(eligible) == 0 {
 		return nil
 	}
-	if len(eligible) == 0 {
-		return nil
-	}
+	return remaining.safeGivenReference(p, eligible.longest(), trusted)
+}
 
-	best := eligible.longest()
-	// containBest has the replicas that have stored all committed records of best. It lacks best itself if best has not
-	// stored them all yet.
-	containBest := slices.DeleteFunc(slices.Clone(remaining), func(r *LogReport) bool { return !storesCommittedOf(p, r, best) })
+// safeGivenReference returns the safe leaders in v, given that best is the reference. It modifies v.
+//
+// Normally they are best, the trusted replicas, and the replicas that have stored the committed records of best. But an
+// unverified best may not have stored those records itself. If other replicas have, only those replicas are returned.
+func (v evidence) safeGivenReference(p *Partition, best *LogReport, trusted evidence) evidence {
+	containBest := slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return !storesCommittedOf(p, r, best) })
 	bestIsProven := slices.Contains(trusted, best) || slices.Contains(containBest, best)
 	if !bestIsProven && len(containBest) > 0 {
-		return containBest // best may not be flushed yet, so prefer the replicas that have stored the same records
+		return containBest
 	}
-	return slices.DeleteFunc(remaining, func(r *LogReport) bool {
+	return slices.DeleteFunc(v, func(r *LogReport) bool {
 		safe := r == best || slices.Contains(trusted, r) || storesCommittedOf(p, r, best)
 		return !safe
 	})
 }
 
 // storesCommittedOf reports whether the replica that sent r has stored every committed record of the log that best describes.
+// r's log must be long enough, and must also have the same records. A higher last epoch does not show that, because a leader
+// commits records of earlier epochs without writing any in its own.
 func storesCommittedOf(p *Partition, r, best *LogReport) bool {
 	// Any record of best may be committed, unless best was the last leader and knows where the committed records end.
 	needed := isr.Position{Epoch: best.LastEpoch, End: best.EndOffset}
@@ -165,7 +170,7 @@ func storesCommittedOf(p *Partition, r, best *LogReport) bool {
 	if r.EndOffset == 0 {
 		return true // r is empty and yet long enough, so no record is needed
 	}
-	// r is long enough. It must also have the same records, which a common last epoch or r's own high watermark shows.
+	// r is long enough. A common last epoch, or r's own high watermark, shows that the records are the same.
 	epochMatches := r.LastEpoch == best.LastEpoch || r.LastEpoch == needed.Epoch
 	sameHistory := r.LastEpoch != isr.NoLeaderEpoch && epochMatches
 	if !freeOfAbandonedRecords(p, r) {

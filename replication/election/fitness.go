@@ -104,7 +104,7 @@ type leaderReview struct {
 	nextOffset int64         // the end of the metadata log (State.NextOffset) at the last visit; 0 forces a visit
 	repeatAt   time.Duration // when to look again even if nothing has changed
 	// nextDeposalAt holds, for each partition whose leader was recently deposed, the earliest time of the next attempt. To
-	// depose a leader is to empty the ISR, so that an election can choose a replica outside it; see moveLeader.
+	// depose a leader is to empty the ISR, so that an election can choose a replica outside it; see tryDeposeLeader.
 	nextDeposalAt map[PartitionID]time.Duration
 }
 
@@ -152,46 +152,59 @@ func (d *draft) hasUnwritableDir(b Broker) bool {
 	return b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0
 }
 
-// moveLeader replaces the leader of p by a fitter member of the ISR. If there is none and the leader cannot commit
-// records, it may start an election among the other replicas instead.
+// moveLeader replaces the leader of p by a fitter member of the ISR. If there is none, a leader that cannot commit records
+// may be deposed instead.
 func (d *draft) moveLeader(p Partition) {
 	current := d.fitness(&p, p.Leader)
 	if current == fit {
 		return
 	}
 	e := newEdit(p, reasonsToMove[current])
-	if successor, successorFitness := d.fittest(&p, p.ISR); successorFitness > current {
-		// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would
-		// remove them too, but only after a time-out. They have lost no records, so they may become eligible leader
-		// replicas (ELR).
-		if current == unwritable {
-			e.setISR(without(e.ISR, p.Leader))
-		}
-		unreachable := func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] }
-		reachable := slices.DeleteFunc(slices.Clone(e.ISR), unreachable)
-		// The unreachable members leave only if some replica could still be elected after the successor: another member
-		// of the ISR, or one of the ELR. With a minimum ISR of 1 there is no ELR.
-		if len(reachable) > 1 || p.EffectiveMinISR() > 1 {
-			e.setISR(reachable)
-		}
-		e.Leader = successor
-		d.review(&e) // completes the edit, and adds its record to the decision
-		return
+	successor, successorFitness := d.fittest(&p, p.ISR)
+	cannotCommit := current <= cutOff
+	switch {
+	case successorFitness > current:
+		d.transferLeadership(&e, current, successor)
+	case cannotCommit && p.UnderMinISR():
+		d.tryDeposeLeader(&e)
 	}
-	// No member of the ISR is fitter. But nothing is committed while the ISR is below its minimum size, so a replica outside
-	// the ISR may have every committed record. Only an election can tell. Hold one, unless a check below rules it out.
-	if current > cutOff || !p.UnderMinISR() {
-		return // the leader can commit records, or the ISR is large enough
+}
+
+// transferLeadership makes successor, a member of the ISR, the leader. current is the fitness of the present leader.
+//
+// An unwritable leader and the members that the successor cannot reach leave the ISR now. The successor would remove them
+// too, but only after a time-out. They have lost no records, so they may become eligible leader replicas (ELR).
+func (d *draft) transferLeadership(e *edit, current fitness, successor isr.BrokerID) {
+	if current == unwritable {
+		e.setISR(without(e.ISR, e.old.Leader))
 	}
+	unreachable := func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] }
+	reachable := slices.DeleteFunc(slices.Clone(e.ISR), unreachable)
+	// The unreachable members leave only if some replica could still be elected after the successor: another member
+	// of the ISR, or one of the ELR. With a minimum ISR of 1 there is no ELR.
+	if len(reachable) > 1 || e.old.EffectiveMinISR() > 1 {
+		e.setISR(reachable)
+	}
+	e.Leader = successor
+	d.review(e) // completes the edit, and adds its record to the decision
+}
+
+// tryDeposeLeader starts an election for a partition whose ISR is below its minimum size and has no fitter member. Nothing
+// is committed with such an ISR, so a replica outside it may have every committed record. Only an election can tell.
+//
+// For example, take the replicas 1, 2 and 3 with min.insync.replicas 2. Leader 1 is cut off from both others, and the ISR has
+// shrunk to it alone. Replica 2 left last, so it is in the ELR. If it is elected, it can commit records together with 3.
+func (d *draft) tryDeposeLeader(e *edit) {
+	p := &e.old
 	if d.now < d.leaders.nextDeposalAt[p.ID] {
 		return // an election may return the same leader, so the attempts are spaced out
 	}
-	if _, best := d.fittest(&p, p.Replicas); best <= cutOff || len(p.ELR) == 0 {
+	if _, best := d.fittest(p, p.Replicas); best <= cutOff || len(p.ELR) == 0 {
 		return // no other replica could commit records either, or none is eligible
 	}
 	d.leaders.nextDeposalAt[p.ID] = d.now + deposalIntervalSessions*d.timeouts.Session
 	e.setISR(nil) // moves the members to the ELR, so that review starts an election
-	d.review(&e)
+	d.review(e)
 }
 
 // deposalIntervalSessions is the least time between two attempts to depose a partition's leader, in session timeouts.

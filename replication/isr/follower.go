@@ -9,6 +9,10 @@ import (
 // refuses, the follower truncates its log or restarts it, which means that it discards all records and begins at a new
 // offset, and then subscribes again. Once accepted, it appends the leader's frames and reports its progress.
 //
+// The code does no I/O. It emits Actions, which the caller carries out. An append, a truncation or a restart is a log
+// operation. Only one runs at a time: Replica.operation names it from startOperation until the caller calls LogOperationDone.
+// stepFollower handles the leader's messages, and advanceFollower decides what the follower does of its own accord.
+//
 // Some logs must not be appended to even if the leader would accept their end. The follower detects that itself before it
 // subscribes: mustCopyAgain examines a log with records, and mustRestart an empty one. Neither check applies once the leader of
 // the current epoch has accepted the log. Replica.matchedEpoch is the last epoch in which a leader did so.
@@ -101,7 +105,8 @@ func (r *Replica) mustCopyAgain() bool {
 //   - The log begins above offset 0, and the replica is not eligible. An empty log has no record that the leader could
 //     compare. So nothing shows that the follower has deleted the same records as the leader, or that it has the
 //     producer state that results from those records.
-//   - The log can skip records that are in tiered storage (KIP-1023).
+//   - The log ends below Tier.SkipTo, the offset at which an empty follower may begin because tiered storage has the
+//     earlier records (KIP-1023).
 func (r *Replica) mustRestart() bool {
 	if r.matchedEpoch == r.state.LeaderEpoch || !r.isEmpty() {
 		return false
@@ -247,13 +252,17 @@ func (r *Replica) adoptLeaderOffsets() {
 // truncateDiverged removes the records that the leader certainly lacks (KIP-101). The leader's answer m names an
 // epoch (m.LastEpoch), and the offset at which that epoch ends on the leader (m.EndOffset). If the follower lacks that epoch,
 // the logs may differ earlier still. The next subscription finds that out (KIP-279).
+//
+// For example, the epoch ends at offset 100 on the leader and at 120 on the follower. With a high watermark of 90, the follower
+// truncates to 100 and loses nothing that was committed. With a high watermark of 110, the leader lacks 10 committed offsets.
+// The follower gives those up only if an unclean election can explain the loss. Otherwise it keeps them and refuses to follow.
 func (r *Replica) truncateDiverged(m *Message) {
 	// lost is the number of committed offsets that the leader lacks: those between m.EndOffset and the follower's high
 	// watermark. Offsets below either log start offset do not count. The end of the epoch on the follower would be the wrong
 	// bound, because compaction may have removed later epochs from the leader.
 	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
-	// Committed records may be given up only if the topic allows unclean elections, or if the last of those records is
-	// older than the latest unclean election. Otherwise the follower keeps them, and refuses to follow this leader.
+	// An unclean election can explain the loss if the topic allows such elections, or if the last committed record is older
+	// than the latest one.
 	mayGiveUp := lost == 0 || r.state.UncleanElection || r.positionAt(r.highWatermark).Epoch < r.state.UncleanEpoch
 	r.follow.conflictsWithLeader = !mayGiveUp
 	if r.follow.conflictsWithLeader {

@@ -53,8 +53,15 @@ const (
 // Replica is the replication state of one partition on one broker. Followers do not fetch: a follower subscribes to the
 // leader, which then streams records to it.
 //
-// The methods that take dst and now are events. They append the resulting actions to dst and return it. The time now
-// comes from the broker's Clock, and must not decrease.
+// A Replica does no I/O. The methods that take dst and now are events. They append actions to dst and return it, and the
+// caller carries those out. The time now comes from the broker's Clock, and must not decrease.
+//
+// An event records what has happened and then calls finish, which looks at the whole state and takes the next step of the
+// role. For example, a replica becomes the leader in two events:
+//
+//  1. Update records the role BecomingLeader. finish sees that no log operation is in progress, and emits BeginEpoch.
+//  2. The caller adds the epoch to the log and calls LogOperationDone, which records the role Leader. finish then does a
+//     leader's work, such as advancing the high watermark. After an error the role stays, and finish repeats BeginEpoch later.
 type Replica struct {
 	cfg   *Config
 	log   Log
@@ -220,6 +227,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 		}
 		r.matchedEpoch = NoLeaderEpoch // the log may have been cut, so it must be checked again
 	}
+	// Record the outcome. finish decides from it which operation comes next.
 	switch {
 	case ended == superseded: // the outcome is ignored
 	case err != nil && r.role == Follower:

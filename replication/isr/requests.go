@@ -8,7 +8,14 @@ import (
 // This file has the checks that admit client requests. Their main concern is a leader that has been replaced without
 // knowing it. A leader therefore serves only while it can prove that it has no successor (provenUntil). Without that proof
 // it is suspended. The proof depends on the broker's Standing, which says how far the broker can rely on its copy of the
-// metadata (lease.go). From best to worst, the standings are Current, Unconfirmed, Isolated, Outdated, Paused and Fenced.
+// metadata (lease.go). From best to worst:
+//
+//   - Current: the controller has recently confirmed the broker's metadata. That confirmation, the lease, is the proof.
+//   - Unconfirmed, Isolated and Outdated: the lease has ended. With Isolated, most brokers are also out of reach. With Outdated,
+//     newer metadata exists or the broker is probably cut off. In all three, the proof is that the followers still keep up.
+//   - Paused: the lease has ended, and the process has just been paused for a session timeout. What the leader knows about
+//     its followers is then too old to be a proof.
+//   - Fenced: the controller has fenced the broker, so there is no proof.
 
 // CheckLeader returns nil if the replica may serve a client as the leader. clientEpoch is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.

@@ -10,6 +10,8 @@ import (
 // loop need not wake for each of them. The process's periodic timers fire together at the multiples of
 // wait.GridInterval (250 ms), which are called the grid. While the quorum is steady, the loop wakes only on the grid, and
 // then runs all due ticks at once. An idle quorum of one gets no ticks at all.
+//
+// With ticks of 20 ms, a steady node thus wakes 4 times a second instead of 50, and runs 12 or 13 ticks each time.
 
 // pace is how often a Core needs to be woken.
 type pace uint8
@@ -34,6 +36,13 @@ const (
 //
 // A tick is due every TickInterval, counted from the start of the clock. Those times are not aligned to the grid, because
 // voters that tick at the same instants would often split the vote. Only the wake-ups at paceGrid are aligned.
+//
+// The Node's loop repeats these steps:
+//
+//  1. It calls plan, which sets pace and wakeAt, and sets its timer accordingly.
+//  2. It calls advance if the timer fires, or beforeEvent if an event for the Core comes first.
+//
+// Once wakeAt has passed, advance clears it, so that the next call of plan chooses a new one.
 type clock struct {
 	pace           pace
 	lastTickDueAt  time.Time // when the last tick was due
@@ -50,7 +59,7 @@ func (k *clock) plan(c *Core, now time.Time) (changed bool) {
 	} else if c.steady() && now.Sub(k.lastLateWakeAt) >= recoveryTime {
 		next = paceGrid
 	}
-	needsWakeUp := next != paceStopped && k.wakeAt.IsZero() // advance clears wakeAt when the planned wake-up has happened
+	needsWakeUp := next != paceStopped && k.wakeAt.IsZero()
 	if next == k.pace && !needsWakeUp {
 		return false
 	}
@@ -81,7 +90,9 @@ func (k *clock) beforeEvent(c *Core, now time.Time) {
 func (k *clock) advance(c *Core, now time.Time) {
 	wakeUpIsDue := !now.Before(k.wakeAt) // false if an event comes before the planned wake-up
 	late := wakeUpIsDue && now.Sub(k.wakeAt) > maxLateness
-	due := max(toTicks(now.Sub(k.lastTickDueAt)), 0) // the number of due ticks
+
+	// Count the due ticks, and record them as used.
+	due := max(toTicks(now.Sub(k.lastTickDueAt)), 0)
 	if wakeUpIsDue && k.pace == paceGrid && c.leader != nil {
 		// A leader must send heartbeats at every wake-up. An event just before this one may have used up the due ticks,
 		// so run enough ticks for one round of heartbeats in any case.
@@ -94,8 +105,9 @@ func (k *clock) advance(c *Core, now time.Time) {
 	if late {
 		k.lastLateWakeAt = now
 	}
-	// lastTickDueAt has moved past all due ticks, but only a limited number of them run, and the rest are dropped. If all
-	// ran after a pause of this process, the peers would seem to have been silent.
+
+	// Run a limited number of the due ticks, and drop the rest. After this process was paused for 2 s, 100 ticks are due. If
+	// they all ran, the peers would seem to have been silent for that long.
 	switch {
 	case k.pace == paceTick:
 		c.Tick()

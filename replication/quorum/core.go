@@ -29,6 +29,12 @@ var phaseTransitions = invariant.Transitions[phase]{
 // Core is one member of a quorum as a state machine, without goroutines, clock or I/O. Each method is an event, and
 // Output returns the resulting actions. It is not safe for concurrent use. Only simulations use a Core directly; a
 // broker uses a Node.
+//
+// An event updates the fields or steps the RawNode, and then calls advance, which collects the consequences in c.out. The
+// caller reports finished writes and tasks as further events.
+//
+// Raft knows a node by its raft ID, which is the node ID and a random number. A node that has lost stored state takes a
+// new raft ID, and so is a new member that has never voted or acknowledged an entry.
 type Core struct {
 	cfg   Config
 	phase phase
@@ -117,7 +123,8 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	return c, nil
 }
 
-// load fills the log from storage, and corrects the stored commit index, which may lag or lie beyond the log.
+// load fills the log from storage, and corrects the stored commit index. That index may lag, so load raises it to the snapshot
+// and to the last membership change but one. It may also lie beyond the log; see handleLostCommits.
 func (c *Core) load(from Stored) error {
 	var entries []*pb.Entry
 	var lastChange uint64 // the index of the last membership change so far
@@ -144,19 +151,28 @@ func (c *Core) load(from Stored) error {
 	}
 	c.state.commit = max(c.state.commit, c.state.snapshot.index)
 	if c.state.commit > c.log.last() {
-		// Storage has lost committed entries. The only voter cannot get them from anywhere. Any other node takes a new
-		// raft ID, because it may have acknowledged them under the old one, and gets them from the leader.
-		loss := fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
-			c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
-		if latest.isOnlyVoter(c.state.id) {
-			return loss
+		if err := c.handleLostCommits(latest); err != nil {
+			return err
 		}
-		c.state.commit = c.log.last()
-		c.replaceID(writeRollback, "reason", loss) // stores the new ID, and logs a warning with this reason
 	}
 	c.loadedCommit = c.state.commit
 	c.writes.issuedCommitIndex = c.state.commit
 	return c.log.Append(entries)
+}
+
+// handleLostCommits deals with a loaded log that ends below the commit index. latest is the membership at the end of that log.
+//
+// The only voter cannot get the lost entries from anywhere, so the result is an error. Any other node gets them from the
+// leader. It takes a new raft ID, because it may have acknowledged them under the old one.
+func (c *Core) handleLostCommits(latest membership) error {
+	loss := fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
+		c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
+	if latest.isOnlyVoter(c.state.id) {
+		return loss
+	}
+	c.state.commit = c.log.last()
+	c.replaceID(writeRollback, "reason", loss) // stores the new ID, and logs a warning with this reason
+	return nil
 }
 
 // start ends phaseStarting. It creates the RawNode, or stops the Core if the node must never use its log again.

@@ -217,42 +217,6 @@ func (c *Core) campaignIfAlone() bool {
 	return c.raft.HasReady() // false if raft has ignored the request
 }
 
-// failover schedules the early campaigns of a voter whose connection to the leader was refused.
-type failover struct {
-	epoch          Epoch // of the dead leader
-	nextCampaignAt ticks // when this voter campaigns next
-	deadline       ticks // when this voter stops trying
-	// refusalsLeft is the number of refused votes after which this voter campaigns again; see voteRefused. It is
-	// positive only on the voter that has the first turn.
-	refusalsLeft int
-}
-
-// PeerClosed reports that connections to a node are refused, so its process is gone. If it was the leader, the voters
-// elect another without waiting for the election time-out. A wrong report is harmless: the voters that still hear
-// from the leader refuse the pre-vote.
-func (c *Core) PeerClosed(node NodeID) {
-	if c.phase != phaseRunning || node == c.cfg.NodeID {
-		return
-	}
-	if c.leader != nil {
-		c.raft.ReportUnreachable(uint64(c.members.memberOn(node)))
-	} else if node == c.leadership.Leader {
-		must(c.raft.ForgetLeader())
-		survivors := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
-		// The surviving voters take turns in the order of their rank, so that they do not split the vote. A learner is not
-		// among them, and does not campaign.
-		if rank := slices.Index(survivors, c.state.id); rank >= 0 {
-			c.failover = failover{epoch: c.state.term, nextCampaignAt: c.now + ticks(rank*campaignTicks), deadline: c.now + electionTicks}
-			if rank == 0 {
-				// A majority is len(voters)/2+1. After this many refusals, too few survivors are left to form one.
-				c.failover.refusalsLeft = len(survivors) - len(c.members.voters)/2
-			}
-			c.tickFailover()
-		}
-	}
-	c.advance()
-}
-
 // forgetSilentLeader makes a learner that is cut off report that it has no leader. Raft forgets a silent leader only when
 // the node campaigns, which a learner never does.
 func (c *Core) forgetSilentLeader() {
@@ -264,6 +228,48 @@ func (c *Core) forgetSilentLeader() {
 	if isSilent {
 		must(c.raft.ForgetLeader())
 	}
+}
+
+// failover is a voter's schedule for an early election. If the leader refuses connections, its process is gone, and the voters
+// need not wait for the election time-out. They campaign in turns, so that they do not split the vote:
+//
+//  1. PeerClosed forgets the leader and fills in c.failover. A voter's rank is its position among the surviving voters.
+//  2. tickFailover, which runs at each tick, campaigns at this voter's turns. It stops when there is a leader again, the term
+//     has risen, or the deadline has come.
+//  3. If the vote is split nevertheless, voteRefused lets the voter of rank 0 campaign once more.
+//
+// For example, with two survivors and campaignTicks 3, one has its turns after 0, 6, 12, ... ticks, and the other after 3, 9, 15, ...
+type failover struct {
+	epoch          Epoch // of the dead leader
+	nextCampaignAt ticks // when this voter campaigns next
+	deadline       ticks // when this voter stops trying
+	// refusalsLeft is the number of refused votes after which this voter campaigns again; see voteRefused. It is
+	// positive only on the voter that has the first turn.
+	refusalsLeft int
+}
+
+// PeerClosed reports that connections to a node are refused, so its process is gone. If it was the leader, an early election
+// begins (see failover). A wrong report is harmless: the voters that still hear from the leader refuse the pre-vote.
+func (c *Core) PeerClosed(node NodeID) {
+	if c.phase != phaseRunning || node == c.cfg.NodeID {
+		return
+	}
+	if c.leader != nil {
+		c.raft.ReportUnreachable(uint64(c.members.memberOn(node)))
+	} else if node == c.leadership.Leader {
+		must(c.raft.ForgetLeader())
+		survivors := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
+		// A learner is not among the survivors, and does not campaign.
+		if rank := slices.Index(survivors, c.state.id); rank >= 0 {
+			c.failover = failover{epoch: c.state.term, nextCampaignAt: c.now + ticks(rank*campaignTicks), deadline: c.now + electionTicks}
+			if rank == 0 {
+				// A majority is len(voters)/2+1. After this many refusals, too few survivors are left to form one.
+				c.failover.refusalsLeft = len(survivors) - len(c.members.voters)/2
+			}
+			c.tickFailover()
+		}
+	}
+	c.advance()
 }
 
 // tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore the

@@ -4,9 +4,14 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// This file checks and dispatches the frames that arrive. Several checks look for a disk that was rolled back. They use
-// marks: a mark sums up a node's durable term, vote and acknowledged entries, and never decreases on an intact disk. A node
-// remembers the marks of its peers, and sends them back in its frames.
+// This file checks and dispatches the frames, which are the messages between nodes. screenFrame checks who sent a frame, and
+// receiveRaft checks a raft message before the raft library sees it.
+//
+// Raft is safe only if a node never forgets its term, its vote and the entries that it has acknowledged. A disk that was rolled
+// back, for example to a backup, breaks that rule, so several checks look for one. A mark sums up those three things, and never
+// decreases on an intact disk. A node remembers the marks of its peers, and sends them back in its frames. For example, node A
+// acknowledges entry 100 in term 5, and then restarts from a backup that ends at entry 80. A peer's next frame shows A its old
+// mark (term 5, entry 100), so A knows that it has lost state.
 //
 // A node has two IDs: its configured node ID, and a raft ID, under which the raft library knows it. A node that finds that it
 // has lost state calls renewID, which gives up the raft ID and joins the quorum again under a new one. The node ID stays the same.

@@ -154,7 +154,13 @@ func withRemedy(err error) error {
 
 func (s *storage) statePath() string { return filepath.Join(s.path, stateFileName) }
 
-// openLog opens the log, and creates its directory, which a segment.Log would do only at the first append.
+// openLog opens the log, and creates its directory, which a segment.Log would do only at the first append. There are
+// three cases:
+//   - The directory exists. The last run may have ended between a rename and the sync of the directory. openLog syncs it,
+//     because the node is about to act on the state that it finds there.
+//   - The directory is missing and the log is empty, as on a new node. openLog creates the directory.
+//   - The directory was removed, but the log dir remembers the log's end offset and has opened the log there. The only voter
+//     has then lost its metadata, and fails. Any other node begins again at offset 0, to copy the records from the voters.
 func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 	signal := func() { wait.Wake(s.changed) }
 	options := segment.LogOptions{
@@ -169,15 +175,10 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
-		// The directory exists. The last run may have ended between a rename and the sync of the directory. Sync it now,
-		// because the node is about to act on the state that it finds there. Any other error of Lstat is returned here too.
+		// The directory exists, or Lstat has failed for another reason.
 		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
 	}
-	// The directory is missing. If it was removed, the log dir may still remember the log's end offset, and has then opened
-	// the log at that offset instead of at 0.
-	if end := s.log.LogEndOffset(); end > 0 {
-		// A standalone node has lost its metadata. Any other node deletes the log to begin at offset 0, and copies the
-		// records from the voters.
+	if end := s.log.LogEndOffset(); end > 0 { // the directory was removed
 		if cfg.isSoleVoter() {
 			return fmt.Errorf("the directory is missing, but had records up to offset %d", end)
 		}
@@ -256,15 +257,18 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	return stored, nil
 }
 
-// write makes first the held writes and then the given ones durable, in order. If a write finds no space and may be held
-// in memory, that write and all later ones are held, and write returns nil. Consecutive batches share a flush.
+// write makes first the held writes and then the given ones durable, in order. Consecutive batches share a flush.
+//
+// On a full disk, a write is held in memory like this:
+//  1. write sets s.mayHold, and calls writeOne for each write.
+//  2. Within writeOne, retry finds no space and calls s.mayHold. On true it returns errHeld, and on false it waits for space.
+//  3. On errHeld, write keeps that write and all later ones in s.held, and returns nil. The next call begins with them.
 func (s *storage) write(writes []Write) error {
 	rest := append(s.held.writes, writes...) // the writes that remain; rest[0] is the current one
-	// When rest[0] finds no space, retry calls mayHold to choose between holding the write and waiting for space. A call of
-	// write that only repeats held writes must not wait, because that would block later writes that free space, such as a
+	// A call that only repeats held writes must not wait, because that would block later writes that free space, such as a
 	// topic's deletion.
 	onlyHeldWrites := len(writes) == 0
-	s.mayHold = func() bool { return onlyHeldWrites || s.held.allows(rest) }
+	s.mayHold = func() bool { return onlyHeldWrites || s.held.allows(rest) } // sees rest as the loop shortens it
 	isCommit := func(w Write) bool { return w.kind == writeCommit }
 	for ; len(rest) > 0; rest = rest[1:] {
 		if isCommit(rest[0]) && slices.ContainsFunc(rest[1:], isCommit) {

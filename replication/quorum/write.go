@@ -11,7 +11,15 @@ import (
 
 // This file is the Core's side of storage. The Core does no I/O: it issues Writes, and its caller reports how many of
 // them have become durable. The messages that promise something, such as votes and acknowledgements, wait here until the
-// writes that record the promise are durable. A mark (mark.go) summarizes the promises that a node has made durable.
+// writes that record the promise are durable:
+//
+//  1. The raft library asks for a write. store issues the Writes, and queues the messages in writeQueue.waiting together with
+//     the number of Writes issued so far, say 7.
+//  2. The caller carries out the Writes in order and calls Core.Stored, which raises writeQueue.durableCount.
+//  3. Once that count has reached 7, releaseStored sends the messages. Core.advance calls it.
+//
+// A mark (mark.go) summarizes a node's durable promises: its term, whether it has voted in that term, and the last entry that it
+// has acknowledged in it. Nodes remember each other's marks, so that a node can find out that its storage has lost a promise.
 
 // writeKind says what a Write does. If the disk is full, storage skips the kinds that are noted as optional.
 type writeKind uint8

@@ -8,9 +8,15 @@ import (
 	"millrace/replication/isr"
 )
 
-// A stream has two connections: tail, for partitions that are up to date, and catch-up, for the others. Its subscriptions are
-// grouped into lanes, one for each log dir of the follower. Flow control is by credit, in bytes, for each lane and connection:
-// sending a frame uses credit, and the follower returns the credit once it has appended the frame.
+// Followers do not fetch. A follower subscribes to a partition, and the leader pushes frames: messages with the leader's offsets
+// and zero or more batches. This file decides, on the leader, whose frame is sent next. It uses these terms:
+//
+//   - A stream carries all subscriptions of one follower to one leader. It has two connections: tail, for partitions that are
+//     up to date, and catch-up, for the others. Each connection has a goroutine that writes to it, its writer.
+//   - A Sender is the leader's state of one subscription.
+//   - A lane groups the senders whose replicas are in one log dir of the follower, so that a hung disk stops only its own lane.
+//   - Credit is the flow control. On each connection, a lane has a window of bytes. Sending a frame uses credit, and the
+//     follower returns the credit once it has appended the frame.
 
 const (
 	// frameBytes is how much a partition may send in one turn, unless a single batch is larger.
@@ -21,7 +27,7 @@ const (
 	readRetryDelay = 250 * time.Millisecond
 )
 
-// sendLane is the leader's state of one lane on one connection. Each subscription has a Sender, which belongs to one lane.
+// sendLane is the leader's state of one lane on one connection.
 type sendLane struct {
 	id    uint8
 	queue *sendQueue // of the connection
@@ -56,9 +62,15 @@ func (q *sendQueue) lane(id uint8) *sendLane {
 
 // scheduler decides which subscription of a stream sends next, and on which connection. It does no I/O.
 //
-// Each subscription has a Sender, whose states are listed in sender.go. A sender with something to send waits in the
-// ready list of its lane. The connection's writer calls next to get a turn, which reserves frameBytes of the lane's
-// credit. The frame is then read without the lock, and commit replaces the reservation by the frame's real cost.
+// For each frame, a sender passes through the states idle, ready and sending:
+//
+//  1. notify reports new offsets, and schedule puts the sender into the ready list of its lane.
+//  2. The connection's writer calls next to get a turn. The sender is now sending, and frameBytes of credit are reserved.
+//  3. The frame is read from the log, without mu.
+//  4. commit replaces the reservation by the frame's real cost. The sender is idle again, or ready if it has more to send.
+//
+// A sender can also be delayed (its only news is the high watermark), backingOff (after a failed read, or for a throttle),
+// moving (to the other connection) or stopped. Sender.enter sets the state, and puts the sender into the given list.
 //
 // A sender starts on the tail connection. It moves to the catch-up connection if its batches are not in memory or it
 // starts far behind (the writer then calls divert), or if it falls behind by maxTailBacklogBytes. It moves back when it
@@ -270,9 +282,9 @@ func (c *scheduler) backOff(s *Sender, pause time.Duration) {
 }
 
 // move changes the sender's connection as soon as the follower has processed its frames on the current one, so that the frames
-// stay in order. s.creditAtLastFrame is the value of lane.sentBytes after the sender's last frame, so that frame has been processed
-// once lane.returnedBytes has reached s.creditAtLastFrame. Until then, the sender waits in lane.moving. move asks the follower to
-// return its credit, and returnCredit calls move again.
+// stay in order. The returned credit shows when that is. If the sender's last frame brought lane.sentBytes to 900, then
+// s.creditAtLastFrame is 900, and the frame has been processed once lane.returnedBytes reaches 900. Until then, the sender waits
+// in lane.moving. move asks the follower to return its credit, and returnCredit calls move again.
 func (c *scheduler) move(s *Sender) {
 	if lane := s.lane; lane.returnedBytes < s.creditAtLastFrame {
 		s.enter(moving, &lane.moving)

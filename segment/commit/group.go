@@ -13,7 +13,13 @@ import (
 
 // A commit group makes the new bytes of many logs durable with one write to the journal, the log dir's write-ahead log. Each
 // log has one entry in the group. The bytes reach the logs' own files later, by write-back. The functions in this file run
-// on the pipeline's goroutine, which is called the writer.
+// on the pipeline's goroutine, which is called the writer. A group goes through three steps:
+//
+//  1. fillGroup offers the group to the waiting logs. Each log joins it, waits for the next group, or commits in another way,
+//     such as by a write to its own file.
+//  2. submitGroup closes the group, has the members' bytes copied into it, and starts the write. It never blocks: if the group
+//     must wait, it returns, and the writer calls it again later. The copier may copy a large group on another goroutine.
+//  3. completeGroup runs when the write has ended, and tells each member whether its bytes are durable.
 
 const (
 	// MaxGroupBytes is the maximum size of a commit group. A log must not try to add a larger entry to a group.
@@ -111,7 +117,7 @@ func (p *Pipeline) fillGroup() {
 // write-back, so under overload unwritten data would fill the memory, and all appends would stop. When memory gets short,
 // each group therefore waits until as many bytes have reached the files as the previous group had.
 func (p *Pipeline) yieldsToWriteback() bool {
-	writebackIsBehind := p.writes.owedBytes > 0
+	writebackIsBehind := p.writes.owedBytes > 0            // the previous group's size, minus the bytes written to the files since
 	writebackIsQueued := p.writes.writebackQueue.Len() > 0 // otherwise there is nothing to wait for
 	memoryIsShort := p.pass.Pressure > 0
 	return writebackIsBehind && writebackIsQueued && memoryIsShort
@@ -125,7 +131,8 @@ func (p *Pipeline) submitGroup() bool {
 	}
 	g := p.groups.filling
 	j := p.opts.Journal
-	// During a checkpoint, the pacer spaces the groups so that the journal does not fill up before the checkpoint ends.
+	// A checkpoint recycles a journal file once its bytes are in the logs' files. During a checkpoint, the pacer spaces the
+	// groups so that the journal does not fill up before the checkpoint ends.
 	if delay := p.pacer.delay(time.Now()); delay > 0 {
 		p.groups.wakeAfter(delay, p.opts.Engine)
 		return false

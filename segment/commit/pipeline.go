@@ -28,6 +28,12 @@ type Options struct {
 
 // Pipeline writes the logs and the journal of one log dir. One goroutine, the writer, does that in a loop (see run). One
 // iteration of the loop is a pass. The writer hands its writes to the engine, which performs them asynchronously.
+//
+// A log asks for a commit, which makes its appended bytes durable, with Push. There are three kinds of writes:
+//
+//   - A direct commit writes a large commit to the log's own file, and flushes it.
+//   - A commit group writes the small commits of many logs to the journal, the log dir's write-ahead log, with one flush.
+//   - A write-back later copies bytes that a group has committed to the log's own file, without a flush.
 type Pipeline struct {
 	opts  Options
 	pacer pacer
@@ -120,9 +126,9 @@ func (p *Pipeline) Ping() (answered bool) {
 // Dead reports whether the engine has failed. The writes in flight then never finish, and their memory must not be reused.
 func (p *Pipeline) Dead() bool { return p.dead.Load() }
 
-// CheckpointStarted says that a checkpoint has begun, at whose end the journal will have more room. Until then, commit
-// groups are paced: spaced out so that the remaining room lasts. Calls of CheckpointStarted and CheckpointEnded must
-// alternate, and come from one goroutine.
+// CheckpointStarted says that a checkpoint has begun, which frees the journal's room whose bytes have been written back.
+// Until it ends, commit groups are paced: spaced out so that the remaining room lasts. Calls of CheckpointStarted and
+// CheckpointEnded must alternate, and come from one goroutine.
 func (p *Pipeline) CheckpointStarted() { p.pacer.checkpointStarted(time.Now()) }
 
 // CheckpointEnded ends the pacing that CheckpointStarted has begun.
@@ -140,7 +146,7 @@ func (p *Pipeline) Close() {
 	<-p.stopped
 }
 
-// run is the writer's loop. The package comment describes its four steps.
+// run is the writer's loop. It ends when Close was called and all work is done, or when the engine fails.
 func (p *Pipeline) run(started chan<- error) {
 	defer close(p.stopped)
 	engine := p.opts.Engine

@@ -9,11 +9,16 @@ import (
 )
 
 // This file is the second half of a pass, which is one compaction of a log. The first half has built the offset map, which
-// has the latest offset of each key. The second half copies the batches of each group of segments to a new segment, and
-// applies the rules under "What is kept" in doc.go.
+// has the latest offset of each key in the dirty segments, those that were not compacted before. The second half copies each
+// group of consecutive segments to one new segment, and leaves out:
 //
-// A delete horizon is the time after which the tombstones or the transaction marker of a batch may be removed. In a batch that
-// has a delete horizon, the base timestamp is that horizon (KIP-534).
+//   - Records of aborted transactions.
+//   - Records without a key, and records whose key has a newer record.
+//   - Tombstones, and markers whose transaction has no batches left. Both are removed in two steps. One pass gives their
+//     batch a delete horizon, delete.retention.ms in the future. A later pass removes them when that horizon has expired,
+//     that is, when it is at or before pass.expiryMs. The horizon is stored as the batch's base timestamp (KIP-534).
+//
+// filter and keepsRecord have the exceptions. A batch that loses all its records may keep its header (headerIfNeeded).
 
 // compact rewrites a group of segments as one segment and swaps it in.
 func (p *pass) compact(group []segment.Sealed, txns *transactions) error {

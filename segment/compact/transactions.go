@@ -62,6 +62,9 @@ func (t *transactions) advanceTo(b batch.Batch) {
 }
 
 // verdict says whether the state of its transaction allows a batch to be removed.
+//
+// A marker is needed while a batch of its transaction is kept. It is orphaned in the pass that removes the last such batch,
+// and discardable in later passes. Unlike a discardable abort marker, an orphaned one keeps its transaction index entry.
 type verdict int8
 
 const (
@@ -124,35 +127,16 @@ func (t *transactions) readMarker(b batch.Batch) (verdict, error) {
 	if b.Count() == 0 {
 		return discardable, nil // an earlier pass has removed its record
 	}
-	// The key of a control record is a version and a type, of two bytes each. -1 stands for an unknown type.
-	kind := int16(-1)
-	err := batch.ForEach(b, maxMarkerBytes, func(r *batch.Record) error {
-		if len(r.Key) >= 4 {
-			kind = int16(binary.BigEndian.Uint16(r.Key[2:]))
-		}
-		return nil
-	})
+	kind, err := controlKind(b)
 	if err != nil {
 		return needed, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	if kind != commitMarker && kind != abortMarker {
 		return needed, nil // an unknown control record is kept
 	}
-	// End the producer's open transaction. txn is the transaction that b ends: from t.committing for a commit, and from
-	// t.aborting for an abort.
-	id := b.ProducerID()
-	txn := t.committing[id]
-	delete(t.committing, id)
-	if kind == abortMarker {
-		readAsCommitted := txn != nil && txn.hasRecords
-		txn = t.aborting[id]
-		delete(t.aborting, id)
-		if txn == nil && readAsCommitted {
-			// The index did not announce this abort, so the transaction's records were treated as committed. Going on
-			// would expose them to read_committed consumers.
-			return needed, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",
-				segment.ErrCorrupt, id, b.BaseOffset())
-		}
+	txn, err := t.endOpenTxn(b, kind)
+	if err != nil {
+		return needed, err
 	}
 	if txn == nil || !txn.hasBatches { // no batch of the transaction is left in what was read
 		return discardable, nil
@@ -164,4 +148,36 @@ func (t *transactions) readMarker(b batch.Batch) (verdict, error) {
 		return needed, err
 	}
 	return orphaned, err
+}
+
+// controlKind returns the type of the record in the control batch b, or -1 if its key is too short to have one.
+func controlKind(b batch.Batch) (int16, error) {
+	kind := int16(-1)
+	err := batch.ForEach(b, maxMarkerBytes, func(r *batch.Record) error {
+		if len(r.Key) >= 4 { // the key is a version and a type, of two bytes each
+			kind = int16(binary.BigEndian.Uint16(r.Key[2:]))
+		}
+		return nil
+	})
+	return kind, err
+}
+
+// endOpenTxn forgets the transaction that the marker b ends, and returns it, or nil if it is unknown. kind is commitMarker
+// or abortMarker.
+func (t *transactions) endOpenTxn(b batch.Batch, kind int16) (*transaction, error) {
+	id := b.ProducerID()
+	committing := t.committing[id]
+	delete(t.committing, id)
+	if kind == commitMarker {
+		return committing, nil
+	}
+	aborting := t.aborting[id]
+	delete(t.aborting, id)
+	if aborting == nil && committing != nil && committing.hasRecords {
+		// The index did not announce this abort, so the transaction's records were treated as committed. Going on
+		// would expose them to read_committed consumers.
+		return nil, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",
+			segment.ErrCorrupt, id, b.BaseOffset())
+	}
+	return aborting, nil
 }

@@ -33,6 +33,18 @@ import (
 //
 //   - A torn group was never acknowledged, and is ignored.
 //   - A corrupt group counts as missing, and is salvaged: its entries with valid headers are returned as Suspect (salvage.go).
+//
+// Only a group that was in flight at the crash can be torn, and the writer's rules limit which groups those are. At most two
+// groups are in flight, and the second is marked as concurrent. A new file is begun only when no group is in flight.
+// For example, if groups 7 and 9 are valid and group 8 is not:
+//
+//	9 is not concurrent           8 is corrupt: it was on disk before the write of 9 began
+//	another valid group follows   8 is corrupt: it was on disk before the write of 10 began
+//	a newer file was begun        8 is corrupt: it was on disk before that file was begun
+//	otherwise                     8 may be torn
+//
+// The group after the last valid one may be torn too. A group that may be torn goes to salvageLast, which ignores it unless
+// its bytes rule out a torn write. A group that is known to be corrupt goes to salvage.
 
 var errEntry = errors.New("invalid journal entry")
 
@@ -186,14 +198,13 @@ func (s *Scanned) countInvalidFiles(files, invalidFiles []scannedFile) {
 	}
 }
 
-// collectEntries collects the entries of files, which are sorted by generation, and counts the missing groups.
-// newerFileBegun means that the writer went on to another file after these, which it does only when no group is in flight.
+// collectEntries collects the entries of files, which are sorted by generation, and counts the missing groups. It applies the
+// rules at the top of this file. newerFileBegun means that the writer went on to another file after these.
 func (s *Scanned) collectEntries(files []scannedFile, newerFileBegun bool) (err error) {
 	const noneTorn = 0        // tells salvage that all the groups were written completely
 	prevSequence := uint64(0) // the sequence number of the previous valid group; 0 before the first
-	// Two groups can be in flight together, and a crash can then leave only the second. afterGap is such a second group,
-	// whose predecessor is absent. The predecessor is corrupt if another group follows, and may be torn otherwise. The
-	// decision therefore waits for the next iteration, or for the end of the loop.
+	// afterGap is a concurrent group whose predecessor is absent, like group 9 in the example. Whether the predecessor is
+	// corrupt depends on what follows, so the decision waits for the next iteration, or for the end of the loop.
 	var afterGap *parsedGroup
 	countGapAsCorrupt := func() { // the remains of the absent group are in the bytes before afterGap
 		s.Missing++
@@ -204,9 +215,7 @@ func (s *Scanned) collectEntries(files []scannedFile, newerFileBegun bool) (err 
 	for i := range files {
 		for k := range files[i].groups {
 			g := &files[i].groups[k]
-			if afterGap != nil {
-				// At most two groups are in flight, so the write of g began only after the absent group was on disk.
-				// That group is therefore corrupt, not torn.
+			if afterGap != nil { // another valid group follows it
 				countGapAsCorrupt()
 			}
 
@@ -224,22 +233,14 @@ func (s *Scanned) collectEntries(files []scannedFile, newerFileBegun bool) (err 
 			}
 			if missing > 0 {
 				s.Missing += missing
-				// Salvage the missing groups. If g is the first valid group of its file, they may begin at the end of the
-				// previous file.
-				salvaged := uint64(0) // the number of groups whose entries were all found
+				var previousFile *scannedFile
 				if k == 0 && i > 0 {
-					salvaged, _ = s.salvage(files[i-1].afterLastGroup, files[i-1].groups[0].incarnation, noneTorn)
+					previousFile = &files[i-1]
 				}
-				// If g's predecessor was still in flight when g got its position, the predecessor may be torn.
-				tornSequence := uint64(noneTorn)
-				if g.concurrent {
-					tornSequence = g.sequence - 1
-				}
-				salvagedHere, rest := s.salvage(g.invalidBefore, g.incarnation, tornSequence)
+				salvaged, rest := s.salvageBefore(g, previousFile)
 				// Before the first valid group, the number of missing groups is unknown, so any bytes left may be one.
 				mayMissMore := prevSequence == 0 && len(rest) > 0
-				foundTooFew := salvaged+salvagedHere < missing
-				s.Unattributed = s.Unattributed || foundTooFew || mayMissMore
+				s.Unattributed = s.Unattributed || salvaged < missing || mayMissMore
 			}
 
 			// Add g itself.
@@ -264,6 +265,22 @@ func (s *Scanned) collectEntries(files []scannedFile, newerFileBegun bool) (err 
 		s.salvageLast(files[n-1].afterLastGroup, files[n-1].groups[0].incarnation)
 	}
 	return nil
+}
+
+// salvageBefore salvages the groups that are missing before g. If g is the first valid group of its file, they may begin at the
+// end of previousFile, which is nil otherwise or if no file precedes. salvageBefore returns the number of groups whose entries
+// were all found, and the rest of g.invalidBefore.
+func (s *Scanned) salvageBefore(g *parsedGroup, previousFile *scannedFile) (salvaged uint64, rest []byte) {
+	const noneTorn = 0 // tells salvage that all the groups were written completely
+	if previousFile != nil {
+		salvaged, _ = s.salvage(previousFile.afterLastGroup, previousFile.groups[0].incarnation, noneTorn)
+	}
+	tornSequence := uint64(noneTorn)
+	if g.concurrent { // g's predecessor was in flight with g, and may be torn
+		tornSequence = g.sequence - 1
+	}
+	salvagedHere, rest := s.salvage(g.invalidBefore, g.incarnation, tornSequence)
+	return salvaged + salvagedHere, rest
 }
 
 // recoverFault turns a fault on a mapped file into an error. An unreadable file is never skipped, because it may hold the

@@ -34,12 +34,17 @@ type Budget struct {
 }
 
 // Shares shrink as logs are added, and the older logs keep their active producers. The total can thus exceed the Budget.
-// The rules get stricter as the producers of all logs reach these multiples of Budget.capacity:
+// So the rules get stricter as the producers of all logs reach the multiples of Budget.capacity below.
 //
-//   - At usedUpFactor, a log that has its share is full.
-//   - At refuseFactor, a log that has minShare producers is full.
-//   - At evictFactor, a log that has its share evicts even an active producer for a new one.
-//   - At hardFactor, so does a log that has minShare producers. A log that is being loaded evicts at once (SetBudget).
+// For example, with a capacity of 10,000 and 100 logs, a log's share is 100 producers, and minShare is 16:
+//
+//	producers of all logs   a log is full from   makeRoom evicts even an active producer from
+//	10,000 (usedUpFactor)   100 producers        -
+//	15,000 (refuseFactor)   16 producers         -
+//	20,000 (evictFactor)    16 producers         100 producers
+//	30,000 (hardFactor)     16 producers         16 producers
+//
+// A producer with an open transaction is never evicted.
 const (
 	usedUpFactor = 1
 	refuseFactor = 1.5
@@ -69,26 +74,6 @@ func (s *State) SetBudget(b *Budget) {
 			break // all remaining producers have an open transaction
 		}
 	}
-}
-
-// reportExpectedCount tells the Budget that the log has n entries in State.expectedRetries.
-func (s *State) reportExpectedCount(n int) {
-	if s.budget != nil {
-		s.budget.expectedCount.Add(int64(n - s.reportedRetries))
-	}
-	s.reportedRetries = n
-}
-
-// expectedFull reports whether State.expectedRetries, the retries that the log awaits, has no room for another entry. The limit is
-// usually maxExpected. It falls to minExpected while all logs together have at least
-// Budget.capacity/2 entries.
-func (s *State) expectedFull() bool {
-	n := len(s.expectedRetries)
-	nodeHasMany := s.budget != nil && s.budget.expectedCount.Load() >= s.budget.capacity/2
-	if nodeHasMany {
-		return n >= minExpected
-	}
-	return n >= maxExpected
 }
 
 // reportProducerCount tells the Budget that the log has n producers.
@@ -172,4 +157,26 @@ func (s *State) makeRoom(nowMs int64) {
 	if len(s.producers) >= maxProducers || s.overShare(evictFactor) || s.overMinShare(hardFactor) {
 		s.forgetOldest()
 	}
+}
+
+// The Budget also bounds expected retries. If the batch of an unknown producer fails for a transient reason, the log notes it
+// in State.expectedRetries, so that the producer's later batches cannot be appended before the retry.
+
+// reportExpectedCount tells the Budget that the log has n entries in State.expectedRetries.
+func (s *State) reportExpectedCount(n int) {
+	if s.budget != nil {
+		s.budget.expectedCount.Add(int64(n - s.reportedRetries))
+	}
+	s.reportedRetries = n
+}
+
+// expectedFull reports whether State.expectedRetries has no room for another entry. The limit is usually maxExpected. It falls
+// to minExpected while all logs together have at least Budget.capacity/2 entries.
+func (s *State) expectedFull() bool {
+	n := len(s.expectedRetries)
+	nodeHasMany := s.budget != nil && s.budget.expectedCount.Load() >= s.budget.capacity/2
+	if nodeHasMany {
+		return n >= minExpected
+	}
+	return n >= maxExpected
 }

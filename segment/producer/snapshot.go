@@ -66,7 +66,7 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	dst = be.AppendUint32(dst, uint32(len(s.producers)))
 	for p := s.byAge.First; p != nil; p = p.Next {
 		last := Entry{LastSequence: -1, LastOffset: -1, BaseOffset: -1} // stands for no batch
-		// p.batches[:p.n] are the remembered batches, oldest first.
+		// p.batches[:p.batchCount] are the remembered batches, oldest first.
 		if p.batchCount > 0 {
 			last = p.batches[p.batchCount-1]
 		}

@@ -105,22 +105,8 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (batchPos int64, fo
 			continue
 		}
 		onlyZeros = false
-		// Checking a candidate overwrites the Scanner's window, into which chunk points, so collect all plausible
-		// headers first.
-		var candidates []int64
-		for i := 0; i+batch.HeaderSize <= len(chunk); i++ {
-			if chunk[i+magicPos] != magicV2 {
-				continue
-			}
-			b := batch.Batch(chunk[i:])
-			size := int64(b.Length()) + batch.LogOverhead
-			isPlausible := size >= batch.HeaderSize && pos+int64(i)+size <= s.fileSize && b.LastOffsetDelta() >= 0
-			isInOrder := b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap
-			if isPlausible && isInOrder {
-				candidates = append(candidates, pos+int64(i))
-			}
-		}
-		step := int64(max(len(chunk)-batch.HeaderSize+1, 1)) // to the first position that the loop above has not tried
+		// Checking a candidate overwrites the Scanner's window, into which chunk points, so collect all of them first.
+		candidates := s.plausibleHeaders(chunk, pos, minOffset)
 		for _, c := range candidates {
 			b, err := s.BatchAt(c, minOffset, minEpoch, withCRC)
 			if err != nil {
@@ -130,7 +116,25 @@ func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (batchPos int64, fo
 				return c, true, false, nil
 			}
 		}
-		pos += step
+		pos += int64(max(len(chunk)-batch.HeaderSize+1, 1)) // to the first header that is not complete in this chunk
 	}
 	return 0, false, onlyZeros, nil
+}
+
+// plausibleHeaders returns the file positions of everything in chunk that looks like a complete batch header. chunk begins
+// at the file position pos. plausibleHeaders checks no CRC, and does not read the file.
+func (s *Scanner) plausibleHeaders(chunk []byte, pos, minOffset int64) (positions []int64) {
+	for i := 0; i+batch.HeaderSize <= len(chunk); i++ {
+		if chunk[i+magicPos] != magicV2 {
+			continue
+		}
+		b := batch.Batch(chunk[i:])
+		size := int64(b.Length()) + batch.LogOverhead
+		isPlausible := size >= batch.HeaderSize && pos+int64(i)+size <= s.fileSize && b.LastOffsetDelta() >= 0
+		isInOrder := b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap
+		if isPlausible && isInOrder {
+			positions = append(positions, pos+int64(i))
+		}
+	}
+	return positions
 }

@@ -36,38 +36,33 @@ const (
 )
 
 // Diagnose examines the invalid bytes at pos, where a batch with the given base offset was expected. For FlippedBit,
-// nextOffset is the offset after that batch.
+// nextOffset is the offset after that batch. It asks three questions in order:
+//
+//  1. Is this the header of the expected batch, apart from at most one bit? If not, the cause is Torn.
+//  2. Are the bytes that the CRC covers intact? Then the fault is in a field before them (base offset, length, leader epoch
+//     or magic), and the cause is FlippedBit.
+//  3. What has happened to the bytes that the CRC covers? A sector of zeros means Torn, a single wrong bit FlippedBit, and
+//     anything else Changed (diagnoseContent).
 func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, nextOffset int64, err error) {
 	h, err := s.Bytes(pos, batch.HeaderSize)
 	if err != nil || len(h) < batch.HeaderSize || AllZero(h) {
 		return Torn, 0, err
 	}
 	header := batch.Batch(bytes.Clone(h))
-	// The correct base offset and magic byte are known. If the header differs from them in more than one bit, these bytes do
-	// not count as the expected batch.
+	// Question 1. The base offset and the magic byte are the fields whose correct values are known.
 	wrongBits := bits.OnesCount64(uint64(header.BaseOffset()^baseOffset)) + bits.OnesCount8(uint8(header.Magic())^magicV2)
 	if wrongBits > 1 || firstSectorMayBeUnwritten(header, pos, baseOffset) {
 		return Torn, 0, nil
 	}
 
-	// Look for a flipped bit in the fields that the CRC does not cover: base offset, length, leader epoch and magic. If the
-	// bit is in the length, the CRC matches once that bit is flipped back, so try each of its 32 bits. If it is in another
-	// field, the CRC matches with the length as it is, so try that last.
+	// Question 2.
 	length := uint32(header.Length())
-	for bit := range 33 {
-		flip := uint32(1) << bit // 0 in the last round, because the bit is shifted out
-		size := int64(length^flip) + batch.LogOverhead
-		if !s.isDiagnosableSize(pos, size) {
-			continue
-		}
-		valid, err := s.CheckCRC(pos, size)
-		if err != nil || valid { // with an error, the other results mean nothing
-			return FlippedBit, baseOffset + int64(header.LastOffsetDelta()) + 1, err
-		}
+	intact, err := s.crcMatchesNearLength(pos, length)
+	if err != nil || intact { // with an error, the other results mean nothing
+		return FlippedBit, baseOffset + int64(header.LastOffsetDelta()) + 1, err
 	}
 
-	// The CRC does not match, so there is a fault in the bytes that it covers. If the base offset, the magic or the length
-	// is wrong as well, the batch counts as torn.
+	// Question 3. If the base offset, the magic or the length is wrong as well as the content, the batch counts as torn.
 	size := int64(length) + batch.LogOverhead
 	if wrongBits > 0 || !s.isDiagnosableSize(pos, size) {
 		return Torn, 0, nil
@@ -78,6 +73,22 @@ func (s *Scanner) Diagnose(pos, baseOffset int64) (cause Cause, nextOffset int64
 	}
 	cause, nextOffset = diagnoseContent(bytes.Clone(b), pos)
 	return cause, nextOffset, nil
+}
+
+// crcMatchesNearLength reports whether the batch at pos matches its CRC, either with one of the 32 bits of length flipped or
+// with length as it is. The length decides which bytes are summed, so a flipped bit in it makes intact content fail the CRC.
+func (s *Scanner) crcMatchesNearLength(pos int64, length uint32) (bool, error) {
+	for bit := range 33 {
+		flip := uint32(1) << bit // 0 in the last round, because the bit is shifted out
+		size := int64(length^flip) + batch.LogOverhead
+		if !s.isDiagnosableSize(pos, size) {
+			continue
+		}
+		if valid, err := s.CheckCRC(pos, size); err != nil || valid {
+			return valid, err
+		}
+	}
+	return false, nil
 }
 
 // isDiagnosableSize reports whether a batch at pos can have the given size, and is small enough for Diagnose to read.

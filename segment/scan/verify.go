@@ -53,6 +53,15 @@ type Verifier struct {
 func (v *Verifier) pace(n int64) bool { return v.Pace == nil || v.Pace(n) }
 
 // Run verifies the segment. It returns an error only if the file cannot be read to its end.
+//
+// Run goes from batch to batch. A valid batch has a correct CRC, and begins at or after the offset at which the previous one
+// ends. Outside the Known ranges, each position is one of three cases:
+//
+//  1. The batch is valid.
+//  2. The batch only seems invalid, because the previous one has a corrupt base offset. The CRC does not cover that field, and
+//     too high a value looks like a gap left by compaction. Suppose that a batch has offsets 10-19, and a flipped bit makes
+//     them 74-83. The intact next batch begins at 20, which is below 84. Run then reports the previous batch as corrupt.
+//  3. The batch is corrupt. A corrupt range extends from it to the next valid batch.
 func (v *Verifier) Run() error {
 	v.Scanner.SkipUnreadableBlocks(v.pace)
 	pos := int64(0)           // the position of the next batch
@@ -69,18 +78,11 @@ func (v *Verifier) Run() error {
 			pos, minOffset = v.Known[i].To, v.Known[i].ToOffset
 			continue
 		}
-		b, err := v.validBatch(pos, minOffset)
-		if err == nil && b == nil {
-			v.Scanner.Invalidate() // drop the buffered bytes, so that they are read once more before they count as corrupt
-			b, err = v.validBatch(pos, minOffset)
-		}
+		b, err := v.validBatchWithRetry(pos, minOffset)
 		if err != nil {
 			return err
 		}
-		// If the previous batch followed a gap in the offsets, the fault may be there. Compaction leaves gaps, but so does a
-		// corrupt base offset. Suppose that a batch has offsets 10-19, and a flipped bit makes them 74-83. minOffset is then
-		// 84, and the intact batch at pos, which begins at 20, seems invalid. In that case, report the previous batch as
-		// corrupt, and try pos again with a minOffset of 20.
+		// Case 2: blame the previous batch, and try pos again.
 		prevFollowedGap := prev.base > prev.minOffset
 		if b == nil && prevFollowedGap {
 			base, misplaced, err := v.previousMisplaced(pos, prev.minOffset, minOffset)
@@ -94,8 +96,7 @@ func (v *Verifier) Run() error {
 				continue
 			}
 		}
-		// Advance past the valid batch, or past the corrupt range that begins here. From here on, prev describes that batch
-		// or range.
+		// Cases 1 and 3: advance past the valid batch or the corrupt range, which becomes prev.
 		prev.pos, prev.minOffset = pos, minOffset
 		prev.base = minOffset
 		if b != nil {
@@ -117,6 +118,16 @@ func (v *Verifier) Run() error {
 		}
 	}
 	return nil
+}
+
+// validBatchWithRetry is validBatch, but reads the bytes once more before they count as corrupt.
+func (v *Verifier) validBatchWithRetry(pos, minOffset int64) (batch.Batch, error) {
+	b, err := v.validBatch(pos, minOffset)
+	if err == nil && b == nil {
+		v.Scanner.Invalidate() // drops the buffered bytes
+		return v.validBatch(pos, minOffset)
+	}
+	return b, err
 }
 
 // validBatch returns the valid batch at pos, or nil if there is none.

@@ -7,9 +7,17 @@ import (
 	"time"
 )
 
-// A slab is a buffer of appended batches, and a chunk is one memory mapping that is carved into slabs. A slab is parked when its
-// log has handed it to the pool, which keeps it readable until the memory is needed. Recycling a slab advances its generation,
-// by which readers detect that their pointer to it is stale. See the package documentation.
+// A slab is a buffer of appended batches, and a chunk is one memory mapping that is carved into slabs. Each log dir has a Pool
+// of chunks, with a memory budget. A log that has finished with a slab parks it: the log's reference passes to the pool, and
+// the slab stays readable. The cache keeps such slabs readable for longer, for consumers that are behind:
+//
+//  1. When the pool needs room, or a slab has been parked for long, moveToCache hands the slab's whole chunk to the cache.
+//     Nothing is copied. The slabs lose their references, and readers are from then on counted on the chunk (read.go).
+//  2. If a log truncates or deletes the data of a cached slab, drop makes that slab unreadable.
+//  3. takeFirst removes the chunk, either for a pool to reuse its memory (takeSurplus) or to unmap it (trim).
+//
+// A reader has a pointer to a slab, and the slab's generation at the time of the write. The data is readable while the generation
+// is unchanged. Step 1 therefore keeps the generation, and steps 2 and 3 advance it, which is called recycling the slab.
 
 const (
 	// cacheTimeout is how long data stays in the cache if its memory is not needed earlier.
@@ -43,7 +51,7 @@ func (c *Cache) enabled() bool { return c.lendableBytes > 0 }
 func (c *Cache) sizeBytes() int64 { return int64(c.chunks.Len()) * ChunkSize }
 
 // cacheEntry is the state of a chunk that is or was in the cache. Cache.mu guards it. Once a chunk has entered the cache,
-// Cache.mu also guards chunk.used, the number of its slabs that hold data.
+// Cache.mu also guards chunk.usedSlabs, the number of its slabs that hold data.
 type cacheEntry struct {
 	expiresAt time.Time        // when trim removes the chunk
 	element   *stdlist.Element // in Cache.chunks; nil once the chunk has left the cache
@@ -82,7 +90,7 @@ func (p *Pool) moveToCache(ch *chunk) bool {
 	return true
 }
 
-// tryDropPoolRef drops the pool's reference if it is the only one, and reports whether it did. Unlike evict it keeps the
+// tryDropPoolRef drops the pool's reference if it is the only one, and reports whether it did. It keeps the
 // generation, so that readers look for the slab in the cache. pool.mu must be held.
 func (s *Slab) tryDropPoolRef() bool {
 	v := s.state.Load() // generation<<32 | references

@@ -99,8 +99,8 @@ func (p *Pool) GetUrgent(c Class) *Slab {
 	return p.get(kindOf(c, false /* cacheable */), p.maxMappedBytes+urgentBytes)
 }
 
-// get allocates a slab while keeping at most limit bytes mapped. It tries the five steps that the package comment lists,
-// and starts over whenever a step has made memory available.
+// get allocates a slab while keeping at most limit bytes mapped. It tries five steps in order, and starts over whenever
+// a step has made memory available.
 func (p *Pool) get(k kind, limit int64) *Slab {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,19 +108,23 @@ func (p *Pool) get(k kind, limit int64) *Slab {
 		return nil
 	}
 	for {
+		// 1. Use a free slab.
 		if s := p.free[k].First; s != nil {
 			return p.take(s)
 		}
+		// 2. Map a chunk within the budget.
 		if p.mappedBytes+ChunkSize <= p.budget && p.mapChunk(k) {
 			continue
 		}
+		// 3. Evict parked slabs, move a chunk to the cache, or reuse an empty chunk.
 		if p.reclaim(k) {
 			continue
 		}
+		// 4. Use a free slab of another kind.
 		if s := p.freeSlabOfOtherKind(k); s != nil {
 			return p.take(s)
 		}
-		// Nothing is free or can be evicted. Have further reads use the files (HeldByReaders), and exceed the budget.
+		// 5. Exceed the budget, since nothing is free or can be evicted. Have further reads use the files (HeldByReaders).
 		p.heldByReaders.Store(true)
 		if p.mappedBytes+ChunkSize <= limit && p.mapChunk(k) {
 			continue
@@ -212,7 +216,12 @@ func (p *Pool) reclaim(k kind) bool {
 //     that chunk. Evicting the slab would keep its data out of the cache.
 //
 // The chunk of a skipped slab can usually move when eviction next reaches the slab. But an idle log may own its slab for
-// much longer, so a slab may be skipped repeatedly.
+// much longer, so a slab may be skipped repeatedly. Two conditions keep a scan from skipping the same slabs forever. If either
+// fails, a slab that was skipped before is evicted:
+//
+//   - The skipped slabs are a small part of the parked memory, so the list has other slabs to try. With 64 MiB parked, less
+//     than 16 MiB may be skipped.
+//   - The scan has met no busy slab. Otherwise all those other slabs might be busy.
 const (
 	// maxBusyPerScan is the number of busy slabs after which one scan gives up.
 	maxBusyPerScan = 512

@@ -18,6 +18,14 @@ import (
 //   - The reserve is a preallocated file. To release it is to remove the file, so that important writes can use its space.
 //   - The emergency reserve is a second file, which is shortened step by step if the released space does not suffice.
 //   - The headroom is free space that producers must leave, so that the broker can copy old records and then delete them.
+//
+// A disk that fills up and recovers goes through these steps:
+//
+//  1. Allocate refuses producers, because only the headroom is left or the disk is full. Full now reports true.
+//  2. An important write, such as an offset commit, finds no space. Retry releases the reserve and repeats the write.
+//  3. While the reserve is released, only the priorities from Marker up get space, and each leaves some for the higher ones. Of
+//     the 4 MiB, Marker leaves 2 MiB, Internal leaves 1 MiB, and Metadata may take all.
+//  4. Files are deleted. The periodic call of Restore finds room and recreates the reserve, so producers may allocate again.
 
 const (
 	// ReserveFile is the name of the reserve in a log dir.

@@ -18,9 +18,29 @@ import (
 	"millrace/segment"
 )
 
-// A Fetch request is served in passes. Each partition of the fetch is an entry (fetchEntry). An entry is active if it may have
-// something to report, and idle otherwise (fetchset.go). A pass (collect) reads each active entry once, and gathers references
-// to the records in fetchOp.ranges. After a pass, step does one of three things:
+// A Fetch request (fetchOp) is served in passes. A pass reads the partitions of the fetch once. The fetch makes passes until
+// its response is due (satisfied) or its deadline has passed.
+//
+// Each partition of the fetch is an entry (fetchEntry). A pass reads only the active entries, which are those that may have
+// something to report. The others are idle (fetchset.go).
+//
+// The functions run in this order, and each calls those that are indented below it:
+//
+//	BeginFetch                 lets a large request wait for memory (the fetch budget)
+//	  beginFetch               decodes the request; an incremental fetch may then wait for its session
+//	    begin                  sets up the entries and the deadline
+//	      step                 makes a pass, and decides what follows
+//	        collect            is the pass
+//	          read             reads one entry, and turns a failure into the entry's error code
+//	            readPartition  checks the replica and the client's position
+//	              readRecords  reads as many records as fit in the response
+//
+// The functions of a pass return only errors. They leave their results in three places, which each pass overwrites:
+//   - fetchOp.ranges has references to the records of all entries.
+//   - fetchEntry.fetchResult has one entry's offsets, its error code, and its part of fetchOp.ranges.
+//   - fetchOp.collected has the totals and flags from which satisfied decides whether the response is due.
+//
+// After a pass, step does one of three things:
 //   - It responds, if the fetch is satisfied (fetchreply.go).
 //   - It parks the fetch until a partition changes or the deadline passes, and another pass follows (fetchwait.go).
 //   - It starts a cold read, if the pass would have had to wait, usually for the disk. A cold read repeats the pass on a
@@ -485,7 +505,6 @@ func (op *fetchOp) readRecords(e *fetchEntry, logEnd int64, block bool) (err err
 	default:
 		err = op.readLog(e, limit, responseEmpty, block)
 	}
-	// Handle the outcome.
 	switch {
 	case err == nil:
 		op.countRanges(e)

@@ -14,11 +14,17 @@ import (
 // This file applies a Fetch request to its fetch session (KIP-227). A full fetch lists all its partitions. An incremental
 // fetch lists only those that it adds, changes or forgets, and the session remembers the rest.
 //
-// A fetchOp has two references to its session. op.serving is the session that the fetch has exclusive use of, until
-// leaveSession. op.session is set too if the session stays open, so that the response carries its ID.
-//
-// A fetchOp embeds a pointer to a fetchSet, which has one entry for each partition (fetchset.go). op.byKey holds all
+// A fetchOp is one fetch. It works on a fetchSet, which has one entry for each partition (fetchset.go). op.byKey holds all
 // entries, and op.entries the active ones, which the fetch reads. An entry becomes active when its partition changes.
+//
+// A session serves one fetch at a time. A fetch goes through these steps:
+//
+//  1. enterSession (fetch.go), for an incremental fetch only, gets exclusive use of the session and puts it in op.serving.
+//  2. openSession points op.fetchSet to the session's entries, or to the op's own if there is no session, and applies the
+//     request to them. A full fetch may create a session here, which also goes in op.serving. If the session stays open,
+//     openSession sets op.session too, so that the response carries its ID.
+//  3. refreshEntries runs before each pass over the partitions, and chooses the entries to read.
+//  4. leaveSession gives up op.serving, even if that session has been closed in the meantime.
 
 // Special session epochs of a Fetch request (KIP-227).
 const (
@@ -37,10 +43,16 @@ func (op *fetchOp) openSession() int16 {
 		op.beginFullFetch()
 		return 0
 	}
+	return op.beginIncrementalFetch()
+}
+
+// beginIncrementalFetch checks the request against its session, and then updates the session's entries and epoch. It returns
+// a top-level error code, or 0.
+func (op *fetchOp) beginIncrementalFetch() int16 {
 	if op.hasOverlongName() { // the client falls back to a full fetch, which reports the actual error
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	sess := op.serving // set by beginFetch, if the session exists
+	sess := op.serving // set by enterSession, if the session exists
 	if sess == nil {
 		return kerr.FetchSessionIDNotFound.Code
 	}
@@ -50,6 +62,7 @@ func (op *fetchOp) openSession() int16 {
 	if sess.usesTopicIDs != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
+
 	// Add, change and forget the entries that the request names.
 	op.fetchSet = &sess.partitions
 	op.eachRequested(op.request)
@@ -63,6 +76,8 @@ func (op *fetchOp) openSession() int16 {
 		// change during this fetch counts.
 		e.hasRole = false
 	}
+
+	// Advance the epoch, and decide whether the session stays open.
 	sess.epoch = nextEpoch(sess.epoch)
 	if fits := op.s.sessions.resize(sess, size); !fits { // sess has outgrown its owner's share of the cache, and was closed
 		return kerr.FetchSessionIDNotFound.Code

@@ -15,6 +15,15 @@ import (
 // An idle entry has armed a replication.Trigger, which fires once, at the next change of the partition. That puts the
 // entry in fetchSet.changed and wakes the parked fetch, if any. The fetch then makes the entry active again.
 //
+// An incremental fetch uses the set in this order:
+//
+//  1. request and forget apply the partitions that the client has named.
+//  2. takeChanged activates the entries that have changed, and the fetch reads all active entries.
+//  3. If there is too little data, the fetch parks: deactivateIdle and watch arm the triggers, and setParked says which fetch
+//     they wake. After a wake-up the fetch continues at step 2.
+//  4. When the fetch responds, it calls deactivateIdle again. Triggers stay armed between fetches, so changed collects the
+//     partitions that the session's next fetch must read.
+//
 // Invariant: every entry is in entries, is in changed, or is idle with its trigger armed.
 type fetchSet struct {
 	byKey     map[partitionKey]*fetchEntry
@@ -123,7 +132,8 @@ func (e *fetchEntry) watch() {
 }
 
 // deactivateIdle deactivates the entries that have nothing to report. They are not read again until their partitions or
-// the session's fetchConditions change. The fetch must have read all active entries before this call.
+// the session's fetchConditions, such as the metadata version, change. The fetch must have read all active entries before this
+// call. op.entries is fetchSet.entries, because fetchOp embeds the set.
 func (op *fetchOp) deactivateIdle() {
 	op.entries = slices.DeleteFunc(op.entries, func(e *fetchEntry) bool {
 		if op.staysActive(e) {

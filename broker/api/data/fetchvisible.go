@@ -21,6 +21,15 @@ import (
 // and therefore runs off the event loop. A long run of hidden records must not occupy the broker, so each pass (one read of
 // all partitions of the fetch) scans a limited number of bytes, and a fetch makes a limited number of passes.
 //
+// For each such partition, a pass calls these functions in order:
+//
+//  1. lookupHiding finds the partition, and the rules that say which records are hidden.
+//  2. skipDeleted raises the fetch offset past the records that a queue has deleted.
+//  3. readVisible handles the cases that need no scan, and leaves the others to scanEntry.
+//
+// After a pass that may block, endScanPass decides whether another follows. If only hidden records remain in a partition,
+// noteHiddenEnd records that, and the response moves the client's position past them (fetchempty.go).
+//
 // An entry (fetchEntry) is one partition of the fetch. Four types hold the state, and differ in what they cover:
 //
 //	fetchHiding  fetchOp.hiding        all entries, during the whole fetch
@@ -156,6 +165,14 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 	case !block:
 		return segment.ErrWouldBlock
 	}
+	return op.scanEntry(e, source, end, limit, minOne)
+}
+
+// scanEntry scans source from the entry's fetch offset toward the offset end, as far as the budget of the pass allows. It appends
+// the visible records to op.ranges, and notes in op.scanned and e.search why the scan has stopped. limit and minOne are as in
+// readVisible. scanEntry blocks.
+func (op *fetchOp) scanEntry(e *fetchEntry, source readfilter.Source, end int64, limit int, minOne bool) error {
+	offset := e.fetch.fetchOffset
 	conn := op.r.Conn
 	if op.s.copyBudget.Room(conn) <= 0 {
 		// The connection has no memory left for the batches that a scan copies. Another pass would not help, so the entry

@@ -213,25 +213,9 @@ func (op *produceOp) appendAll() bool {
 func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePartition, slot int) bool {
 	res := &op.results[slot]
 	*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
-	// Find the partition, and check that the client may write to it. A refusal of the whole request takes precedence.
-	t, p, err := op.lookupAuthorized(requested, in.Index)
-	if op.refusal != nil {
-		err = op.refusal
-	}
-	if err == kerr.InvalidProducerIDMapping { // op.refusal has this error from checkTransactional
-		res.message = "the transactional batches of one request must have the same producer ID and epoch"
-	}
+	t, p, err := op.findTarget(requested, in.Index, res)
 	if err == replica.ErrOpening {
-		// The broker is about to open the partition or to lead it, so wait for that. If the batch were refused, the
-		// producer's next batch could be appended before the retry of this one.
-		if !op.mayBlock {
-			return false
-		}
-		t, p, err = op.awaitOpen(requested, in.Index)
-	}
-	// A view is a read-only topic that shows the records of another. It has no partitions of its own, so the lookup fails.
-	if err == replica.ErrUnknownPartition && t.Config().ViewSource != "" {
-		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
+		return false
 	}
 	if err == nil {
 		err = op.checkWritable(t)
@@ -244,12 +228,41 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	} else if !op.checkAndAppend(t, p, in, slot) {
 		return false
 	}
-
-	if res.err == 0 {
-		return true
+	if res.err != 0 {
+		op.noteRefused(t, p, requested, in, res)
 	}
+	return true
+}
 
-	// The batch was refused. If it is out of order only because the producer's previous batch got a transient error,
+// findTarget returns the partition to append to, or the error for the client, for which it may set res.message. It waits for a
+// partition that is being opened. If the op may not block, it returns replica.ErrOpening instead.
+func (op *produceOp) findTarget(
+	requested *wire.ProduceTopic, index int32, res *produceResult,
+) (*replica.Topic, *replication.Partition, error) {
+	t, p, err := op.lookupAuthorized(requested, index)
+	if op.refusal != nil { // a refusal of the whole request takes precedence
+		err = op.refusal
+	}
+	if err == kerr.InvalidProducerIDMapping { // op.refusal has this error from checkTransactional
+		res.message = "the transactional batches of one request must have the same producer ID and epoch"
+	}
+	if err == replica.ErrOpening && op.mayBlock {
+		// The broker is about to open the partition or to lead it, so wait for that. If the batch were refused, the
+		// producer's next batch could be appended before the retry of this one.
+		t, p, err = op.awaitOpen(requested, index)
+	}
+	// A view is a read-only topic that shows the records of another. It has no partitions of its own, so the lookup fails.
+	if err == replica.ErrUnknownPartition && t.Config().ViewSource != "" {
+		err, res.message = kerr.InvalidTopicException, "the topic is a read-only view; produce to its source"
+	}
+	return t, p, err
+}
+
+// noteRefused counts and logs a refused batch, and prepares for the producer's retry. t and p may be nil.
+func (op *produceOp) noteRefused(
+	t *replica.Topic, p *replication.Partition, requested *wire.ProduceTopic, in *wire.ProducePartition, res *produceResult,
+) {
+	// If the batch is out of order only because the producer's previous batch got a transient error,
 	// refusals.recordOrRewrite replaces the error code with that transient error, which the producer retries.
 	if p != nil {
 		op.s.refusals.recordOrRewrite(p.ID(), in.Records, res)
@@ -262,7 +275,6 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	if p != nil && mayAcceptSoon {
 		expectFirstBatch(p, in.Records)
 	}
-	return true
 }
 
 // expectFirstBatch keeps a new producer's batches in order after b was refused for a transient reason. b has not been
@@ -286,6 +298,10 @@ func expectFirstBatch(p *replication.Partition, b batch.Batch) {
 // lookup finds a partition that this broker leads, in the topic that lookupAuthorized has stored in op.current. It
 // returns replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil
 // despite an error.
+//
+// There are two sources. The replica manager (opts.Replicas) has the partitions that are open on this broker. The metadata
+// image has the controller's decisions, and is published before the manager applies it. A client can therefore know of a
+// new partition or leader before the manager does.
 func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Partition, err error) {
 	t = op.current.topic
 	if t == nil {
@@ -296,8 +312,7 @@ func (op *produceOp) lookup(index int32) (t *replica.Topic, p *replication.Parti
 	if err == nil && p.IsLeader() {
 		return t, p, nil
 	}
-	// According to the replica manager, this broker does not lead the partition. But a metadata image is published before
-	// the manager applies it, so the client may know more than the manager. If the image has the partition, it decides.
+	// According to the manager, this broker does not lead the partition. If the image has the partition, the image decides.
 	im := op.s.opts.Metadata.Image()
 	if listed := op.partitionIn(im, op.current.requested, index); listed != nil {
 		unknownToManager := t == nil || err == replica.ErrUnknownPartition

@@ -17,13 +17,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Produce request can wait for a partition to be opened, for a log to accept appends, for write buffers, and for its
-// acknowledgement. A wait that times out gives REQUEST_TIMED_OUT for that partition. The limit is the request's timeout_ms,
-// adjusted by minWait and maxWriteBufferWait.
+// A Produce request can wait for four things. A wait that times out gives REQUEST_TIMED_OUT for that partition. Each wait
+// normally times out at the request's deadline, timeout_ms after its arrival, but with these bounds:
 //
-// A waiting request holds request memory, which all log dirs share. The requests for one stalled log dir, whose disk completes
-// no writes, could take all of that memory. Those requests are therefore timed out early when request memory runs short
-// (mustTimeOutEarly).
+//	the wait for               is in          and times out
+//	a partition to be opened   awaitOpen      at least minWait after the arrival
+//	write buffers              awaitLog       between minWait and maxWriteBufferWait after the arrival
+//	a log to accept appends    awaitLog       at least minWait after the wait began, unless the log dir is stalled
+//	the acknowledgement        ackWaits.scan  at least minWait after the wait began, unless the log dir is stalled
+//
+// A log dir is stalled if its disk completes no writes. A waiting request holds request memory, which all log dirs share, so the
+// requests for one stalled log dir could take all of it. When request memory runs short, their waits therefore end before the
+// deadline (mustTimeOutEarly). So does the wait for a partition to be opened, once the request is minWait old.
 //
 // A slot is the index of a partition within the request, and of its outcome in produceOp.results.
 const (
@@ -97,7 +102,8 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 }
 
 // awaitLog waits until an append that failed with err is worth retrying. It returns false if the batch, which has been
-// waiting since began, has timed out.
+// waiting since began, has timed out. err is segment.ErrBusy if the write buffers are full, and segment.ErrWouldBlock if the
+// log accepts no appends for now, as during a truncation.
 func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Time) bool {
 	for {
 		dir := p.Log().Dir()
@@ -117,7 +123,8 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 			left = max(left, minWait-time.Since(op.r.Arrived))
 			left = min(left, maxWriteBufferWait-time.Since(op.r.Arrived))
 		} else if dir != op.timedOutDir && !dir.Stalled() {
-			// The dir works, and no earlier batch of the request has just timed out in it. The batch gets at least minWait.
+			// The batch gets at least minWait, unless the request's last append to time out was in the same dir. Without that
+			// exception, a request with 100 blocked partitions in one dir would wait 100 times minWait.
 			left = max(left, minWait-time.Since(began))
 		}
 		if left <= 0 {

@@ -21,6 +21,10 @@ import (
 // the coordinator is asked, and revokes the guard when a marker may have ended the transaction. An append with a revoked
 // guard fails with segment.ErrUnverified.
 //
+// For each transactional batch, appendInTxn gets a guard from guardFor, and appends with it. The first batch that needs a
+// verification makes guardFor call verify, which asks about the later batches of the request too. Their answers wait in
+// produceOp.verifications, so a request usually waits for the coordinator at most once.
+//
 // The slot of a batch is its position among all partitions of the request. It indexes produceOp.results and
 // produceOp.verifications.
 
@@ -163,14 +167,9 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 		op.verifications[slot] = verification{log: p.Log(), guard: guard, errorCode: kerr.CoordinatorNotAvailable.Code}
 		tp := meta.TopicPartition{Topic: p.Topic, Partition: p.Index}
 		slots[tp] = append(slots[tp], slot)
-		if len(slots[tp]) > 1 { // the partition is already in txn
-			return
+		if len(slots[tp]) == 1 {
+			appendTxnPartition(&txn, tp)
 		}
-		if n := len(txn.Topics); n == 0 || txn.Topics[n-1].Topic != p.Topic {
-			txn.Topics = append(txn.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic})
-		}
-		last := &txn.Topics[len(txn.Topics)-1]
-		last.Partitions = append(last.Partitions, p.Index)
 	}
 	add(p, guard, firstSlot)
 	op.eachPartition(func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition) {
@@ -188,19 +187,37 @@ func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b ba
 			add(p, guard, slot)
 		}
 	})
-	// Ask the coordinator, and give its answer for each partition to all slots of that partition.
-	for _, rt := range op.s.addToTransaction(txn).Topics {
+	resp := op.s.addToTransaction(txn)
+	op.storeVerificationCodes(resp, slots)
+	op.abandonUnconfirmedGuards(txn.ProducerID, slots)
+}
+
+// appendTxnPartition adds tp to the coordinator's request. Consecutive partitions of a topic share one entry of txn.Topics.
+func appendTxnPartition(txn *kmsg.AddPartitionsToTxnRequestTransaction, tp meta.TopicPartition) {
+	if n := len(txn.Topics); n == 0 || txn.Topics[n-1].Topic != tp.Topic {
+		txn.Topics = append(txn.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: tp.Topic})
+	}
+	last := &txn.Topics[len(txn.Topics)-1]
+	last.Partitions = append(last.Partitions, tp.Partition)
+}
+
+// storeVerificationCodes gives the coordinator's answer for each partition to all slots of that partition.
+func (op *produceOp) storeVerificationCodes(resp kmsg.AddPartitionsToTxnResponseTransaction, slots map[meta.TopicPartition][]int) {
+	for _, rt := range resp.Topics {
 		for _, rp := range rt.Partitions {
 			for _, slot := range slots[meta.TopicPartition{Topic: rt.Topic, Partition: rp.Partition}] {
 				op.verifications[slot].errorCode = rp.ErrorCode
 			}
 		}
 	}
-	// Free the guards that were not confirmed. No marker will come to free them.
+}
+
+// abandonUnconfirmedGuards frees the guards of the slots that the coordinator has not confirmed. No marker will come to free them.
+func (op *produceOp) abandonUnconfirmedGuards(producerID int64, slots map[meta.TopicPartition][]int) {
 	for _, partitionSlots := range slots {
 		for _, slot := range partitionSlots {
 			if v := op.verifications[slot]; v.errorCode != 0 {
-				v.log.AbandonVerification(txn.ProducerID, v.guard)
+				v.log.AbandonVerification(producerID, v.guard)
 			}
 		}
 	}

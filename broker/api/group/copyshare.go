@@ -28,6 +28,13 @@ import (
 //
 // A failback turns a local topic into a mirrored one again, and truncates its log at an offset called the cut. A Copy with
 // the action RewindPosition, a rewind, then moves the start offset back to the cut or below.
+//
+// copyStartOffsets applies a Copy in four steps. The shard is unlocked while a step waits for the share coordinators or the log.
+//
+//  1. fetchStartOffsets asks the share coordinators for the present start offsets.
+//  2. planStartOffsets calls decideStartOffset for each partition.
+//  3. applyStartOffsets has the share coordinators replace the states.
+//  4. setStartMarks sets the new marks. The group's record is written, and the mirror gets its reply.
 
 // startMark records how the start offset of a share partition in a mirrored topic was last set. If the present start offset differs
 // from the mark, local consumers have moved it. The zero value stands for state from before the topic was mirrored.
@@ -93,8 +100,7 @@ func (g *shareGroup) markLocal(t *topicCalls) {
 }
 
 // copyStartOffsets applies a mirror's Copy to a share group. c is the commit that carries the Copy, and has passed checkCopy.
-// copyStartOffsets asks the share coordinators for the present start offsets, continues with applyStartOffsets, and in the end replies
-// to c.
+// Every outcome ends in a call of endCommit, which replies to c.
 func (g *shareGroup) copyStartOffsets(c *commit) {
 	// Only one operation on the share state runs at a time. While this one runs, no new member can join.
 	if g.operation != noOperation {
@@ -108,8 +114,23 @@ func (g *shareGroup) copyStartOffsets(c *commit) {
 		g.endOperation()
 		g.removeIfUnused()
 	}
+	g.fetchStartOffsets(c, func(starts map[sharestate.Key]int64, err *kerr.Error) {
+		switch {
+		case g.dead:
+			end(kerr.NotCoordinator)
+		case err != nil:
+			end(err)
+		case c.answered: // c has timed out, so only the operation remains to be ended
+			end(nil)
+		default:
+			g.applyStartOffsets(c, starts, end)
+		}
+	})
+}
 
-	// Ask, without the lock, for the start offsets of the partitions that have state. Their lag is not needed.
+// fetchStartOffsets asks the share coordinators, without the shard's lock, about the partitions of c that have state. done runs
+// under the lock, and gets their start offsets and the first error.
+func (g *shareGroup) fetchStartOffsets(c *commit, done func(starts map[sharestate.Key]int64, err *kerr.Error)) {
 	var keys []sharestate.Key
 	for _, o := range c.offsets {
 		if g.stored[o.topicID].isInitialized(o.partition) {
@@ -126,16 +147,7 @@ func (g *shareGroup) copyStartOffsets(c *commit) {
 				starts[keys[i]] = p.StartOffset
 				err = cmp.Or(err, p.Err)
 			}
-			switch {
-			case g.dead:
-				end(kerr.NotCoordinator)
-			case err != nil:
-				end(err)
-			case c.answered: // c has timed out, so only the operation remains to be ended
-				end(nil)
-			default:
-				g.applyStartOffsets(c, starts, end)
-			}
+			done(starts, err)
 		})
 	})
 }
@@ -152,19 +164,9 @@ type startChange struct {
 // offsets. end runs once, when the marks are written or the operation has failed.
 func (g *shareGroup) applyStartOffsets(c *commit, starts map[sharestate.Key]int64, end func(*kerr.Error)) {
 	topics, changes := g.planStartOffsets(c, starts)
-	// finish sets the mark of each change that has succeeded, reports the calls that have failed, and writes the marks.
 	finish := func(err *kerr.Error) {
-		for _, change := range changes {
-			t := g.stored[change.topicID]
-			if err != nil || t == nil {
-				continue // the whole operation has failed, or the topic was deleted meanwhile
-			}
-			callFailed := change.call != nil && change.call.err != nil
-			if !callFailed {
-				t.setMark(change.partition, change.mark)
-			} else if !c.answered {
-				c.setError(change.commitOffset, change.call.err)
-			}
+		if err == nil {
+			g.setStartMarks(c, changes)
 		}
 		g.endWhenStored(err, end)
 	}
@@ -182,7 +184,7 @@ func (g *shareGroup) applyStartOffsets(c *commit, starts map[sharestate.Key]int6
 		g.setAssignmentEpoch(0 /* atMs */)
 	}
 	// List the partitions as initializing, call the share coordinators, and then list those that have got their state as
-	// initialized. Before the calls, t.succeeded returns all partitions of t.
+	// initialized. Before the calls, no partition has an error.
 	for _, t := range topics {
 		g.stored.markInitializing(t.topic, t.partitionsWithoutError())
 	}
@@ -194,6 +196,23 @@ func (g *shareGroup) applyStartOffsets(c *commit, starts map[sharestate.Key]int6
 		}
 		finish(err)
 	})
+}
+
+// setStartMarks sets, in memory, the mark of each change that has succeeded. It reports the calls that have failed in the
+// response of c.
+func (g *shareGroup) setStartMarks(c *commit, changes []startChange) {
+	for _, change := range changes {
+		t := g.stored[change.topicID]
+		if t == nil {
+			continue // the topic was deleted meanwhile
+		}
+		callFailed := change.call != nil && change.call.err != nil
+		if !callFailed {
+			t.setMark(change.partition, change.mark)
+		} else if !c.answered {
+			c.setError(change.commitOffset, change.call.err)
+		}
+	}
 }
 
 // planStartOffsets decides what happens to each partition of c. It returns the calls to the share coordinators by topic, and all
@@ -272,14 +291,16 @@ func (g *shareGroup) decideStartOffset(
 	case markIsNewer && local.Equals(wanted): // a later read of the source has stored the same offset
 		return startMark{}, false, nil
 	case local.Copied && !local.YieldsTo(wanted):
-		// The wanted offset is below the mirror's mark only because the mirror has capped it at the end of the local log.
+		// The wanted offset is below the mirror's mark, but is Capped: the source's position is higher, and the mirror has
+		// lowered it because the local log does not reach that far yet. That is no evidence of a reset on the source.
 		return startMark{}, false, nil
 	case markIsNewer: // the request is out of date, and differs from what is stored
 		return startMark{}, false, kerr.UnstableOffsetCommit
 	}
-	// Compare the source's position with the present start offset. If consumers have moved the start offset away from the
-	// mark, it counts as a local position, which yields only to a higher one. State from before a failback is always
-	// replaced.
+	// Compare the source's position with the present start offset. YieldsTo reports whether the source's position wins. For
+	// example, with a mark that the mirror has set to 100:
+	//   - If the start offset is still 100, it follows the source to 120, and also back to 80.
+	//   - If consumers have moved it to 110, it counts as set locally. It follows the source to 120, but not to 105.
 	local.Copied = local.Copied && local.Offset == start
 	local.Offset = start
 	followsSource := start != wanted.Offset && local.YieldsTo(wanted)

@@ -23,24 +23,13 @@ type (
 // DescribeShareGroupOffsets handles the DescribeShareGroupOffsets request (key 90, versions 0-1; the lag from version 1).
 // A partition that the group has not consumed, or that does not exist, has the start offset -1. As in Kafka, only a
 // request for all topics has to go to the group's coordinator.
+//
+// A position is a group's start offset in a partition, with its leader epoch and lag. The share coordinators store the positions.
 func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 
-	// A position is a group's start offset in a partition, with its leader epoch and lag. First build the response without
-	// positions, and collect in keys the share partitions to look up.
-	var keys []sharestate.Key
-	// indexes has the index of each key in keys. A partition that is named twice is looked up once, because a look-up takes
-	// much more memory than its entry in the response, and only the entry counts towards the request's memory limit.
-	indexes := map[sharestate.Key]int32{}
-	// A slot is an entry of the response that waits for the position of keys[index].
-	type slot struct {
-		out   *describedSharePartition
-		index int32
-		// onlyConfirmed is set if the sender is a mirror, which copies topics and offsets to another cluster. It wants an
-		// error instead of a position that may be too high; see predatesUncleanElection.
-		onlyConfirmed bool
-	}
-	var slots []slot
+	// First build the response without positions, and collect the share partitions to look up.
+	lookups := shareLookups{indexes: map[sharestate.Key]int32{}}
 	countRepeat := wire.LimitRepeats[string]()
 	ticket := cost.TicketOf(c.Context()) // the request's memory limit
 	for _, asked := range req.Groups {
@@ -69,32 +58,60 @@ func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeS
 					continue // the topic or the partition does not exist, so the entry keeps the start offset -1
 				}
 				key := sharestate.Key{Group: asked.GroupID, TopicID: t.TopicID, Partition: p.Partition}
-				if _, repeated := indexes[key]; !repeated {
-					indexes[key] = int32(len(keys))
-					keys = append(keys, key)
-				}
-				slots = append(slots, slot{&t.Partitions[i], indexes[key], onlyConfirmed})
+				lookups.add(key, &t.Partitions[i], onlyConfirmed)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 
 	// Then ask the share coordinators for the positions, and fill in the slots.
+	keys, slots := lookups.keys, lookups.slots // the callback does not need the map
 	withLag := req.Version >= 1
 	s.opts.ShareState.Positions(keys, withLag, func(positions []sharestate.Position) {
-		for _, waiting := range slots {
-			out, p := waiting.out, positions[waiting.index]
-			if waiting.onlyConfirmed && predatesUncleanElection(s.opts.Image(), keys[waiting.index], p) {
-				p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
-			}
-			out.StartOffset, out.LeaderEpoch = p.StartOffset, p.LeaderEpoch
-			out.Lag = p.Lag
-			if p.Err != nil {
-				out.ErrorCode, out.ErrorMessage = p.Err.Code, &p.Err.Description
-			}
-		}
+		s.fillShareSlots(slots, keys, positions)
 		reply(resp)
 	})
+}
+
+// shareLookups collects the positions that one response needs. A partition that is named twice is looked up once, because a
+// look-up takes much more memory than its entry in the response, and only the entry counts towards the request's memory limit.
+type shareLookups struct {
+	keys    []sharestate.Key         // the share partitions to look up
+	indexes map[sharestate.Key]int32 // the index of each key in keys
+	slots   []shareSlot
+}
+
+// shareSlot is an entry of the response that waits for the position of shareLookups.keys[index].
+type shareSlot struct {
+	out   *describedSharePartition
+	index int32
+	// onlyConfirmed is set if the sender is a mirror, which copies topics and offsets to another cluster. It wants an
+	// error instead of a position that may be too high; see predatesUncleanElection.
+	onlyConfirmed bool
+}
+
+// add records that out needs the position of key.
+func (l *shareLookups) add(key sharestate.Key, out *describedSharePartition, onlyConfirmed bool) {
+	if _, repeated := l.indexes[key]; !repeated {
+		l.indexes[key] = int32(len(l.keys))
+		l.keys = append(l.keys, key)
+	}
+	l.slots = append(l.slots, shareSlot{out, l.indexes[key], onlyConfirmed})
+}
+
+// fillShareSlots writes the positions into the response. positions[i] is that of keys[i].
+func (s *Service) fillShareSlots(slots []shareSlot, keys []sharestate.Key, positions []sharestate.Position) {
+	for _, waiting := range slots {
+		out, p := waiting.out, positions[waiting.index]
+		if waiting.onlyConfirmed && predatesUncleanElection(s.opts.Image(), keys[waiting.index], p) {
+			p = sharestate.Position{StartOffset: sharestate.NoOffset, Lag: -1, Err: kerr.CoordinatorLoadInProgress}
+		}
+		out.StartOffset, out.LeaderEpoch = p.StartOffset, p.LeaderEpoch
+		out.Lag = p.Lag
+		if p.Err != nil {
+			out.ErrorCode, out.ErrorMessage = p.Err.Code, &p.Err.Description
+		}
+	}
 }
 
 // predatesUncleanElection reports whether p is a position in a queue that dates from before the partition's latest

@@ -9,9 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// This file has the life cycle of a member that is common to the consumer, share and streams protocols: joining, the check
-// of its epoch, its timeouts and its removal. The methods change memory and mark the records that have changed
-// (markMember), and a later flush writes those records. Everything runs under the shard's lock.
+// This file has the life cycle of a member that is common to the consumer, share and streams protocols. Each protocol embeds
+// heartbeatGroup[M] in its group, where M is its member type, and supplies what is specific to it as g.rules. The protocol
+// calls these methods:
+//
+//	admit    for a heartbeat that joins or stays: finds or adds the member, and checks its epoch
+//	advance  for each step of the member towards its target, which is the assignment that the group has computed for it
+//	leave    for a heartbeat that leaves
+//
+// A member that misses its session timeout or its rebalance timeout is removed by a timer (expel).
+//
+// A member is stored as three records: memberPart has its details and subscription, targetPart its target, and currentPart its
+// epoch and current assignment. The methods change memory and mark the records that have changed (markMember). A later flush
+// writes those records. Everything runs under the shard's lock.
 
 // heartbeatMember is what the members of all heartbeat protocols have. Each protocol embeds it in its member type.
 type heartbeatMember struct {

@@ -116,15 +116,8 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		}
 		return resp
 	}
-	// Versions 1-7 name a single group. Convert the request to the later form, in which null topics must stay null.
-	one := kmsg.NewOffsetFetchRequestGroup()
-	one.Group = req.Group
-	if req.Topics != nil {
-		one.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(req.Topics))
-	}
-	for _, t := range req.Topics {
-		one.Topics = append(one.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
-	}
+	// Versions 1-7 name a single group. Answer in the form of the later versions, and convert the result.
+	one := singleGroupRequest(req)
 	out := s.fetchGroup(req, one, refused[0])
 	if add(&out) {
 		toSingleGroupResponse(resp, out, one.Topics)
@@ -138,6 +131,20 @@ func asksForAllOffsets(req *kmsg.OffsetFetchRequest) bool {
 		return req.Topics == nil
 	}
 	return slices.ContainsFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+}
+
+// singleGroupRequest returns the group of a request of versions 1-7 in the form of the later versions. A null topic list, which
+// asks for all offsets, stays null.
+func singleGroupRequest(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+	one := kmsg.NewOffsetFetchRequestGroup()
+	one.Group = req.Group
+	if req.Topics != nil {
+		one.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(req.Topics))
+	}
+	for _, t := range req.Topics {
+		one.Topics = append(one.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return one
 }
 
 // toSingleGroupResponse fills in resp, in the form of versions 1-7, from the response for one group. Version 1 has no
@@ -185,10 +192,21 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	}
 	if req.Topics == nil {
 		out.Topics = g.allOffsets(byID, unstable)
+	} else {
+		out.Topics = s.requestedOffsets(g, req, byID, unstable)
 	}
+	// After an unclean election, an offset may lie above records that the group has not read. A mirror must not copy such
+	// an offset, and sets confirmedTag to have it hidden (AskForConfirmedOffsets).
+	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
+		g.hideUnconfirmed(s.opts.Image(), &out)
+	}
+	return out
+}
 
-	// Answer for the topics that the request names.
-	//
+// requestedOffsets returns an entry for each partition that req names. A partition that is in unstable gets
+// UNSTABLE_OFFSET_COMMIT. With byID, req names its topics by ID. g may be nil. The caller holds the lock of the group's shard.
+func (s *Service) requestedOffsets(g *group, req kmsg.OffsetFetchRequestGroup, byID bool,
+	unstable pendingOffsets) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	// Each committed offset in the response carries its metadata, so a request that repeats a partition could make the
 	// response huge. offsetsLeft is how many more committed offsets the response may have.
 	offsetsLeft := g.offsetCount() + wire.MaxRepeats
@@ -198,7 +216,7 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 	for _, t := range req.Topics {
 		name, id, topicErr := resolveTopic(s.opts.Topics, byID, t.Topic, t.TopicID)
 		if byID && topicErr != nil { // an unknown topic ID is an error, but an unknown name is not
-			out.Topics = append(out.Topics, missingOffsets(t, topicErr.Code))
+			topics = append(topics, missingOffsets(t, topicErr.Code))
 			continue
 		}
 		x := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -220,14 +238,9 @@ func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetc
 				}
 			}
 		}
-		out.Topics = append(out.Topics, x)
+		topics = append(topics, x)
 	}
-	// After an unclean election, an offset may lie above records that the group has not read. A mirror must not copy such
-	// an offset, and sets confirmedTag to have it hidden (AskForConfirmedOffsets).
-	if wire.TaggedField(&req.UnknownTags, confirmedTag) != nil {
-		g.hideUnconfirmed(s.opts.Image(), &out)
-	}
-	return out
+	return topics
 }
 
 // committed returns the committed offset of a partition. It ignores an offset committed for an earlier topic of the

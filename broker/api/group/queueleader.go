@@ -15,11 +15,19 @@ import (
 	"millrace/net/wire"
 )
 
-// This file has three requests that the leader of a partition sends to a group coordinator, and the code that serves them.
-// Each is one of Kafka's requests with the tagged field nodeTag. Two of them are for queues. A queue is a topic that deletes
-// a record once the groups in its retention.consumed.groups have consumed it.
+// This file has the requests with which the leader of a partition changes a group's position, and the code that serves them
+// on the group coordinator. Each is one of Kafka's requests with the tagged field nodeTag.
+//
+// Most are for queues. A queue is a topic that deletes a record once the groups in its retention.consumed.groups have
+// consumed it. Two requests are an OffsetCommit, which checkLeaderCommit checks:
 //
 //   - NewRaiseRequest moves a group past records of a queue that nobody can receive.
+//   - NewRewindRequest (truncation.go) moves a group back after an unclean election.
+//
+// The other two are an AlterShareGroupOffsets, which startShareGroup serves. They create share state: the position of a share
+// group (KIP-932) in one partition. A share coordinator stores that state. The group coordinator only lists the partitions
+// that have it, which are called initialized.
+//
 //   - NewStartRequest gives a share group its first position in a queue.
 //   - NewRecreateRequest replaces state that a share coordinator has lost. It applies to any topic.
 
@@ -47,9 +55,8 @@ func NewRaiseRequest(group string, topic meta.ID, partition int32, offset int64,
 	return req
 }
 
-// checkLeaderCommit replaces the usual checks for a commit from a queue's leader. The commit is either a raise
-// (NewRaiseRequest) or a rewind (NewRewindRequest), which moves a group back after an unclean election. checkLeaderCommit
-// returns the error that rejects the commit, or nil. g is nil if the group does not exist.
+// checkLeaderCommit replaces the usual checks for a raise or a rewind. It returns the error that rejects the commit, or nil.
+// g is nil if the group does not exist.
 //
 // checkLeaderCommit also completes the commit's offsets. Each inherits the metadata and the lineage of the stored offset.
 // The lineage says to which leader's log an offset refers (truncation.go). For a rewind, checkRewind may then change both.
@@ -139,7 +146,7 @@ func (s *Service) startShareGroup(req *kmsg.AlterShareGroupOffsetsRequest, field
 	})
 }
 
-// recreate serves NewRecreateRequest.
+// recreate serves NewRecreateRequest: it has the share coordinator initialize a partition that the group already lists.
 func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition, done func(*kerr.Error)) {
 	if topic == nil || !g.stored[topic.ID].isInitialized(p.Partition) {
 		done(kerr.GroupIDNotFound)
@@ -155,7 +162,8 @@ func (g *shareGroup) recreate(topic *meta.Topic, p kmsg.AlterShareGroupOffsetsRe
 	})
 }
 
-// start serves NewStartRequest.
+// start serves NewStartRequest: it has the share coordinators initialize the topic's partitions that the group does not
+// list yet, and then lists them.
 func (g *shareGroup) start(topic string, done func(*kerr.Error)) {
 	// The sender asks only for a group that the topic lists in retention.consumed.groups. If this broker's metadata does
 	// not list it, one of the two brokers is behind, so the error is one that can be retried.

@@ -25,8 +25,18 @@ import (
 // A partition is thus listed before its state is created, and until its state is deleted. A failover between the steps
 // cannot leave state that no group lists.
 //
-// One operation runs at a time. It begins by setting g.operation and ends with endOperation. Unless a comment says
-// otherwise, the methods of shareGroup here are called under the shard's lock.
+// callShareState does steps 1 and 2, for setState and for deleteState. Its callback does step 3. There are two kinds of operation:
+//
+//   - A heartbeat creates the missing state of the subscribed partitions. initializeSubscribed calls planInitialization and
+//     setState, and finishInitialization does step 3.
+//   - An administrator changes or deletes the state of an empty group. administer runs the request's function, which calls
+//     setState or deleteState. endWhenStored does step 3, unless the group itself is deleted (deleteWithState).
+//
+// One operation runs at a time. It begins by setting g.operation and ends with endOperation. An administrator's operation
+// waits for its turn in g.queuedOperations, while an initialization is left to a later heartbeat.
+//
+// Unless a comment says otherwise, the methods of shareGroup here are called under the lock of the shard, which holds the
+// groups of one partition of __consumer_offsets.
 
 // ShareState reaches the share coordinators. It is implemented by sharestate.Client.
 type ShareState interface {

@@ -139,24 +139,12 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	im := g.image()
 	owned := streams.OwnedBy(h.req) // the tasks that the member says it runs
 	firstMember := len(g.members) == 0
-
-	// Check the request, reserve its memory, and find or add the member. Nothing may refuse the heartbeat after admit.
-	if r := g.checkAgainstTopology(im, h); r != nil {
-		return r
-	}
-	// reserve gets no subscribed topics, because a streams member does not subscribe.
-	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growthBytes(m, h) })
-	if r != nil {
-		return r
-	}
-	// A member that has missed a response sends its previous epoch. admit accepts that if the callback returns true: the member
-	// runs no tasks beyond its assignment.
-	m, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
+	m, r := g.checkAndAdmit(im, h, owned)
 	if r != nil {
 		return r
 	}
 
-	// Apply the request, and update the target assignment.
+	// Apply the request, and update the target assignment. From here on, nothing may refuse the heartbeat.
 	conf := &im.GroupConfig(g.id).Streams
 	if g.topology == nil {
 		g.setTopology(h.topology)
@@ -177,23 +165,47 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 		tasks := m.Assigned().Describe()
 		h.resp.ActiveTasks, h.resp.StandbyTasks, h.resp.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
-	// The endpoint table tells the members where to send interactive queries. The table has an epoch of its own, which rises
-	// with each change, except when the first member joins and nobody has a copy yet. A member gets the table when it joins,
-	// and when its copy has another epoch.
-	endpointsChanged := g.refreshEndpoints()
-	if endpointsChanged && !firstMember {
+	g.reportEndpoints(h, firstMember)
+	h.resp.MemberEpoch = m.epoch
+	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
+	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
+	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
+	g.reportStatuses(h, m, conf, delayStatus)
+	return nil
+}
+
+// checkAndAdmit checks a heartbeat against the group, reserves its memory, and finds or adds its member. owned has the tasks
+// that the heartbeat reports.
+func (g *streamsGroup) checkAndAdmit(im *meta.Image, h *streamsHeartbeat, owned streams.Lists) (*streamsMember, *refusal) {
+	if r := g.checkAgainstTopology(im, h); r != nil {
+		return nil, r
+	}
+	// reserve gets no subscribed topics, because a streams member does not subscribe.
+	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growthBytes(m, h) })
+	if r != nil {
+		return nil, r
+	}
+	// A member that has missed a response sends its previous epoch. admit accepts that if the callback returns true: the member
+	// runs no tasks beyond its assignment.
+	return g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
+}
+
+// reportEndpoints updates the endpoint table, which tells the members where to send interactive queries. The response gets
+// the table if the member joins, or if the member's copy has another epoch.
+func (g *streamsGroup) reportEndpoints(h *streamsHeartbeat, firstMember bool) {
+	changed := g.refreshEndpoints()
+	if changed && !firstMember { // when the first member joins, nobody has a copy yet
 		g.endpoints.epoch++
 	}
 	if e := g.endpoints; e.epoch != h.req.EndpointInformationEpoch || h.epoch == joinEpoch {
 		h.resp.PartitionsByUserEndpoint = e.entries
 	}
-	h.resp.MemberEpoch = m.epoch
 	h.resp.EndpointInformationEpoch = g.endpoints.epoch
-	h.resp.HeartbeatIntervalMillis = g.heartbeatIntervalMs()
-	h.resp.TaskOffsetIntervalMillis = int32(conf.TaskOffsetInterval.Milliseconds())
-	h.resp.AcceptableRecoveryLag = conf.AcceptableRecoveryLag
-	// Report the conditions of the group. Unlike an error, a status leaves the member in the group. A status that does not
-	// apply is nil.
+}
+
+// reportStatuses adds the conditions of the group to the response. Unlike an error, a status leaves the member in the group.
+// A status that does not apply is nil.
+func (g *streamsGroup) reportStatuses(h *streamsHeartbeat, m *streamsMember, conf *config.StreamsGroup, delayStatus *streams.Status) {
 	statuses := []*streams.Status{
 		g.staleTopologyStatus(m),
 		delayStatus,
@@ -206,7 +218,6 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 			h.resp.Status = append(h.resp.Status, *status)
 		}
 	}
-	return nil
 }
 
 // checkAgainstTopology refuses a heartbeat whose topology or tasks do not fit the group's topology.

@@ -17,9 +17,12 @@ package group
 // An offset is confirmed if its log epoch is at least the UncleanEpoch. Below an unconfirmed offset, the partition's
 // leader keeps the records that the group may have skipped, and tries to move the group back to them (Rewind).
 //
-// An ordinary commit that follows an unconfirmed offset is unconfirmed too. The leader epoch in that commit proves
-// nothing, because even clients that check epochs (KIP-320) skip records when they start or reset. These commits are
-// confirmed:
+// In the example, let the election begin leader epoch 5. Offset 100 was committed in epoch 4, so its log epoch is 4, and it is
+// now unconfirmed. A commit of 120 inherits the log epoch 4, so the records from 80 on stay. Once the group has no members, the
+// leader moves it back to 80. The next commit of a member gets the log epoch 5, and deletion continues.
+//
+// The leader epoch in an ordinary commit confirms nothing, because even clients that check epochs (KIP-320) skip records when
+// they start or reset. After an unconfirmed offset, only these commits are confirmed:
 //
 //   - A checked commit. It has naming.CheckedTag, with which Millrace's own tools mark the offsets that they chose on
 //     purpose, and its leader epoch is at least the UncleanEpoch.
@@ -29,6 +32,9 @@ package group
 // A consumer also skips records if it continues from an offset beyond the log end. Such an offset gets the log epoch
 // NoLogEpoch, and so is unconfirmed even without an election. The coordinator sets NoLogEpoch at the commit (logend.go).
 // If the topic names the group only after the commit, the partition's leader sets it (Rewind.BeyondEnd).
+//
+// This file is the coordinator's side. setLineages decides the log epochs of a commit, checkRewind accepts or refuses a
+// Rewind, and hideUnconfirmed withholds unconfirmed offsets from a mirror that reads from this cluster.
 
 import (
 	"cmp"
@@ -180,13 +186,16 @@ func (g *group) previousOffset(o *commitOffset) (stored offset, exists bool) {
 	return stored, exists
 }
 
-// nextLineage returns the lineage of o, a named group's new offset in the partition p. Before the commit,
-// compareWithLogEnds has set o.placement to say whether o is beyond the log end. known is false if the lineage depends on
-// that comparison, and the comparison could not be made.
+// nextLineage returns the lineage of o, a named group's new offset in the partition p. It takes two steps:
+//
+//  1. Derive the lineage from the previous offset and the kind of commit, assuming that o is within the log.
+//  2. Set NoLogEpoch if o is beyond the log end instead. compareWithLogEnds has put that answer into o.placement.
+//
+// known is false if step 2 needs the answer, and the partition's leader has not given it.
 func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next lineage, known bool) {
 	stored, exists := g.previousOffset(o)
 
-	// Decide whether the new offset is confirmed. The comment at the top of the file lists the cases.
+	// Step 1. The comment at the top of the file explains the commits that are confirmed.
 	isMember := c.req.Generation >= 0 // a client that is not a member commits with the generation -1
 	if !isMember {
 		next.origin = fromNonMember
@@ -198,13 +207,12 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 	knownWithoutLogEnd := false
 	switch {
 	case wasConfirmed, checked, fromMirror, resumesAfterRewind:
-		// The offset is confirmed, unless the check after the switch finds it beyond the log end. Two cases do not need the
-		// log end: a confirmed offset that is committed again, and a mirror's commit, whose offsets are always in the log.
-		unchanged := stored.offset == o.offset.offset && wasConfirmed
-		knownWithoutLogEnd = unchanged || fromMirror
-		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch)
+		next.logEpoch = max(stored.logEpoch, p.LeaderEpoch) // confirmed
+		repeatsConfirmed := stored.offset == o.offset.offset && wasConfirmed
+		knownWithoutLogEnd = repeatsConfirmed || fromMirror // a mirror's offsets are always within the log
 	case !exists:
-		// This is the group's first offset. The partition has had an unclean election, or wasConfirmed would be true.
+		// The group's first offset keeps the log epoch 0, and is unconfirmed. This case arises only after an unclean
+		// election: with an UncleanEpoch of 0, a missing offset counts as wasConfirmed.
 		next.origin = firstAfterElection
 	default: // the offset stays unconfirmed
 		next.logEpoch = stored.logEpoch
@@ -216,6 +224,8 @@ func (g *group) nextLineage(c *commit, o *commitOffset, p *meta.Partition) (next
 			return next, true
 		}
 	}
+
+	// Step 2.
 	if o.placement == beyondLog {
 		next.logEpoch, next.rewindEpoch = NoLogEpoch, NoLogEpoch
 	}

@@ -37,6 +37,13 @@ func Share(members []Member, topics []Topic) []Assignment {
 
 // divide assigns one set of partitions, those of topics, to members. current returns the partitions of the set that a
 // member has now, and is called once for each member.
+//
+// Each partition begins with one vacancy for each member that it needs. The vacancies are divided evenly: every member gets
+// quota of them, and extras members get one more. For example:
+//
+//	members  partitions  members per partition  vacancies  quota  extras
+//	3        7           1                      7          2      1
+//	5        3           2                      6          1      1
 func (g *group) divide(members []*member, topics subscription, current func(*member) []partition) {
 	var all []partition
 	for _, topic := range topics {
@@ -47,9 +54,7 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	if len(all) == 0 || len(members) == 0 {
 		return
 	}
-	// A partition has one vacancy for each member that it still needs. It needs only one member, unless there are more
-	// members than partitions.
-	membersPerPartition := (len(members) + len(all) - 1) / len(all)
+	membersPerPartition := (len(members) + len(all) - 1) / len(all) // 1, unless there are more members than partitions
 	d := division{vacancies: make(map[partition]int, len(all)), candidates: all}
 	for _, p := range all {
 		d.vacancies[p] = membersPerPartition
@@ -58,27 +63,26 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 	for i, m := range members {
 		shares[i].current = current(m)
 	}
-	// Every member gets quota partitions. extras is the number of members that get one more.
 	total := membersPerPartition * len(all)
 	quota, extras := total/len(members), total%len(members)
 	upToQuota := quota * len(members) // enough vacancies to bring every member up to the quota
 
-	// Members keep current partitions up to the quota.
+	// 1. Members keep current partitions up to the quota.
 	for i := range shares {
 		d.keep(&shares[i], quota)
 	}
-	// If partitions have several members, the quota is 1. A member that kept a second partition now could take the vacancy
-	// that another member needs for its first. Every member therefore gets its first partition before any keeps a second.
+	// 2. If partitions have several members, the quota is 1, and every member gets its first partition now. Otherwise a member
+	// that keeps a second partition in step 3 could take the vacancy that another member needs for its first.
 	if membersPerPartition > 1 {
 		d.fill(shares, quota, upToQuota)
 	}
-	// The extra partitions go first to members that can keep a current one.
+	// 3. The extra partitions go first to members that can keep a current one.
 	for i := range shares {
 		if extras > 0 && d.keep(&shares[i], quota+1) {
 			extras--
 		}
 	}
-	// Give out the remaining vacancies: first up to the quota, and then as extra partitions.
+	// 4. Give out the remaining vacancies: first up to the quota, and then as extra partitions.
 	d.fill(shares, quota, upToQuota)
 	d.fill(shares, quota+1, extras)
 	for i, m := range members {
@@ -89,10 +93,10 @@ func (g *group) divide(members []*member, topics subscription, current func(*mem
 // memberShare is one member's part of a division. current holds the member's current partitions that keep has not tried yet.
 type memberShare struct{ current, assigned []partition }
 
-// division holds the partitions that still need members. A partition has one vacancy for each member that it still needs.
+// division holds the partitions that still need members.
 type division struct {
-	vacancies  map[partition]int
-	candidates []partition // every partition with a vacancy, and possibly some without
+	vacancies  map[partition]int // how many more members each partition needs
+	candidates []partition       // every partition with a vacancy, and possibly some without
 }
 
 // keep assigns to s those of its current partitions that have a vacancy, until s has limit partitions. It reports whether s

@@ -6,11 +6,23 @@ import (
 
 // This file has the results of a round, which is one measurement of all groups, and the arithmetic of the lag. In one partition:
 //
-//	lag in offsets = high watermark - the group's position
+//	lag in offsets = high watermark - max(log start offset, Position.Offset + Position.Finished)
 //	lag in records = lag in offsets - hidden offsets
 //
-// An offset is hidden if it holds nothing to deliver, such as a transaction marker. The round asks the partition's leader to
-// count the records to deliver, which shows how many offsets are hidden. If no count arrives, no offset counts as hidden.
+// An offset is hidden if it holds nothing to deliver to the group, such as a transaction marker. The round asks the partition's
+// leader to count the records to deliver, and the rest of the lag in offsets is hidden. Without a count, nothing is hidden.
+//
+// A share group finishes records out of order, so it has no committed offset. Its Offset stays 0 if the leader counts, and
+// all that it has finished is then hidden. Without a count, the round asks the share coordinator for Offset and Finished.
+//
+// For example, a partition has the offsets 0 to 99, of which 95 is a marker. One group has committed offset 90. A share group
+// has finished the offsets below 90, and also 92 and 93:
+//
+//	                              Offset  Finished  hidden  lag in records
+//	committing group, counted         90         0       1               9
+//	committing group, no count        90         0       0              10
+//	share group, counted               0         0      93               7
+//	share group, no count             90         2       0               8
 
 // Unknown stands for a lag or an offset that could not be determined.
 const Unknown = -1
@@ -18,11 +30,8 @@ const Unknown = -1
 // Position is how far a group has consumed one partition.
 type Position struct {
 	Partition int32
-	// Offset is where the lag in offsets begins. It depends on the kind of group:
-	//   - For a group that commits, it is the committed offset.
-	//   - For a share group, it stays 0 if the leader has counted the records. The offsets that the group has finished
-	//     are then among the hidden ones.
-	//   - For a share group without a count, it is the start offset from the share coordinator, or Unknown if no answer came.
+	// Offset is the committed offset. For a share group it is 0 or, without a count, the start offset from the share
+	// coordinator. It is Unknown if that coordinator has not answered.
 	Offset         int64
 	Finished       int64 // only for a share group without a count: the number of offsets from Offset on that it has finished
 	hidden         hidden
@@ -58,7 +67,7 @@ type Group struct {
 	// Partitions is the number of partitions of Topics.
 	Partitions int
 
-	isShareGroup bool // it is a share group
+	isShareGroup bool
 }
 
 // Topic is the lag of one group in one topic, in records.

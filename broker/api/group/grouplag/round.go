@@ -21,6 +21,11 @@ const (
 )
 
 // round is one measurement of the lag of all groups that this broker coordinates.
+//
+// A group's position is how far it has consumed a partition: its committed offset, or for a share group, the state that the share
+// coordinator keeps. The lag is the number of records from the position to the high watermark. Offsets that hold nothing to
+// deliver, such as transaction markers, are called hidden and do not count. For example, with position 90, high watermark 100
+// and two markers between them, the lag is 8.
 type round struct {
 	opts    Options
 	image   *meta.Image
@@ -48,26 +53,32 @@ func (r *round) measure(ctx context.Context) {
 	for _, g := range r.opts.Progress() {
 		r.addGroup(g)
 	}
-	// Ask the leaders for the log start offsets and the high watermarks, both at once. A view (a topic that shows the
-	// records of another) gets the offsets of its source. For any other topic, Source returns the topic itself.
+	r.readLogBounds(ctx)
+	r.subtractHidden(ctx) // asks the leaders to count the records after each position
+	// If a leader has not counted the records for a share group, the lag must be computed from the group's position. Only
+	// the share coordinator knows that position, so ask it.
+	ask(ctx, r.peeks())
+	r.sumLags()
+}
+
+// readLogBounds asks the leaders for the log start offsets and the high watermarks, both at once, and stores them in r.offsets.
+// A view (a topic that shows the records of another) gets the offsets of its source.
+func (r *round) readLogBounds(ctx context.Context) {
 	earliest := make(chan coordinator.ListedOffsets, 1)
 	go func() { earliest <- r.listOffsets(ctx, coordinator.EarliestTimestamp) }()
 	ends := r.listOffsets(ctx, coordinator.LatestTimestamp)
 	starts := <-earliest
 	for name, t := range r.offsets {
-		source := r.image.Source(r.image.Topic(name))
+		source := r.image.Source(r.image.Topic(name)) // the topic itself, unless it is a view
 		for i := range t.partitions {
 			tp := meta.TopicPartition{Topic: source.Name, Partition: int32(i)}
 			t.partitions[i].start, t.partitions[i].end = starts.Offset(tp), ends.Offset(tp) // Unknown (-1) without an answer
 		}
 	}
-	// So far each lag is a number of offsets. Ask the leaders how many records it contains. The difference is the hidden
-	// offsets, such as transaction markers, which are subtracted from the lag.
-	r.subtractHidden(ctx)
-	// If a leader has not counted the records for a share group, the lag must be computed from the group's position. Only
-	// the share coordinator knows that position, so ask it.
-	ask(ctx, r.peeks())
-	// Add up the lags by topic and by group.
+}
+
+// sumLags adds up the lags of the partitions by topic and by group.
+func (r *round) sumLags() {
 	for _, t := range r.offsets {
 		t.sumLagWithoutPositions()
 	}

@@ -25,7 +25,7 @@ type observation struct {
 	nowMs       int64
 	committed   int64 // Unknown if the group has not committed, which a share group never does
 	end, lag    int64 // the high watermark, and the lag in records
-	head        head  // what the leader has told about the first unfinished record
+	head        head  // the group's first unfinished record, as the partition's leader describes it
 	share       bool  // the group is a share group
 	hasConsumer bool  // a consumer is there to read the partition
 }
@@ -36,6 +36,8 @@ type windowStart struct{ atMs, committed, lag int64 }
 // track follows a group in one partition from round to round, to find its read rate, the trend of its lag and whether it
 // is stuck. The group is stuck once it has had a consumer and waiting records for lagtime.StuckAfter, and its position has
 // not moved. A track reads no clock: its times come from the observations.
+//
+// Each round calls observe, and then fillProgress with the same observation.
 type track struct {
 	begun                         bool        // observe has been called
 	position                      int64       // the committed offset, or the first unfinished record of a share group
@@ -70,7 +72,14 @@ func (t *track) observe(o observation) {
 		}
 		return
 	}
-	// Count the time without progress. A short absence of the consumers neither adds to it nor resets it.
+	t.countStall(o, position, recordsWaiting)
+	t.advanceWindows(now, position)
+	t.position, t.observedAtMs = position, o.nowMs
+}
+
+// countStall counts the time without progress. A short absence of the consumers neither adds to it nor resets it.
+// position is the group's position in this round, and t.position is still that of the previous round.
+func (t *track) countStall(o observation, position int64, recordsWaiting bool) {
 	switch {
 	case !recordsWaiting || position != t.position:
 		t.progressAtMs, t.stalledForMs = o.nowMs, 0
@@ -84,15 +93,17 @@ func (t *track) observe(o observation) {
 	if o.hasConsumer {
 		t.consumerSeenAtMs = o.nowMs
 	}
-	// Advance the windows.
+}
+
+// advanceWindows begins a new window at now if the current one has ended. position is as for countStall.
+func (t *track) advanceWindows(now windowStart, position int64) {
 	switch {
 	case t.position == Unknown && position != Unknown:
 		// The first commit may skip the whole partition, which must not count towards the rate.
 		t.previousWindow, t.currentWindow = now, now
-	case o.nowMs-t.currentWindow.atMs >= windowMs:
+	case now.atMs-t.currentWindow.atMs >= windowMs:
 		t.previousWindow, t.currentWindow = t.currentWindow, now
 	}
-	t.position, t.observedAtMs = position, o.nowMs
 }
 
 // fillProgress records in out whether the group is stuck, its read rate and the trend of its lag. o is the latest
@@ -113,11 +124,15 @@ func (t *track) fillProgress(o observation, behindMs int64, out *lagtime.Partiti
 	if !o.share {
 		out.Timing.ReadRate = float64(o.committed-t.previousWindow.committed) / seconds
 	}
-
-	// The rest sets the trend: either a time to catch up, or NotCatchingUp.
-	if behindMs < minBehindMs {
-		return
+	if behindMs >= minBehindMs {
+		t.fillTrend(o, seconds, out)
 	}
+}
+
+// fillTrend records in out either the time to catch up, or NotCatchingUp. out already has Stuck and the read rate. seconds is
+// the time since the start of the previous window. For example, a lag that has fallen from 900 to 600 in 60 seconds is gone
+// in another 120 seconds.
+func (t *track) fillTrend(o observation, seconds float64, out *lagtime.Partition) {
 	// A group has stalled if it has not moved in the last round and has no rate, or if it has not moved for a while.
 	stalled := t.stalledForMs > 0 && (out.Timing.ReadRate == 0 || t.stalledForMs >= minBehindMs)
 	if stalled && out.Stuck == nil {
