@@ -57,7 +57,8 @@ func askWithoutReading(t *testing.T, clients int64) {
 			}
 			runtest.Until(t, 10*time.Second, "the kernel's queues are within the limit", func() bool { return queuedOnPort(t, addr) <= limit*5/4 })
 
-			reader := dial(t, s)
+			// Any connection of the user who holds the memory may be closed, so the client that reads is another user.
+			reader := dialFrom(t, s, 2)
 			reader.ask(0, responses)
 			for i := range int32(responses) {
 				reader.want(i, numbered(i, size))
