@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -28,18 +29,43 @@ var unhashedFields = fieldSet(
 	"process.lease", "process.backlog", "process.clock", "process.links", "Config.Timeouts", "Replica.now", "backoff.pause",
 	"Controller.lastTick", "Controller.leaders", "PartitionChange.Reason", "BrokerChange.Reason", "AlterPartition.Reason",
 	// These only make the next number unique.
-	"node.starts", "node.disks", "replica.timers", "memoryLog.cuts", "Replica.subscriptions", "process.subscriptions", "Image.next",
-	"Heartbeat.NextMetadataOffset",
+	"node.starts", "node.disks", "replica.timers", "memoryLog.cuts", "Replica.lastSubscriptionNumber", "process.subscriptions",
+	"Image.next", "Heartbeat.NextMetadataOffset",
 	// These follow from other fields, except for values that are left over and have no effect.
-	"Replica.timer", "leadership.resendAt", "following.requestedLogStart",
+	"Replica.nextTickAt", "leadership.resendAt", "following.requestedLogStart",
 )
 
+// fieldSet returns a set of names of the form Type.field. It panics if a world has such a type without that field. A renamed
+// field would otherwise be hashed, and the exploration would find new states until the memory is exhausted.
 func fieldSet(names ...string) map[string]bool {
+	known := map[string]bool{}
+	collectNames(reflect.TypeFor[world](), map[reflect.Type]bool{}, known)
 	set := map[string]bool{}
 	for _, name := range names {
+		if typeName, _, _ := strings.Cut(name, "."); known[typeName] && !known[name] {
+			panic("there is no field " + name)
+		}
 		set[name] = true
 	}
 	return set
+}
+
+// collectNames adds the names of the struct types that t refers to, and the names of their fields in the form Type.field.
+func collectNames(t reflect.Type, visited map[reflect.Type]bool, names map[string]bool) {
+	if visited[t] {
+		return
+	}
+	visited[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		collectNames(t.Elem(), visited, names)
+	case reflect.Struct:
+		names[t.Name()] = true
+		for field := range t.Fields() {
+			names[t.Name()+"."+field.Name] = true
+			collectNames(field.Type, visited, names)
+		}
+	}
 }
 
 // snapshot has a copy of every object of a world. Restoring it overwrites the same objects, so the functions of the waiting events

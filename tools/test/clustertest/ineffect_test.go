@@ -131,7 +131,7 @@ func appliedByServer(b *broker.Broker, im *meta.Image) applied {
 		"telemetry.max.bytes":                       c.TelemetryMaxBytes,
 		"telemetry.max.series":                      c.TelemetryMaxSeries,
 		"schema.registry.listener":                  fieldAt(b, "features.0.service.opts.Config.Listener"),
-		"max.incremental.fetch.session.cache.slots": fieldAt(b, "data.sessions.slots"),
+		"max.incremental.fetch.session.cache.slots": fieldAt(b, "data.sessions.maxSlots"),
 		"connection.failed.authentication.delay.ms": fieldAt(b, "logins.FailureDelay"),
 	}
 }
@@ -194,7 +194,7 @@ func appliedByStorage(b *broker.Broker, im *meta.Image) applied {
 
 func appliedByCluster(b *broker.Broker, im *meta.Image) applied {
 	own, shared, balance, tokens := b.Config().Cluster, im.Config.Cluster, im.Config.Balance, im.Config.DelegationTokens()
-	node, listener := fieldAt(b, "replicas.node.opts").(replication.NodeOptions), fieldAt(b, "nodes.broker.listener").(string)
+	node, listener := fieldAt(b, "replicas.node.opts").(replication.NodeOptions), fieldAt(b, "nodeAuth.broker.listener").(string)
 	return applied{
 		"node.id":                                   node.ID,
 		"broker.id":                                 node.ID,
@@ -247,8 +247,8 @@ func appliedByCoordinators(b *broker.Broker, im *meta.Image) applied {
 	migration := chosen{"bidirectional": up && down, "upgrade": up && !down, "downgrade": down && !up, "disabled": !up && !down}
 	protocols := chosen{"classic": true, "consumer": groups.ConsumerProtocol, "streams": groups.StreamsProtocol}
 	all := applied{
-		"group.coordinator.max.bytes":           fieldAt(b, "groups.bytes.Size"),
-		"group.max.groups":                      fieldAt(b, "groups.groups.Size"),
+		"group.coordinator.max.bytes":           fieldAt(b, "groups.memoryLedger.Size"),
+		"group.max.groups":                      fieldAt(b, "groups.groupLedger.Size"),
 		"group.min.session.timeout.ms":          classic.MinSessionTimeoutMs,
 		"group.max.session.timeout.ms":          classic.MaxSessionTimeoutMs,
 		"group.max.size":                        classic.MaxSize,
@@ -297,7 +297,7 @@ func appliedBySecurity(b *broker.Broker, _ *meta.Image) applied {
 		logins = fieldAt(b, "logins.authenticators.INTERNAL.o").(sasl.Options)
 		tokens = fieldAt(b, "logins.authenticators.INTERNAL.oauth.o").(sasl.OAuthOptions)
 		for _, to := range []string{"broker", "controller"} {
-			mechanisms[to] = fieldAt(b, "nodes."+to+".credentials.Login").(interface{ Name() string }).Name()
+			mechanisms[to] = fieldAt(b, "nodeAuth."+to+".credentials.Login").(interface{ Name() string }).Name()
 		}
 	}
 	all := applied{
