@@ -3,6 +3,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import textwrap
 
 import pages
@@ -231,6 +232,17 @@ def never_found_a_second_cluster(c):
     c.admin.run("millrace consume during-playbooks --count 1")
 
 
+def resume(process):
+    """Lets a stopped process group run to its end, and returns its output."""
+    while True:
+        # nsenter stops itself when it notices that its child was stopped, which can be after the first SIGCONT.
+        os.killpg(process.pid, signal.SIGCONT)
+        try:
+            return process.communicate(timeout=1)[0]
+        except subprocess.TimeoutExpired:
+            pass
+
+
 def leave_nodes_alone_that_become_ready(c):
     """After a power cut, the nodes start by themselves while the administrator runs the playbook."""
     for node in all_nodes(c):
@@ -246,8 +258,7 @@ def leave_nodes_alone_that_become_ready(c):
     for node in c.nodes:
         node.root("systemctl start millrace")
     before = processes(c)
-    os.killpg(playbook.pid, signal.SIGCONT)
-    output, _ = playbook.communicate()
+    output = resume(playbook)
     assert playbook.returncode == 0, output
     assert restarted_since(c, before) == [False, False, False, True]
 
