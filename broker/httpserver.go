@@ -31,6 +31,8 @@ import (
 //
 // The API and the console reach the cluster through the gateway (package http/gateway). It gives a handler Kafka
 // connections that act as the HTTP caller, so that ACLs, quotas and the audit log apply as to any client.
+//
+// This file also has the checks behind the health endpoints, and the listener on which this node serves the gateways.
 
 // Web holds the constructors of the two applications on the HTTP port: the API and the web console. They reach the cluster
 // only as Kafka clients, so they are implemented outside the broker, in tools/web. Without them the port serves metrics,
@@ -117,8 +119,9 @@ func (b *Broker) serveHTTP(web Web, tlsConfig *tls.Config) error {
 		return err
 	}
 	o.Provider = provider
-	// Visitors are callers on other machines. If they can use a Kafka listener without a login, they may use the console
-	// and the API too. They need a generated password for that, which the node shows to the operator.
+	// If a Kafka listener admits other machines without a login, callers on those machines ("visitors") may also use the
+	// console and the API. The HTTP port is stricter than that listener, though: it asks visitors for a password, which
+	// the node generates and shows to the operator.
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword = rand.Text()
 	}
