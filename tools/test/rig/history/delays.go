@@ -90,7 +90,7 @@ func (h *Delays) Settle(fate Fate, ids ...int) {
 	}
 }
 
-// estimateError is how far a timestamp may be behind the test's clock. A node whose clock is wrong estimates the cluster's time
+// estimateError is how far a timestamp may be from the test's clock. A node whose clock is wrong estimates the cluster's time
 // from its heartbeats, and both accepts and releases a message by that estimate. The due time of a relative delay can be early by as much.
 const estimateError = 250 * time.Millisecond
 
@@ -110,6 +110,9 @@ func (h *Delays) Deliver(partition int32, r Record, due, released, now time.Time
 		return
 	}
 	m := &h.messages[id]
+	// The estimate can also be ahead. That excuses a delivery only if the broker's own time had reached the due time.
+	estimateIsAhead := !released.Before(due) && !now.Add(estimateError).Before(due)
+	receivedEarly := now.Before(due) && !estimateIsAhead
 	switch {
 	case m.deliveredAt == r.Offset: // the client has gone back after a change of the leader
 		return
@@ -119,7 +122,7 @@ func (h *Delays) Deliver(partition int32, r Record, due, released, now time.Time
 		found.add(AbortedRead, "message %d from offset %d is delivered at offset %d without a commit", id, m.stored, r.Offset)
 	case m.fate == Cancelled:
 		found.add(NotCancelled, "message %d from offset %d was cancelled, and is delivered at offset %d", id, m.stored, r.Offset)
-	case due.Add(estimateError).Before(m.due) || released.Add(estimateError).Before(m.due) || now.Before(due):
+	case due.Add(estimateError).Before(m.due) || released.Add(estimateError).Before(m.due) || receivedEarly:
 		found.add(Early, "message %d is due at %d (%d for the broker), was released at %d and delivered at %d",
 			id, m.due.UnixMilli(), due.UnixMilli(), released.UnixMilli(), now.UnixMilli())
 	}
