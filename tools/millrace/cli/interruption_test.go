@@ -239,9 +239,26 @@ func (c steppedCommand) round(t *testing.T, changes int) (state string, wasCut b
 	// A commit is answered before its markers are written, and only then do consumers see its records.
 	runtest.Until(t, time.Minute, "no transaction is open", func() bool { return !strings.Contains(tr.must("", "txn list"), "Prepare") })
 	for _, line := range c.state {
-		state += tr.must("", expand(line))
+		output := tr.must("", expand(line))
+		if line == "group list" {
+			output = withoutTimes(output)
+		}
+		state += output
 	}
 	return state, wasCut
+}
+
+// withoutTimes removes the columns BEHIND, LAST-COMMIT and CATCH-UP from the output of `group list`. They depend on when the
+// broker has last measured the lag.
+func withoutTimes(list string) (rest string) {
+	for row := range strings.Lines(list) {
+		cells := strings.Fields(row)
+		if len(cells) == 9 {
+			cells = slices.Delete(cells, 5, 8)
+		}
+		rest += strings.Join(cells, " ") + "\n"
+	}
+	return rest
 }
 
 func TestACommandThatIsKilledAfterAnyChangeIsFinishedByTheNextRun_Long(t *testing.T) {

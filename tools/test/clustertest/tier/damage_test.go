@@ -200,9 +200,21 @@ func TestACorruptBatchOfASingleReplicaDoesNotStopTheBackups(t *testing.T) {
 }
 
 func TestABackupThatCouldNotBeDeletedCanBeRestored(t *testing.T) {
-	c := startTiered(t, ct.Options{Single: true})
+	t.Parallel()
+	// Soon after its start, a node lists the pins to finish interrupted deletions, and then again to find abandoned pins.
+	// The deletion below must come later, or the node would take it for an interrupted one.
+	var listings atomic.Int32
+	objects := newStore(t)
+	objects.SetFaults(func(r storetest.Request) storetest.Fault {
+		if r.Operation == store.List && strings.HasSuffix(r.Name, "/pins/") {
+			listings.Add(1)
+		}
+		return storetest.None
+	})
+	c := startOn(t, objects, ct.Options{Single: true})
 	c.CreateTopic("t", ct.OnFirst)
 	c.backUp()
+	c.Await("the node has listed the pins twice", func() bool { return listings.Load() >= 2 })
 	c.store.SetFaults(func(r storetest.Request) storetest.Fault {
 		if r.Operation == store.Put && strings.HasSuffix(r.Name, "-expired") {
 			return storetest.LoseAnswer
