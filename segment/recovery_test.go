@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -350,7 +351,8 @@ func recoverManyLogs(t *testing.T, checkpointBytes int64, divisor int) {
 	waitFor(t, func() bool {
 		b, err := os.ReadFile(filepath.Join(h.path, "recovery-point-offset-checkpoint"))
 		for i := range logs {
-			if err != nil || !strings.Contains(string(b), fmt.Sprintf("t%d 0 1", i)) { // 10 to 19
+			// The recovery point is at least 10. A checkpoint that was delayed can have reached the end of the log.
+			if err != nil || !regexp.MustCompile(fmt.Sprintf(`t%d 0 [12]\d`, i)).Match(b) {
 				return false
 			}
 		}
