@@ -94,6 +94,14 @@ func TestRollingMigrationBetweenGroupProtocolsDeliversEachRecordOnce(t *testing.
 	c.awaitStableGroup("classic")
 	roll("consumer", consumer)
 
+	// The group is stable for the coordinator before a member has fetched the offsets of its new partitions. If the
+	// coordinator crashes during that request, franz-go may give up all its partitions without a commit, and then rightly
+	// reads some records again. So wait until the members read from every partition.
+	load.awaitProgress(2)
+	for _, records := range load.snapshot() {
+		newest := string(records[len(records)-1].Value)
+		c.Await(newest+" is delivered", func() bool { return d.count(newest) > 0 })
+	}
 	coordinator := c.AwaitISR("__consumer_offsets", 0, 1, 2, 3)
 	c.Crash(coordinator)
 	c.awaitStableGroup("consumer")
