@@ -4,32 +4,30 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"regexp"
 	"testing"
 )
 
-func publishedRuns(t *testing.T) *rows {
-	first, firstErr := readRows("../published/first.jsonl")
-	second, secondErr := readRows("../published/second.jsonl")
-	if err := errors.Join(firstErr, secondErr); err != nil {
+func publishedRun(t *testing.T) *rows {
+	published, err := readRows("../published/rows.jsonl")
+	if err != nil {
 		t.Fatal(err)
 	}
-	return bothRuns(first, second)
+	return published
 }
 
 func TestThePublishedReportIsMadeFromThePublishedRows(t *testing.T) {
-	for name, want := range publishedRuns(t).report() {
+	for name, want := range publishedRun(t).report() {
 		if got, err := os.ReadFile("../published/" + name); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is out of date (%v); run make bench with --from and --compare on the published rows", name, err)
+			t.Errorf("%s is out of date (%v); run make bench with --from on the published rows", name, err)
 		}
 	}
 }
 
 func TestEveryFigureInTheReadmeIsAPublishedMedian(t *testing.T) {
 	medians := map[string]bool{}
-	for _, l := range publishedRuns(t).lines() {
+	for _, l := range publishedRun(t).lines() {
 		for _, peer := range l.peers {
 			medians[l.text(peer)] = true
 		}
